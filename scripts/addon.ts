@@ -11,7 +11,7 @@ import { dirname, join } from "node:path";
 const root = join(import.meta.dirname, "..");
 const source = join(root, "node/src/native/addon.cc");
 const rocks = join(root, "node_modules/rocksdb");
-/** addon.cc repeats the layout of this version's `Database`. Compare them before you change it. */
+/** The `rocksdb` version whose `Database` layout addon.cc copies. Compare both before upgrading. */
 const BINDING_VERSION = "12.2.12";
 
 function compilerFor(arch: string): string {
@@ -20,7 +20,7 @@ function compilerFor(arch: string): string {
   return process.env[`CXX_${arch}`] || (isHost ? "g++" : cross);
 }
 
-/** Only the package's own binary for x64 exports RocksDB and matches the package's headers. */
+/** Returns the compiler flags for RocksDB. Only the package's x64 binary exports its symbols. */
 function storageFlags(arch: string): readonly string[] {
   if (arch !== "x64" || existsSync(join(rocks, "build"))) return [];
   const { version } = JSON.parse(readFileSync(join(rocks, "package.json"), "utf8"));
@@ -56,7 +56,7 @@ export function buildAddon(
   if (isBuilt && readFileSync(stampFile, "utf8") === stamp) return target;
   for (const path of [target, stampFile]) rmSync(path, { force: true });
   mkdirSync(dirname(target), { recursive: true });
-  // Renamed when complete, because a node may start meanwhile.
+  // Write to a temporary file and rename it, because a node may start during the build.
   const part = `${target}.${process.pid}`;
   const compiler = compilerFor(arch);
   const { error, status, stderr } = spawnSync(compiler, [...args, "-o", part]);

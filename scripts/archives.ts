@@ -1,11 +1,11 @@
-/** Archives that are the same each time they're made at the same commit. */
+/** Creates reproducible archives: the same commit always gives the same bytes. */
 import { execFileSync } from "node:child_process";
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 
-/** Writes files or directories of a directory to a `.tar.gz`, with the commit's time as theirs. */
+/** Packs files and directories into a `.tar.gz`, with the commit's time as their timestamp. */
 export function packDirectory(directory: string, names: readonly string[], path: string): void {
   const time = execFileSync("git", ["log", "-1", "--format=%cI"], { cwd: root }).toString().trim();
   const same = ["--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mode=go=rX,u+rw"];

@@ -1,6 +1,6 @@
 /**
- * Makes one file of each program and all that it needs: a node starts with a third of the processor
- * time that its 1,400 modules take, and with two thirds of the memory.
+ * Bundles each program with its dependencies into one file. A bundled node starts with a third of
+ * the CPU time that its 1,400 modules take, and with two thirds of the memory.
  *
  *   node scripts/bundle.ts node cli     into node/dist/ and cli/dist/
  */
@@ -12,7 +12,7 @@ import { agentOnly, compiledSchemas, lazyBuiltins, withoutProtoLoader } from "./
 
 const root = join(import.meta.dirname, "..");
 
-/** What a workspace's `dist/` begins with, in `src/`. Each name stands once. */
+/** The entry points in `src/` of each workspace's bundle. Each name appears only once. */
 const entries = {
   protocol: ["index.ts"],
   client: ["index.ts"],
@@ -35,13 +35,13 @@ export function isWorkspace(name: string): name is Workspace {
   return Object.hasOwn(entries, name);
 }
 
-/** Packages written for `require` ask for Node's own modules with it. */
+/** Defines `require`, with which CommonJS packages load Node's built-in modules. */
 const PROVIDE_REQUIRE =
   'import { createRequire } from "node:module"; const require = createRequire(import.meta.url);';
 
 /**
- * To `import` Node's HTTP module loads all that it exports, with a second HTTP client: 16 MB and as
- * much processor time as the rest of Node's start. `require` loads what is used.
+ * Loads Node's HTTP module with `require`, which is lazy. `import` would also load a second HTTP
+ * client, which costs 16 MB and as much CPU time as the rest of Node's startup.
  */
 const requireHttp: Plugin = {
   name: "require-http",
@@ -55,7 +55,7 @@ const requireHttp: Plugin = {
   },
 };
 
-/** fastify's default schema compilers and `inject`. A node validates with TypeBox instead. */
+/** Omits fastify's default schema compilers and `inject`. A node validates with TypeBox. */
 const withoutFastifyExtras: Plugin = {
   name: "without-fastify-extras",
   setup({ onResolve, onLoad }) {
@@ -68,8 +68,8 @@ const withoutFastifyExtras: Plugin = {
 };
 
 /**
- * V8 keeps a program's text, with two bytes for each character if a single one needs that. esbuild
- * escapes such characters, except in comments.
+ * Keeps bundles to one-byte characters, because otherwise V8 stores the whole source with two bytes
+ * per character. esbuild escapes wider characters, except in comments.
  */
 const oneByteText: Plugin = {
   name: "one-byte-text",
@@ -97,7 +97,7 @@ export async function bundle(workspace: Workspace, directory: string): Promise<M
 
 export const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtras, oneByteText] };
 
-/** Unlike the rest, the client and `kv` also run on the Node that machines come with. */
+/** Build options for the client and `kv`, which must also run on older versions of Node. */
 export const forClient: BuildOptions = {
   target: "node20",
   plugins: [compiledSchemas, agentOnly, withoutProtoLoader, lazyBuiltins],
@@ -105,7 +105,7 @@ export const forClient: BuildOptions = {
   define: { esbuildDetection: "true" },
 };
 
-/** Code isn't minified: a stack trace must lead to a line that can be read. */
+/** Bundles files without minifying them, so that stack traces point to readable lines. */
 export async function bundleFiles(
   files: readonly string[],
   directory: string,
@@ -120,7 +120,7 @@ export async function bundleFiles(
     format: "esm",
     platform: "node",
     target: "node24",
-    // It finds its binary beside itself.
+    // `rocksdb` isn't bundled, because it loads its binary from its own directory.
     external: ["rocksdb"],
     plugins: [requireHttp],
     banner: { js: PROVIDE_REQUIRE },
@@ -132,8 +132,8 @@ export async function bundleFiles(
 }
 
 /**
- * Into its `dist/`, where declarations of types lie, too, and parts of earlier bundles. Those are
- * removed last: `kv` may be started from them meanwhile.
+ * Rebuilds a workspace's bundle in `dist/`, which also holds type declarations. Chunks of earlier
+ * bundles are removed last, because `kv` may be started from them meanwhile.
  */
 export async function bundleAnew(workspace: Workspace): Promise<void> {
   const directory = join(root, workspace, "dist");

@@ -1,4 +1,4 @@
-/** How much of the console a browser loads before it shows something. */
+/** Tests how much of the console a browser loads before it shows the first page. */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,14 +9,14 @@ import { bundleConsole } from "./console-bundle.ts";
 
 const FIRST_LOAD_BYTES_MAX = 250_000;
 
-test("the first load stays below 250 KB, and a later build is the same", async (t) => {
+test("the console's first load stays below 250 KB, and its build is reproducible", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-console-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const { sizes } = await bundleConsole(directory);
   const page = gunzipSync(readFileSync(join(directory, "index.html"))).toString();
   const named = [...page.matchAll(/\/console\/files\/([^"]+)/g)].map(([, name = ""]) => name);
   assert.ok(named.length >= 2, "a script and a style");
-  // The page that is shown first comes on top.
+  // The first load also includes the chunk of the page that is shown.
   const pages = [...sizes.keys()].filter((name) => name.includes("-page-"));
   const bytes = ["index.html", ...named, ...pages].map((name) => sizes.get(name) ?? Number.NaN);
   const total = bytes.reduce((sum, one) => sum + one, 0);

@@ -1,6 +1,6 @@
 /**
- * Makes the files of the web console: for browsers, so without spaces, each with a name that
- * changes with what is in it, and compressed once instead of at each request.
+ * Builds the web console's files. They are minified, named by their content hash, and compressed
+ * once instead of on each request.
  */
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -11,7 +11,7 @@ import { build, type Metafile } from "esbuild";
 const root = join(import.meta.dirname, "..");
 const source = join(root, "console/src");
 
-/** Where nodes serve them. */
+/** The URL path at which nodes serve the console's files. */
 const PLACE = "/console/files";
 
 const ENTRY = "console/src/index.ts";
@@ -22,7 +22,7 @@ const target = ["chrome120", "firefox121", "safari17.4"];
 interface FirstLoad {
   readonly script: string;
   readonly style: string;
-  /** Chunks that the script begins with: a browser that knows them early saves a round trip. */
+  /** The chunks that the main script imports. Preloading them saves the browser a round trip. */
   readonly preloads: readonly string[];
 }
 
@@ -43,7 +43,7 @@ function firstLoadOf({ outputs }: Metafile): FirstLoad {
   return { script: first ?? "", style, preloads: chunks };
 }
 
-/** Its address says what is in it, as those that esbuild gives. */
+/** Names the icon by its content hash, as esbuild does for the other files. */
 function iconName(icon: Uint8Array): string {
   return `icon-${createHash("sha256").update(icon).digest("hex").slice(0, 8)}.svg`;
 }
@@ -61,12 +61,12 @@ function renderPage({ script, style, preloads }: FirstLoad, icon: string): strin
 }
 
 export interface ConsoleBundle {
-  /** Bytes of each file, compressed, by its name. */
+  /** The compressed size of each file in bytes, by name. */
   readonly sizes: ReadonlyMap<string, number>;
   readonly metafile: Metafile;
 }
 
-/** Writes the files, compressed. */
+/** Builds the console and writes its compressed files to `directory`. */
 export async function bundleConsole(directory: string): Promise<ConsoleBundle> {
   const { outputFiles, metafile } = await build({
     entryPoints: [join(root, ENTRY)],

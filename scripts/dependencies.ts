@@ -1,14 +1,14 @@
 /**
- * Lists what ships beside our own code, from the lock file and without a network:
- * each production package with version, licence and who asked for it. Fails on what the rules below
- * do not allow. tests/integration/security/dependencies.test.ts asks the same of every commit.
+ * Lists the production dependencies from the lock file, offline, each with its version, license and
+ * dependents. It fails if one breaks the rules below.
+ * tests/integration/security/dependencies.test.ts checks the same for every commit.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 
-/** An entry of the lock file; the fields that are looked at. */
+/** The fields of a lock file entry that this script reads. */
 interface LockEntry {
   readonly version?: string;
   readonly license?: string;
@@ -19,18 +19,18 @@ interface LockEntry {
   readonly hasInstallScript?: boolean;
 }
 
-/** A package that is installed where only production dependencies are. */
+/** A package that a production install includes. */
 export interface ProductionPackage {
   readonly name: string;
   readonly version: string;
   readonly licence: string;
-  /** One of our workspaces names it itself. */
+  /** Whether one of our workspaces depends on the package directly. */
   readonly isDirect: boolean;
-  /** What the rules do not allow, each in words. */
+  /** A description of each dependency rule that the package breaks. */
   readonly problems: readonly string[];
 }
 
-/** Licences that let this be shipped under Apache-2.0. */
+/** The licenses of dependencies that allow KVCluster to be shipped under Apache-2.0. */
 export const allowedLicences: ReadonlySet<string> = new Set([
   "0BSD",
   "Apache-2.0",

@@ -1,6 +1,6 @@
 /**
- * `make generate` writes what can be derived from the code (references, OpenAPI, manifests);
- * `make check` makes it again and fails with the first difference from the files on disk.
+ * `make generate` writes the files that derive from the code (references, OpenAPI, manifests).
+ * `make check` regenerates them and fails at the first difference from the files on disk.
  */
 
 import { existsSync, globSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -31,7 +31,7 @@ async function loadGenerators(): Promise<Generator[]> {
 
 interface Generated {
   readonly files: readonly GeneratedFile[];
-  /** Why a generator made none; the others' files are good all the same. */
+  /** The errors of the generators that failed. The files of the others are still valid. */
   readonly failures: readonly string[];
 }
 

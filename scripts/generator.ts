@@ -1,17 +1,17 @@
 /**
- * What a generator is. Each file in scripts/generators/ exports one named `generator`; it is found
- * by its place, so adding one touches no other file.
+ * The generator interface. Each file in scripts/generators/ exports one named `generator` and is
+ * discovered automatically, so adding one changes no other file.
  */
 
 export interface GeneratedFile {
-  /** From the repository's root, with forward slashes. */
+  /** The file's path from the repository's root, with forward slashes. */
   readonly path: string;
   readonly content: string;
 }
 
 export interface Generator {
-  /** What it makes, as `make generate` prints it. */
+  /** A description of the generator's output, which `make generate` prints. */
   readonly name: string;
-  /** Pure: the same sources give the same bytes, on any machine and at any time. */
+  /** Generates the files. The same sources must give the same bytes on any machine, at any time. */
   generate(): readonly GeneratedFile[] | Promise<readonly GeneratedFile[]>;
 }

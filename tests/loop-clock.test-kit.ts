@@ -9,7 +9,7 @@
 import { after } from "node:test";
 
 const TURN_MS_MAX = 5;
-/** Node fires a timer at once if its delay is longer. */
+/** The longest delay that Node supports. With a longer one, a timer fires at once. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 /** A timer checks this often per delay whether it's due, so it's at most 2% late. */
 const CHECKS_PER_DELAY = 50;

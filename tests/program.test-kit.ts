@@ -6,10 +6,10 @@ import { join } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 
-/** The test runner bundles them: hundreds are started, each in a third of the time. */
+/** Whether the test runner has bundled the programs, which cuts their start time to a third. */
 const isBundled = process.env["KVCLUSTER_TEST_BUNDLES"] !== undefined;
 
-/** @param source `node/src/bin/main.ts` */
+/** Returns the file to run for a program. @param source such as `node/src/bin/main.ts` */
 export function programOf(source: string): string {
   const bundled = source.replace(/^(\w+)\/src\/(?:.*\/)?(\w[\w-]*)\.ts$/, "$1/dist/$2.js");
   return join(root, isBundled ? bundled : source);

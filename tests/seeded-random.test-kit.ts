@@ -1,4 +1,4 @@
-/** Numbers in [0, 1) that a seed repeats (mulberry32), so that a failure can be replayed. */
+/** Returns a seeded generator of numbers in [0, 1) (mulberry32), so failures can be replayed. */
 export function seededRandom(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

@@ -1,6 +1,6 @@
 /** Creates CAs and issues certificates, as PEM. */
 
-// Needed by @peculiar/x509, and before it.
+// @peculiar/x509 needs this import, which must come before its own.
 import "reflect-metadata";
 import { createPrivateKey, createPublicKey, KeyObject, webcrypto } from "node:crypto";
 import { isIP } from "node:net";
@@ -29,7 +29,7 @@ export interface Validity {
 }
 
 export interface Issue extends Validity {
-  /** The certificate's private key, PEM, from here. Left out: a new one. */
+  /** The private key for the certificate, as PEM. If omitted, a new key is generated. */
   readonly key?: string;
 }
 
@@ -37,7 +37,7 @@ const keyAlgorithm = { name: "ECDSA", namedCurve: "P-256" };
 const signingAlgorithm = { name: "ECDSA", hash: "SHA-256" };
 const DAY_MS = 86_400_000;
 
-/** Starts a day ago, to tolerate clocks that are behind. */
+/** Returns a validity period that began a day ago, to tolerate clocks that are behind. */
 export function validForDays(days: number): Validity {
   return {
     notBefore: new Date(Date.now() - DAY_MS),
@@ -49,7 +49,7 @@ function newKeys(): Promise<webcrypto.CryptoKeyPair> {
   return webcrypto.subtle.generateKey(keyAlgorithm, true, ["sign", "verify"]);
 }
 
-/** The pair of a private key. Avoids `toCryptoKey`, which Node 20 lacks: `kv` runs there. */
+/** Derives the key pair of a private key without `toCryptoKey`, which `kv` lacks on Node 20. */
 async function keysOf(pem: string): Promise<webcrypto.CryptoKeyPair> {
   const { subtle } = webcrypto;
   const pkcs8 = createPrivateKey(pem).export({ type: "pkcs8", format: "der" });
@@ -88,7 +88,7 @@ function typeOf(host: string): "url" | "dns" | "ip" {
   return isIP(host) === 0 ? "dns" : "ip";
 }
 
-/** For servers and clients alike. @param hosts names, addresses and URIs */
+/** Issues a certificate for both server and client use. @param hosts names, IPs and URIs */
 export async function issueCertificate(
   ca: CertificatePair,
   hosts: readonly string[],

@@ -1,10 +1,10 @@
 #!/usr/bin/env node
-// Starts the `kv` command on whatever Node the shell found. An installed package has a bundle, and
-// so does a clone after `make build` or `make run`. Where the sources of a clone are newer, they run
-// instead. They are TypeScript, so an older Node hands over to the one that make has chosen.
+// Starts `kv` on whichever Node.js the shell found. It runs the bundle, which an installed package
+// has, and a clone too after `make build` or `make run`. If a clone's TypeScript sources are newer,
+// they run instead, and an old Node.js hands over to the version that make has chosen.
 import * as nodeModule from "node:module";
 
-// To import one of Node's modules loads all that it exports, which takes longer than the rest here.
+// Uses `require`, because importing a built-in module loads all its exports, which is slow.
 const require = nodeModule.createRequire(import.meta.url);
 const { existsSync, readdirSync, statSync } = require("node:fs");
 const { join } = require("node:path");
@@ -21,7 +21,7 @@ const isClone = existsSync(source);
 
 const changedMs = (path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 
-/** Directories count, too: they change when a file is renamed or removed. */
+/** Reports whether a source tree has changed. Directory times reveal renames and removals. */
 function isNewer(directory, thanMs) {
   return (
     changedMs(directory) > thanMs ||
@@ -32,7 +32,7 @@ function isNewer(directory, thanMs) {
   );
 }
 
-/** Not in a /tmp that others can write to. null: a home that isn't this user's, as with `sudo`. */
+/** Returns the compile cache's directory, never in /tmp. Null if another user owns the home. */
 function compiledDirectory() {
   if (isClone) return pathOf("../../node_modules/.cache/kvcluster-compiled");
   const home = require("node:os").homedir();
@@ -52,19 +52,19 @@ const major = Number(process.versions.node.split(".")[0]);
 if (major >= (isBuilt ? NODE_MAJOR_MIN : NODE_MAJOR_MIN_OF_SOURCES)) {
   const compiled = compiledDirectory();
   if (compiled !== null) nodeModule.enableCompileCache?.(compiled);
-  // Node 20 optimizes the HTTP parser at the first response, which costs as much as the command.
-  // Newer versions do that in less time than it takes to set the flag.
+  // Node 20 optimizes the HTTP parser at the first response, which takes as long as the command
+  // itself. Newer versions optimize it faster than this flag can be set.
   if (major < 22) require("node:v8").setFlagsFromString("--liftoff-only");
   await import(main);
 } else if (existsSync(projectNode)) {
-  // Its name says whether it's a plugin of kubectl.
+  // Keeps the program's name, which decides whether it runs as a kubectl plugin.
   const options = { stdio: "inherit", argv0: process.argv[1] };
   const child = require("node:child_process").spawn(
     projectNode,
     [main, ...process.argv.slice(2)],
     options,
   );
-  // A Ctrl-C reaches both; this process only waits for the other's end and passes it on.
+  // Ctrl-C also reaches the child, so this process just waits for it and exits the same way.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"])
     process.on(signal, () => child.kill(signal));
   child.on("exit", (code, signal) => {

@@ -1,4 +1,4 @@
-/** Every command with every kind of unusable argument: nothing may be sent. */
+/** Runs every command with every kind of invalid argument, and checks that no request is sent. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Command } from "commander";
@@ -23,24 +23,24 @@ function namesOf(command: Command, path: string): string[] {
   });
 }
 
-test("the tables in testing/cli/arguments.ts have every command", () => {
+test("the argument tables in testing/cli/arguments.ts cover every kv command", () => {
   const { stdin, stdout, stderr } = process;
   const program = createProgram({ stdin, stdout, stderr, env: {} });
   const tested = Object.keys({ ...commands, ...localCommands, ...toolCommands });
   assert.deepEqual(namesOf(program, "").sort(), tested.sort());
 });
 
-/** As many lines as an import may begin with. */
+/** The input for `kv import`, with enough lines for any starting line that the tests use. */
 const imported = '{"type":"delete","key":"k"}\n'.repeat(3);
 
 for (const [name, calls] of Object.entries(commands)) {
-  test(`kv ${name} sends nothing when an argument is unusable`, async () => {
+  test(`kv ${name} sends nothing when an argument is invalid`, async () => {
     const node = await startBackend("a");
     const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "60000" };
     const run = (args: readonly unknown[]) =>
       kv([...name.split(" "), ...args.map(String)], { env, stdin: imported });
     for (const args of calls) {
-      // The backend's response is none of KVCluster's: only whether it was asked matters.
+      // The fake backend's responses are invalid, so only check that it got a request.
       if (name !== "members add") {
         const before = node.received.length;
         await run(usableArguments(args));

@@ -29,7 +29,7 @@ function json(document: unknown): Behaviour {
   };
 }
 
-test("each way to fail has its own exit code", async () => {
+test("each kind of failure has its own exit code", async () => {
   const cases: readonly (readonly [Behaviour, number])[] = [
     [json({ revision: 1, created: true }), exitCodes.ok],
     [reject("VALUE_TOO_LARGE", { status: 413, retryable: false }), exitCodes.error],
@@ -79,7 +79,7 @@ test("wrong usage is reported before any request", async () => {
   assert.deepEqual(node.received, []);
 });
 
-test("help is a response, with examples, environment and exit codes", async () => {
+test("--help succeeds, and shows examples, environment variables and exit codes", async () => {
   const { code, out } = await kv(["--help"]);
   assert.equal(code, 0);
   for (const part of ["Examples:", "KV_ENDPOINTS", "Exit codes:", "outcome is unknown"]) {
@@ -116,7 +116,7 @@ test("values pass byte for byte, from standard input and to standard output", as
   );
 });
 
-test("a list is one line a key, and what would break a line is quoted", async () => {
+test("kv list prints one line per key, and quotes text that would break a line", async () => {
   const item = (key: string, value: string): object => ({
     key,
     value: Buffer.from(value, "latin1").toString("base64"),
@@ -137,7 +137,7 @@ test("a list is one line a key, and what would break a line is quoted", async ()
   });
 });
 
-test("a transaction comes from words or from JSON", async () => {
+test("kv txn accepts a transaction as arguments or as JSON", async () => {
   const bodies: string[] = [];
   const { env } = await nodeThat((_request, response, body) => {
     bodies.push(body.toString());
@@ -171,7 +171,7 @@ test("a transaction comes from words or from JSON", async () => {
   assert.equal(bodies.length, 2);
 });
 
-test("a batch comes from words or from JSON lines", async () => {
+test("kv batch accepts operations as arguments or as JSON lines", async () => {
   const bodies: unknown[] = [];
   const { env } = await nodeThat((_request, response, body) => {
     bodies.push(JSON.parse(body.toString()));
@@ -199,7 +199,7 @@ test("a batch comes from words or from JSON lines", async () => {
   assert.equal(bodies.length, 3);
 });
 
-test("deleting a range asks on a terminal, and only there", async () => {
+test("deleting a range asks for confirmation only on a terminal", async () => {
   const { node, env } = await nodeThat(json({ revision: 4, deleted: 2 }));
   const run = (stdin: string, ...flags: string[]) =>
     kv(["delete", "--prefix", "a/", ...flags], { env, stdin, isTerminal: true });
@@ -232,7 +232,7 @@ test("a token grants what was asked for and no more", async () => {
   assert.deepEqual([unknown.code, /no such verb: fly/.test(unknown.err)], [2, true]);
 });
 
-test("the token: from flags, then the environment, then the local directory", async () => {
+test("the token is taken from flags, then the environment, then the local cluster's directory", async () => {
   const directory = makeDirectory();
   writeFileSync(join(directory, "token"), "from-directory");
   writeFileSync(join(directory, "other"), "from-file");
@@ -257,7 +257,7 @@ test("the token: from flags, then the environment, then the local directory", as
   assert.equal(seen.at(-1), "undefined", without.err);
 });
 
-test("a token is rejected as an argument, which the process list shows", async () => {
+test("a token is rejected as an argument, because the process list would show it", async () => {
   const { node, env } = await nodeThat(json({}));
   for (const flag of [["--token", "a.b.c"], ["--token=a.b.c"]]) {
     const { code, err } = await kv(["get", "k", ...flag], { env });
@@ -269,7 +269,7 @@ test("a token is rejected as an argument, which the process list shows", async (
   assert.doesNotMatch((await kv(["--help"])).out, /--token </);
 });
 
-test("a snapshot appears under its name only when it is whole", async () => {
+test("a snapshot file gets its final name only when it's complete", async () => {
   const path = join(makeDirectory(), "backup");
   const store = Buffer.from("the whole store");
   const end = encodeBackupEnd({ bytes: store.length, crc: crc32(store) });
@@ -292,7 +292,7 @@ test("a snapshot appears under its name only when it is whole", async () => {
       response.writeHead(200, { ...head, "content-length": "100" });
       response.write("half", () => response.destroy());
     },
-    // Complete responses, as far as HTTP can tell.
+    // These responses are complete at the HTTP level, but their bodies aren't valid backups.
     ...[store, whole.subarray(0, -1), Buffer.alloc(0), damaged].map(
       (body): Behaviour =>
         (_request, response) => {
@@ -322,7 +322,7 @@ function memberOf(id: number): object {
   };
 }
 
-/** A balancer: /v1/cluster is served by node-1, which leads, and /v1/status by node-2. */
+/** Fakes a load balancer: the leader node-1 serves /v1/cluster, and node-2 serves /v1/status. */
 function balancer(leader: object | null): Behaviour {
   return (request, response, body) => {
     const stats = {
@@ -381,7 +381,7 @@ test("the status fails without a leader, or if an endpoint is down", async () =>
   assert.match(partial.out, /node-2.*ECONNREFUSED/s);
 });
 
-test("with --json, errors are documents too", async () => {
+test("with --json, errors are printed as JSON too", async () => {
   const { env } = await nodeThat(reject("FORBIDDEN", { status: 403, retryable: false }));
   const error = async (...args: string[]) =>
     JSON.parse((await kv([...args, "--json"], { env })).err);
@@ -398,7 +398,7 @@ test("without a local cluster, kv says how to start one", async () => {
   else assert.equal(code, exitCodes.notAllowed);
 });
 
-test("a list that was cut by its limit says so", async () => {
+test("kv list reports when its limit has truncated the result", async () => {
   const item = { key: "a", value: "", modRevision: 3, createRevision: 2, version: 2 };
   const { node, env } = await nodeThat(json({ revision: 3, items: [item], continue: "next" }));
   const cut = await kv(["list", "--limit", "1"], { env });
@@ -408,18 +408,18 @@ test("a list that was cut by its limit says so", async () => {
   assert.equal((await kv(["list", "--limit", "1"], { env })).err, "");
 });
 
-test("long keys don't flood messages", async () => {
+test("long keys are shortened in messages", async () => {
   const { env } = await nodeThat(reject("KEY_TOO_LARGE", { status: 413, retryable: false }));
   const { err } = await kv(["get", "k".repeat(5_000)], { env });
   assert.match(err, /KEY_TOO_LARGE/);
   assert.ok(err.length < 300, err);
 });
 
-test("the version is that of the package", async () => {
+test("kv reports the package's version", async () => {
   assert.match((await kv(["--version"])).out, /^\d+\.\d+\.\d+\n$/);
 });
 
-test("the spellings of etcdctl and the shell send the same requests", async () => {
+test("etcdctl-style and shell-style aliases send the same requests as kv's own commands", async () => {
   const { node, env } = await nodeThat(json({ revision: 1, items: [], deleted: 1, count: 0 }));
   const sentBy = async (line: string): Promise<readonly string[]> => {
     const before = node.received.length;

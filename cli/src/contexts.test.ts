@@ -8,7 +8,7 @@ import { exitCodes } from "./exit-codes.ts";
 
 const notFound = reject("KEY_NOT_FOUND", { status: 404, retryable: false });
 
-/** A node that notes the tokens it gets, and a home whose contexts name it. */
+/** Starts a fake node that records tokens, and creates a home directory with contexts for it. */
 async function makeWorld() {
   const seen: string[] = [];
   const node = await startBackend("a");
@@ -25,7 +25,7 @@ async function makeWorld() {
   return { seen, node, home, run, path: join(home, ".config/kvcluster/config.json") };
 }
 
-test("a context stands for endpoints and credentials, and holds no token", async () => {
+test("a context provides endpoints and credentials, and stores no token", async () => {
   const { seen, home, run, path } = await makeWorld();
   await run("context use prod");
   await run("get k");
@@ -38,7 +38,7 @@ test("a context stands for endpoints and credentials, and holds no token", async
     assert.doesNotMatch(text, /token-of-prod/);
   }
   assert.match((await run("context list")).out, /\* +prod/);
-  // Set, but empty: not a file of the directory that somebody is in.
+  // An empty XDG_CONFIG_HOME counts as unset, and doesn't mean the working directory.
   assert.match((await run("context list", { XDG_CONFIG_HOME: "" })).out, /\* +prod/);
   assert.equal((await run("context remove prod")).code, exitCodes.ok);
   assert.match((await run("context list")).out, /\* +local/);
@@ -49,7 +49,7 @@ test("a context stands for endpoints and credentials, and holds no token", async
   assert.equal(readFileSync(join(home, "prod"), "utf8"), "token-of-prod");
 });
 
-test("flags win over the environment, and that over the context", async () => {
+test("flags override the environment, which overrides the context", async () => {
   const { seen, node, home, run } = await makeWorld();
   await run("context use prod");
   const other = join(home, "other");
@@ -67,7 +67,7 @@ test("flags win over the environment, and that over the context", async () => {
   assert.deepEqual(seen, ["undefined", "undefined"]);
 });
 
-test("contexts that others can write are rejected", async () => {
+test("a contexts file that other users can write is rejected", async () => {
   const { seen, run, path } = await makeWorld();
   await run("context use prod");
   chmodSync(path, 0o620);

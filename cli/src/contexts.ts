@@ -1,6 +1,6 @@
 /**
- * Named clusters: where they are, and which files have the credentials. Never a token itself. The
- * file decides where tokens are sent, so it's rejected if another user could have written it.
+ * Contexts: named clusters, with their endpoints and credential files but never a token. The file
+ * decides where tokens are sent, so it's rejected if another user could have written it.
  */
 import {
   closeSync,
@@ -27,21 +27,21 @@ export const contextFields = [
   "keyFile",
 ] as const;
 
-/** What `kv login` needs to know of the provider. */
+/** The context fields that describe the identity provider for `kv login`. */
 const loginFields = ["issuer", "clientId", "scopes"] as const;
 
-/** What the global flags of the same names say, and how people sign in. */
+/** A cluster's saved values of the global flags, and its sign-in settings. */
 export type Context = Readonly<
   Partial<Record<(typeof contextFields)[number] | (typeof loginFields)[number], string>>
 >;
 
 export interface ContextFile {
-  /** null: the local cluster. */
+  /** The name of the current context, or null for the local cluster. */
   readonly current: string | null;
   readonly contexts: Readonly<Record<string, Context>>;
 }
 
-/** The cluster of `make run`, which needs no entry. */
+/** The built-in context of the local cluster that `make run` starts. */
 export const LOCAL_CONTEXT = "local";
 
 /** Root may own the file, because root can act as this user anyway. */
@@ -50,14 +50,14 @@ const GROUP_OR_OTHERS_CAN_WRITE = 0o022;
 
 export function contextPath(env: Environment): string | null {
   if (env["KV_CONFIG"] !== undefined) return env["KV_CONFIG"];
-  // What isn't absolute counts as unset: it would be a file of the working directory.
+  // A relative path counts as unset, because it would point into the working directory.
   const directory = [env["XDG_CONFIG_HOME"], join(env["HOME"] ?? "", ".config")].find(
     (path) => path !== undefined && isAbsolute(path),
   );
   return directory === undefined ? null : join(directory, "kvcluster/config.json");
 }
 
-/** @throws Error if the file isn't safe, or isn't one of these */
+/** Reads the contexts file. @throws Error if it's malformed or other users can write it */
 export function readContexts(env: Environment): ContextFile {
   const path = contextPath(env);
   const text = path === null ? null : readSafely(path);
@@ -108,7 +108,7 @@ function parseContexts(document: unknown): ContextFile {
   };
 }
 
-/** All or nothing: a `kv` that reads meanwhile finds the old file or the new one. */
+/** Replaces a file atomically, so that a concurrent `kv` reads the old or the new one. */
 export function replaceFile(path: string, document: object): void {
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   const partial = `${path}.${process.pid}`;
@@ -122,7 +122,7 @@ export function writeContexts(env: Environment, file: ContextFile): void {
   replaceFile(path, file);
 }
 
-/** @throws UsageError naming the contexts that exist */
+/** Finds a context by name. @throws UsageError that lists the existing contexts */
 export function findContext({ contexts }: ContextFile, name: string): Context {
   if (name === LOCAL_CONTEXT) return {};
   const context = Object.hasOwn(contexts, name) ? contexts[name] : undefined;

@@ -1,4 +1,4 @@
-/** The exit codes of `kv`: part of its interface, for scripts. */
+/** The exit codes of `kv`. Scripts rely on them, so they're part of its interface. */
 import { KVClientError, UnknownOutcomeError } from "@kvcluster/client/internal";
 
 export const exitCodes = {
@@ -14,7 +14,7 @@ export const exitCodes = {
 
 export type ExitCode = (typeof exitCodes)[keyof typeof exitCodes];
 
-/** For the help text. */
+/** The section of the help text that lists the exit codes. */
 export const EXIT_CODES_HELP = `
 Exit codes:
   0  success
@@ -37,12 +37,12 @@ export class NotFoundError extends Error {
   override readonly name = "NotFoundError";
 }
 
-/** A command that `kv` has started failed: `kv` ends with the same code. */
+/** A command that `kv` started has failed. `kv` exits with the same code. */
 export class CommandFailedError extends Error {
   override readonly name = "CommandFailedError";
   readonly exitCode: number;
 
-  /** @param exitCode null: a signal ended it */
+  /** @param exitCode null if a signal ended the command */
   constructor(message: string, exitCode: number | null) {
     super(message);
     this.exitCode = exitCode ?? exitCodes.error;
@@ -55,7 +55,7 @@ export class ToolError extends Error {
   readonly code: string | null = /^([A-Z]\w+): /m.exec(this.message)?.[1] ?? null;
 }
 
-/** A condition did not hold. */
+/** The condition of a conditional write or a transaction didn't hold. */
 export class ConditionFailedError extends Error {
   override readonly name = "ConditionFailedError";
 }

@@ -7,7 +7,7 @@ export function version(): string {
   return String(Object(JSON.parse(readFileSync(file, "utf8"))).version);
 }
 
-/** One of the node's programs, source or built as this file is. */
+/** Returns the arguments that run a node tool: from source if `kv` runs from source. */
 export function toolCommand(name: "snapshot-tool" | "backup-tool"): readonly string[] {
   const isSource = import.meta.filename.endsWith(".ts");
   const program = isSource ? `src/bin/${name}.ts` : `dist/${name}.js`;

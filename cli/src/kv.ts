@@ -1,6 +1,6 @@
 /**
- * The process behind `kv` and, started by the name `kubectl-kv`, behind `kubectl kv`. Only this
- * file touches it, and commands that start others.
+ * The entry point of `kv`, and of `kubectl kv` when it's started as `kubectl-kv`. Only this file
+ * and the commands that start other programs use the `process` object.
  */
 import { fstatSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
@@ -16,7 +16,7 @@ function failOutput(error: NodeJS.ErrnoException): never {
   process.exit(exitCodes.error);
 }
 
-/** Node's own stream doesn't notice when a full disk takes only a part of a write. */
+/** Writes all bytes. Node's own stream misses a partial write to a full disk. */
 function writeWhole(bytes: Buffer, _encoding: string, done: () => void): void {
   try {
     writeFileSync(1, bytes);
@@ -31,7 +31,7 @@ const stdout = fstatSync(1).isFile()
   : process.stdout.on("error", failOutput);
 
 const { env, argv, argv0 } = process;
-/** Each when it's used: Node has much to load for one. */
+/** The standard streams. Getters create them on first use, because each is slow to load. */
 const streams: CliStreams = {
   get stdin() {
     return process.stdin;
@@ -42,7 +42,7 @@ const streams: CliStreams = {
   },
   env,
 };
-// An executable has its name in the first, a script in the second.
+// An executable has its name in `argv0`, and a script in `argv[1]`.
 const isPlugin = [argv0, argv[1] ?? ""].some((path) => basename(path).startsWith("kubectl-kv"));
 const run = isPlugin ? (await import("./kubectl/plugin.ts")).runPlugin : runCli;
 process.exitCode = await run(argv.slice(2), streams);

@@ -57,10 +57,10 @@ export const overview: Readonly<Record<string, Readonly<Record<string, string>>>
   },
 };
 
-/** The first argument of each command of `kubectl kv`, which has it in its usage. */
+/** The name of the first argument of each `kubectl kv` command, as its usage line shows it. */
 export const CLUSTER_ARGUMENT = "cluster";
 
-/** Without "[options]", so that a line fits: the help of each command has them. */
+/** Returns a command's entry in the help list, without "[options]" so that the line fits. */
 function termOf(command: Command): string {
   const own = command.registeredArguments.filter((one) => one.name() !== CLUSTER_ARGUMENT);
   return [command.name(), ...own.map(argumentTerm)].join(" ");
@@ -73,7 +73,7 @@ function argumentTerm(argument: Command["registeredArguments"][number]): string 
 
 const order = Object.values(overview).flatMap((summaries) => Object.keys(summaries));
 
-/** Others, such as `help`, come last. */
+/** Returns a command's position in the help list. Unlisted ones, such as `help`, come last. */
 function rankOf(command: Command): number {
   return order.indexOf(command.name()) + 1 || order.length + 1;
 }
@@ -86,7 +86,7 @@ export function groupCommands(program: Command): void {
   for (const [group, summaries] of Object.entries(overview)) {
     for (const command of program.commands) {
       const summary = summaries[command.name()];
-      // `kubectl kv` has its own commands with some of these names.
+      // Keeps existing summaries, because `kubectl kv` has its own commands with some of the names.
       if (summary !== undefined && command.summary() === "")
         command.helpGroup(group).summary(summary);
     }

@@ -58,7 +58,7 @@ Examples:
   kv can-i write app/x --for system:serviceaccount:shop:web
   kv token --secret-file .data/secrets/jwt-secret --verbs read --ttl 1h`;
 
-/** What `kv` and `kubectl kv` have in common. */
+/** Sets up the output handling that `kv` and `kubectl kv` share. */
 export function withOutput(program: Command, streams: CliStreams, isJson: boolean): Command {
   return program
     .version(version())
@@ -78,7 +78,7 @@ export function withOutput(program: Command, streams: CliStreams, isJson: boolea
     });
 }
 
-/** @param isJson what is wrong with the arguments is written by `runProgram`, not by the parser */
+/** Builds the `kv` command. @param isJson if true, `runProgram` prints usage errors as JSON */
 export function createProgram(streams: CliStreams, isJson = false): Command {
   const program = new Command("kv")
     .description("The command-line client of KVCluster.")
@@ -110,7 +110,7 @@ export function createProgram(streams: CliStreams, isJson = false): Command {
   return program;
 }
 
-/** The commands that need nothing but a cluster. */
+/** Declares the commands that need only a cluster, which `kubectl kv` has too. */
 export function addStoreCommands(program: Command, streams: CliStreams): void {
   addKeyCommands(program, streams);
   addInspectCommands(program, streams);
@@ -135,7 +135,7 @@ export async function runCli(args: readonly string[], streams: CliStreams): Prom
   return exitCodes.ok;
 }
 
-/** @returns the exit code; errors were shown */
+/** Runs a command line and prints any error. @returns the exit code */
 export async function runProgram(
   args: readonly string[],
   streams: CliStreams,
@@ -153,7 +153,7 @@ export async function runProgram(
     if (streams.shell?.stopped.aborted === true) return exitCodes.error;
     const error = firstOf(thrown);
     const isParserError = error instanceof CommanderError;
-    // Help and version were asked for.
+    // `--help` and `--version` end with a parser error whose exit code is 0.
     if (isParserError && error.exitCode === 0) return exitCodes.ok;
     const exitCode = isParserError ? exitCodes.usage : exitCodeOf(error);
     const message = describe(error);
@@ -167,14 +167,14 @@ export async function runProgram(
   }
 }
 
-/** `await using` hides what went wrong behind what cleaning up then failed with. */
+/** Returns the original error if `await using` has wrapped it in a cleanup error. */
 function firstOf(error: unknown): unknown {
   return error instanceof Error && error.name === "SuppressedError" && "suppressed" in error
     ? firstOf(error.suppressed)
     : error;
 }
 
-/** Known before the parser runs, which may find a mistake. */
+/** Detects JSON output before parsing, so that usage errors can be printed as JSON too. */
 function asksForJson(args: readonly string[]): boolean {
   return args.some((arg, i) => {
     const isOutput = ["-o", "--output"].includes(args[i - 1] ?? "");
@@ -182,7 +182,7 @@ function asksForJson(args: readonly string[]): boolean {
   });
 }
 
-/** Node replaces bytes that aren't UTF-8, so different keys would become the same one. */
+/** Rejects invalid UTF-8 in arguments. Node replaces it, so distinct keys would collide. */
 function assertUtf8(args: readonly string[]): void {
   const malformed = args.findIndex((arg) => arg.includes("\ufffd"));
   if (malformed === -1) return;

@@ -1,4 +1,4 @@
-/** One run of a command: the client, made when it is needed, and how results are shown. */
+/** The state of one command run: the client, which is created on demand, and the output. */
 
 import { readFile } from "node:fs/promises";
 import { styleText } from "node:util";
@@ -23,7 +23,7 @@ function parseFormat(text: string | undefined): OutputFormat | null {
   throw new UsageError(`--output must be one of ${outputFormats.join(", ")}, got "${text}"`);
 }
 
-/** Loads the client only now: help, completion and local commands start without it. */
+/** Imports and creates the client, so that help and local commands start without loading it. */
 export async function createClient(options: KVStoreClientOptions): Promise<KVStoreClient> {
   const { KVStoreClient } = await import("@kvcluster/client/store-client");
   return new KVStoreClient(options);
@@ -38,7 +38,7 @@ export class Session {
     this.flags = flags;
   }
 
-  /** null selects the command's human-readable format. @throws UsageError */
+  /** The output format, or null for the command's human-readable one. @throws UsageError */
   get format(): OutputFormat | null {
     return this.flags.json === true ? "json" : parseFormat(this.flags.output);
   }
@@ -52,17 +52,17 @@ export class Session {
     return clientOptions(this.flags, this.streams.env);
   }
 
-  /** For questions before something is deleted or loaded. */
+  /** The cluster's name for confirmation prompts, such as before a deletion or a benchmark. */
   get clusterName(): string {
     return clusterName(this.flags, this.streams.env);
   }
 
-  /** Keys that are typed or shown don't have it. Documents have whole keys. */
+  /** The prefix that `cd` has set. Typed and displayed keys omit it, but JSON has full keys. */
   get currentPrefix(): string {
     return this.flags.currentPrefix ?? "";
   }
 
-  /** A key on one line, as it's typed here. */
+  /** Formats a key on one line, without the shell's current prefix. */
   showKey(key: Uint8Array): string {
     return show(key.subarray(Buffer.byteLength(this.currentPrefix))) || '""';
   }
@@ -72,14 +72,14 @@ export class Session {
     return this.streams.stdout.isTTY === true;
   }
 
-  /** Colors are for terminals, and for people who want them: https://no-color.org */
+  /** Styles a text, but only on a terminal and unless NO_COLOR is set (https://no-color.org). */
   paint(style: Style, text: string): string {
     const { NO_COLOR = "", TERM } = this.streams.env;
     const isPlain = !this.isTerminal || NO_COLOR !== "" || TERM === "dumb";
     return isPlain ? text : styleText(style, text, { validateStream: false });
   }
 
-  /** Opens a client for a task and closes it whatever happens. */
+  /** Opens a client, runs a task with it, and closes it even if the task fails. */
   async withClient<T>(task: (client: KVStoreClient) => Promise<T>): Promise<T> {
     const client = await createClient(this.clientOptions);
     const close = (): Promise<void> => client.close();
@@ -93,7 +93,7 @@ export class Session {
     }
   }
 
-  /** `-` stands for standard input, `@file` for a file, and `@@` for a text that begins with @. */
+  /** Reads a value argument: `-` is standard input, `@file` a file, and `@@` a literal @. */
   async valueOf(argument: string): Promise<Uint8Array> {
     if (argument === "-") return await readAll(this.streams.stdin);
     if (!argument.startsWith("@")) return Buffer.from(argument);
@@ -104,7 +104,7 @@ export class Session {
     });
   }
 
-  /** Asks on a terminal; scripts aren't asked. @throws Error unless the response is yes */
+  /** Asks for confirmation, but only on a terminal. @throws Error unless the answer is yes */
   async confirm(question: string): Promise<void> {
     if (!this.#canAsk) return;
     const ask = this.streams.shell?.ask ?? ((text: string) => this.#ask(text));
@@ -112,7 +112,7 @@ export class Session {
     if (!/^y(es)?$/i.test(response?.trim() ?? "")) throw new Error("nothing was changed");
   }
 
-  /** Like `confirm`, but a script has to pass `--yes`. */
+  /** Asks for confirmation on a terminal, and requires `--yes` from a script. */
   async requireConfirmation(question: string): Promise<void> {
     if (this.#canAsk) return await this.confirm(question);
     throw new UsageError("nothing was changed: without a terminal, confirm with --yes");
@@ -152,15 +152,15 @@ export class Session {
   }
 
   /**
-   * One document for programs or one text for people.
-   * @param value what `-o value` prints of it
+   * Prints a result: a document for programs, or a text for people.
+   * @param value what `-o value` prints
    */
   async print(document: unknown, text: string, value: string = text): Promise<void> {
     if (this.wantsDocuments) await this.printDocument(document);
     else await this.printLine(this.format === "value" ? value : text);
   }
 
-  /** The first row has the names of the columns. They and the alignment are for people only. */
+  /** Prints a table whose first row is the header. `-o value` omits header and alignment. */
   async printTable([head = [], ...rows]: readonly (readonly string[])[]): Promise<void> {
     if (this.format === "value") {
       for (const row of rows) await this.printLine(row.join("\t"));
@@ -172,27 +172,27 @@ export class Session {
     for (const line of others) await this.printLine(line);
   }
 
-  /** Names and what they stand for. */
+  /** Prints rows of field names and their values. */
   async printFields(rows: readonly (readonly string[])[]): Promise<void> {
     const { columns = Number.POSITIVE_INFINITY } = this.streams.stdout;
     for (const line of alignColumns(rows, columns)) await this.printLine(line);
   }
 
-  /** Exactly these bytes; on a terminal the prompt then begins on its own line. */
+  /** Prints bytes unchanged. On a terminal, it makes sure that the prompt starts a new line. */
   async printBytes(bytes: Uint8Array): Promise<void> {
     await write(this.streams.stdout, bytes);
     if (this.streams.stdout.isTTY === true) await write(this.streams.stdout, "\n");
   }
 }
 
-/** What a command does: its session, the words after its name, and its own flags. */
+/** A command's implementation. It gets the session, the positional arguments and the flags. */
 export type Task<Flags> = (
   session: Session,
   words: readonly string[],
   flags: Flags,
 ) => Promise<void>;
 
-/** The parser's form of a task. */
+/** Wraps a command's implementation as an action for the argument parser. */
 export function actionOf<Flags extends object>(
   streams: CliStreams,
   task: Task<Flags>,
@@ -208,14 +208,14 @@ export function actionOf<Flags extends object>(
 
 const CONTROL = /[\p{Cc}\p{Cf}]/u;
 
-/** Bytes on one line: text as it is, text with control characters quoted, other bytes in base64. */
+/** Formats bytes on one line: as text, quoted if it has control characters, or as base64. */
 export function show(bytes: Uint8Array): string {
   const text = textOf(bytes);
   if (text === null) return `base64:${toBase64(bytes)}`;
   return CONTROL.test(text) ? escapeControls(JSON.stringify(text)) : text;
 }
 
-/** Bytes in a JSON document: `{name: text}` when they are UTF-8, else `{nameBase64: …}`. */
+/** Encodes bytes for JSON: `{name: text}` if they're UTF-8, otherwise `{nameBase64: …}`. */
 export function jsonBytes(name: string, bytes: Uint8Array): Record<string, string> {
   const text = textOf(bytes);
   return text === null ? { [`${name}Base64`]: toBase64(bytes) } : { [name]: text };

@@ -1,4 +1,4 @@
-/** What `kv` works with: flags, then the environment, then a context, then the local cluster. */
+/** Resolves settings from flags, then the environment, a context, and the local cluster. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Auth, ClientLimits, KVStoreClientOptions, TlsSettings } from "@kvcluster/client";
@@ -7,11 +7,11 @@ import { UsageError } from "./exit-codes.ts";
 
 /** The global flags as the parser gives them. */
 export interface GlobalFlags {
-  /** Only the commands about members have it. */
+  /** The value of `--shard`, which only the commands about members have. */
   readonly shard?: string;
   readonly context?: string;
   readonly endpoints?: string;
-  /** Always rejected: every user of the machine can read the arguments of a process. */
+  /** `--token` is always rejected, because all local users can read a process's arguments. */
   readonly token?: string;
   readonly tokenFile?: string;
   readonly secretFile?: string;
@@ -23,18 +23,18 @@ export interface GlobalFlags {
   readonly timeout?: string;
   readonly json?: boolean;
   readonly output?: string;
-  /** Set by `kv shell`: what the keys of its commands begin with. */
+  /** Set by `kv shell`: the prefix that is prepended to the keys of its commands. */
   readonly currentPrefix?: string;
-  /** Set by `kv shell`: its context, whatever other terminals make the current one meanwhile. */
+  /** Set by `kv shell`: its context, which stays even if another terminal switches contexts. */
   readonly shellContext?: string;
-  /** Set by `kubectl kv`. */
+  /** Set by `kubectl kv`: the cluster that it has connected to. */
   readonly reached?: ReachedCluster;
 }
 
-/** A cluster that was found by other means than flags, the environment and contexts. */
+/** A cluster that `kubectl kv` has located, instead of flags, the environment or a context. */
 export interface ReachedCluster {
   readonly name: string;
-  /** For a prompt. */
+  /** A short name of the cluster for the shell's prompt. */
   readonly shortName: string;
   readonly options: KVStoreClientOptions;
 }
@@ -62,10 +62,10 @@ Environment (flags override it, and it overrides the current context):
   KV_KEY_FILE      its private key, PEM
   KV_TIMEOUT_MS    time limit of one command`;
 
-/** Enough for an election, and little to wait for if nothing listens: 2 to 3 s. */
+/** Attempts for the local cluster. They take 2 to 3 s, which is enough for an election. */
 const LOCAL_ATTEMPTS_MAX = 8;
 
-/** The directory of the local cluster, as `make run` has it. */
+/** Returns the data directory that `make run` uses for the local cluster. */
 export function dataDir(env: Environment): string {
   return env["KV_DATA"] ?? ".data";
 }
@@ -73,7 +73,7 @@ export function dataDir(env: Environment): string {
 const CONNECTION =
   /^KV_(CONTEXT|ENDPOINTS|TOKEN|PASSWORD|USER|(TOKEN|PASSWORD|SECRET|CA|CERT|KEY)_FILE)$/;
 
-/** A named context is meant as a whole: what a shell has set for another cluster isn't mixed in. */
+/** With `--context`, ignores the environment variables that were set for another cluster. */
 function environmentFor(flags: GlobalFlags, env: Environment): Environment {
   return flags.context === undefined
     ? env
@@ -81,8 +81,8 @@ function environmentFor(flags: GlobalFlags, env: Environment): Environment {
 }
 
 /**
- * The name of the context that a run uses. null: it has endpoints without one. Else a context's
- * token could go to endpoints that it isn't meant for.
+ * Returns the name of the context in use. It's null if endpoints are given without a context, so
+ * that a context's token never goes to other endpoints.
  */
 export function currentContext(flags: GlobalFlags, env: Environment): string | null {
   if (flags.context !== undefined) return flags.context;
@@ -96,7 +96,7 @@ function contextOf(flags: GlobalFlags, env: Environment): Context | null {
   return name === null || name === LOCAL_CONTEXT ? null : findContext(readContexts(env), name);
 }
 
-/** Exactly one source of the token; the most specific wins, and two flags contradict each other. */
+/** Picks the most specific source of credentials, and rejects conflicting flags. */
 function resolveAuth(flags: GlobalFlags, env: Environment, context: Context | null): Auth | null {
   if (flags.token !== undefined) {
     throw new UsageError(
@@ -126,7 +126,7 @@ function resolveAuth(flags: GlobalFlags, env: Environment, context: Context | nu
 
 type CredentialName = "token" | "tokenFile" | "secretFile" | "password" | "passwordFile";
 
-/** A password comes first: a shell often has an administrator's KV_TOKEN as well. */
+/** Prefers a password, because a shell often has an administrator's KV_TOKEN set as well. */
 function authOf(
   source: Readonly<Partial<Record<CredentialName, string | undefined>>>,
   user: string | undefined,
@@ -144,7 +144,7 @@ function requireUser(user: string | undefined): string {
   return user;
 }
 
-/** Tokens of `kv login`. What renews them isn't loaded before it's needed. */
+/** Returns the credentials saved by `kv login`. The renewal code is loaded on demand. */
 function signedInTo(context: string, env: Environment): Auth {
   return {
     getToken: async () => {
@@ -154,7 +154,7 @@ function signedInTo(context: string, env: Environment): Auth {
   };
 }
 
-/** The secret grants every right, so the short-lived token of a command does, too. */
+/** Signs short-lived tokens with all permissions, which the secret's holder has anyway. */
 function mintedBy(secretFile: string, user: string): Auth {
   return {
     secretFile,
@@ -163,7 +163,7 @@ function mintedBy(secretFile: string, user: string): Auth {
   };
 }
 
-/** @throws UsageError for a certificate without its key */
+/** Resolves the TLS settings. @throws UsageError for a certificate without its key */
 function tlsSettings(flags: GlobalFlags, env: Environment, otherwise: Context): TlsSettings {
   const files = {
     ca: flags.caFile ?? env["KV_CA_FILE"] ?? otherwise.caFile,
@@ -185,7 +185,7 @@ function timeoutOf(flags: GlobalFlags, env: Environment): Partial<ClientLimits> 
   return timeout === undefined ? {} : { timeoutMs: parseMs(timeout, "--timeout") };
 }
 
-/** @throws UsageError naming the flag */
+/** Resolves the client's options. @throws UsageError that names the invalid flag */
 export function clientOptions(flags: GlobalFlags, shell: Environment): KVStoreClientOptions {
   if (flags.reached !== undefined) {
     const { options } = flags.reached;
@@ -194,11 +194,11 @@ export function clientOptions(flags: GlobalFlags, shell: Environment): KVStoreCl
   const context = contextOf(flags, shell);
   const env = environmentFor(flags, shell);
   const endpoints = flags.endpoints ?? env["KV_ENDPOINTS"] ?? context?.endpoints;
-  // A local cluster has this file while it uses TLS.
+  // The local cluster has a ca.pem file only while it uses TLS.
   const caFile = join(dataDir(env), "ca.pem");
   const isLocalWithTls = endpoints === undefined && existsSync(caFile);
   return {
-    // Without a scheme, which depends on the TLS settings.
+    // The default has no scheme, because the TLS settings decide it.
     endpoints: endpoints ?? new URL(DEFAULT_ENDPOINTS).host,
     auth: resolveAuth(flags, env, context),
     limits: {
@@ -209,7 +209,7 @@ export function clientOptions(flags: GlobalFlags, shell: Environment): KVStoreCl
   };
 }
 
-/** The cluster as people know it: its context, and where it is. */
+/** Returns a cluster's name for messages: its context and its endpoints. */
 export function clusterName(flags: GlobalFlags, env: Environment): string {
   if (flags.reached !== undefined) return flags.reached.name;
   const { endpoints } = clientOptions(flags, env);
@@ -217,32 +217,32 @@ export function clusterName(flags: GlobalFlags, env: Environment): string {
   return name === null ? String(endpoints) : `${name} (${endpoints})`;
 }
 
-/** An empty range means every key, and an unset variable of a script must not mean that. */
+/** Rejects an empty argument, so that an unset shell variable can't select every key. */
 export function assertNamed(name: string, text: string | undefined): void {
   if (text === "") throw new UsageError(`${name} is empty (an unset variable?)`);
 }
 
-/** @throws UsageError unless the text is an integer of at least 1 */
+/** Parses a count. @throws UsageError unless the text is an integer of at least 1 */
 export function parseCount(text: string, name: string): number {
   const count = Number(text);
   if (/^\d+$/.test(text) && Number.isSafeInteger(count) && count >= 1) return count;
   throw new UsageError(`${name} must be a whole number of at least 1, got ${JSON.stringify(text)}`);
 }
 
-/** @throws UsageError */
+/** Parses a shard number. @throws UsageError */
 export function parseShard(text: string): number {
   if (/^\d\d?$/.test(text)) return Number(text);
   throw new UsageError(`expected the number of a shard, got ${JSON.stringify(text)}`);
 }
 
-/** `90s`, `15m`, or a number of milliseconds. @throws UsageError */
+/** Parses `90s`, `15m` or a bare number of milliseconds. @throws UsageError */
 export function parseMs(text: string, name: string): number {
   return /^\d+$/.test(text) ? parseCount(text, name) : parseDuration(text, name) * 1_000;
 }
 
 const units: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3_600, d: 86_400 };
 
-/** `90`, `90s`, `15m`, `12h`, `30d` → seconds. @throws UsageError */
+/** Parses `90`, `90s`, `15m`, `12h` or `30d` into seconds. @throws UsageError */
 export function parseDuration(text: string, name: string): number {
   const [, digits = "", unit = "s"] = /^(\d+)([smhd])?$/.exec(text) ?? [];
   const seconds = Number(digits) * (units[unit] ?? 1);
@@ -250,7 +250,7 @@ export function parseDuration(text: string, name: string): number {
   throw new UsageError(`${name} must be like 90s, 15m, 12h or 30d, got ${JSON.stringify(text)}`);
 }
 
-/** Lease IDs are decimal. Keys of locks and etcdctl show them in hexadecimal, so accept both. */
+/** Parses a decimal lease ID, or a hexadecimal one as lock keys and etcdctl show it. */
 export function parseLeaseId(text: string): string {
   const isHexadecimal = /^0x[\da-f]{1,16}$/.test(text) || /^(?=.*[a-f])[\da-f]{1,16}$/.test(text);
   return isHexadecimal ? String(BigInt(`0x${text.replace("0x", "")}`)) : text;

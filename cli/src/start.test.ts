@@ -9,7 +9,7 @@ import { startBackend } from "../../client/testing/http/backend.ts";
 import { bundle } from "../../scripts/bundle.ts";
 import { makeDirectory } from "../testing/cli.ts";
 
-/** Code that a simple request loads. */
+/** Maximum size of the code that `kv get` may load. */
 const GET_BYTES_MAX = 935_000;
 
 const directory = makeDirectory();
@@ -19,7 +19,7 @@ const sizes = new Map(
   Object.entries(outputs).map(([path, output]) => [basename(path), output] as const),
 );
 
-/** Writes down what Node loads, and which of its own modules. */
+/** A script that records which files and built-in modules Node loads. */
 const RECORDER = `
 import { appendFileSync } from "node:fs";
 import { registerHooks } from "node:module";
@@ -55,7 +55,7 @@ async function loadedBy(args: readonly string[], env: NodeJS.ProcessEnv): Promis
   };
 }
 
-test("kv starts without a client, schemas and HTTP", async () => {
+test("kv starts without loading the client, the schemas or HTTP", async () => {
   const { packages, ofNode } = await loadedBy(["--version"], {});
   assert.deepEqual(packages, ["commander"]);
   assert.ok(!ofNode.has("http"));
@@ -70,7 +70,7 @@ test("kv get loads what a request needs, and nothing else", async () => {
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t" };
   const { packages, bytes, ofNode } = await loadedBy(["get", "a"], env);
   assert.deepEqual(node.received, ["GET /v1/kv/a"]);
-  // Of typebox, only what compiled schemas call.
+  // Only the part of typebox that compiled schemas call is loaded.
   assert.deepEqual(packages, ["commander", "eventsource-parser", "typebox", "undici"]);
   const unused = ["child_process", "crypto", "http2", "https", "tls", "zlib"];
   assert.deepEqual(
@@ -85,7 +85,7 @@ test("the bundle loads the YAML library when it prints YAML", async () => {
   assert.ok(packages.includes("yaml"));
 });
 
-test("kv fails if a file takes only a part of its last output", () => {
+test("kv fails if its last write to an output file is only partial", () => {
   writeFileSync(join(directory, "full"), "x".repeat(1022));
   const script = 'ulimit -f 1; exec "$0" dist/kv.js --version >> full';
   const ran = spawnSync("bash", ["-c", script, process.execPath], { cwd: directory, env: {} });

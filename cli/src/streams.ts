@@ -10,21 +10,21 @@ export interface CliStreams {
   readonly stdout: Terminal;
   readonly stderr: Terminal;
   readonly env: Readonly<NodeJS.ProcessEnv>;
-  /** For commands that `kv shell` runs. */
+  /** Set only for commands that `kv shell` runs. */
   readonly shell?: ShellStreams;
 }
 
 export interface ShellStreams {
   /** Fires at Ctrl-C, which ends the command and not the process. */
   readonly stopped: AbortSignal;
-  /** Standard input has the next commands, so the shell asks. null without a terminal. */
+  /** Asks the user a question at the shell's prompt. Null without a terminal. */
   readonly ask: ((question: string) => Promise<string | null>) | null;
 }
 
-/** Standard input is taken up to this: more than any value or batch that a node accepts. */
+/** Maximum size of standard input. It exceeds any value or batch that a node accepts. */
 const STDIN_BYTES_MAX = 67_108_864;
 
-/** Writes and waits until it is taken: a pipe to a slow reader must not grow in memory. */
+/** Writes and waits until the stream has accepted the data, so a slow reader uses no memory. */
 export function write(stream: Writable, data: string | Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     stream.write(data, (error) => {
@@ -34,7 +34,7 @@ export function write(stream: Writable, data: string | Uint8Array): Promise<void
   });
 }
 
-/** @throws RangeError beyond STDIN_BYTES_MAX */
+/** Reads all of standard input. @throws RangeError beyond STDIN_BYTES_MAX */
 export async function readAll(stdin: Readable): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
@@ -49,9 +49,9 @@ export async function readAll(stdin: Readable): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** Lines, one after the other. @throws TypeError for what isn't UTF-8; RangeError for a long one */
+/** Yields input lines. @throws TypeError for invalid UTF-8, RangeError for an overlong line */
 export async function* linesOf(stdin: Readable): AsyncGenerator<string, void, void> {
-  // Else bytes that aren't UTF-8 would become the same character, and different keys one.
+  // Fails on invalid UTF-8, because replacing it would make distinct keys collide.
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let rest = "";
   for await (const chunk of stdin) {

@@ -7,7 +7,7 @@ import { Slot, usableArguments, vary } from "../../client/testing/slots.ts";
 import { exitCodes } from "../src/exit-codes.ts";
 import { kv, makeDirectory } from "./cli.ts";
 
-/** What Node makes of bytes that aren't UTF-8. */
+/** An argument with invalid UTF-8, after Node has replaced the invalid bytes. */
 const NOT_UTF8 = "a\ufffd";
 
 export const unusable: Readonly<Record<Kind, readonly string[]>> = {
@@ -37,7 +37,7 @@ const shard = slot("shard", "0");
 const directory = makeDirectory();
 const file = slot("name", join(directory, "backup"));
 
-/** Usable arguments of each command, after its name. */
+/** Valid arguments for each command, without the command's name. */
 export const commands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   put: [
     [key, value],
@@ -141,7 +141,7 @@ const configEnv = { KV_CONFIG: join(directory, "config/contexts.json") };
 
 const policies = ["--file", slot("name", join(directory, "config/policies.yaml"))];
 
-/** The same for commands that work on files and talk to no node. */
+/** Valid arguments for the commands that work on files and contact no node. */
 export const localCommands: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   token: [
     ["--secret-file", secretFile, "--prefix", key],
@@ -225,7 +225,7 @@ export const toolCommands: Readonly<Record<string, readonly (readonly unknown[])
 /** Declares a test for each command: it rejects invalid arguments and creates no file. */
 export function testLocalCommands(table: typeof localCommands): void {
   for (const [name, calls] of Object.entries(table)) {
-    test(`kv ${name} makes nothing when an argument is unusable`, async () => {
+    test(`kv ${name} creates no file when an argument is invalid`, async () => {
       const before = readdirSync(directory);
       for (const args of calls) {
         const words = [...name.split(" "), ...usableArguments(args).map(String)];

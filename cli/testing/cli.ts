@@ -31,17 +31,17 @@ export interface Ran {
 
 export interface Given {
   readonly isTerminal?: boolean;
-  /** Standard output is a terminal of this width. */
+  /** If set, standard output is a terminal of this width. */
   readonly columns?: number;
   readonly env?: NodeJS.ProcessEnv;
   readonly stdin?: string | Buffer;
   /** Called when the command writes something, before it ends. */
   readonly onOutput?: (text: string) => void;
-  /** Left out: `kv`. */
+  /** The program to run. Defaults to `kv`. */
   readonly run?: typeof runCli;
 }
 
-/** One run of `kv` in this process, with streams and an environment of its own. */
+/** Runs `kv` once in this process, with its own streams and environment. */
 export async function kv(
   args: readonly string[],
   {

@@ -1,4 +1,4 @@
-/** A program called `kubectl` that prints what a test wants, and `kubectl kv` that runs it. */
+/** A fake `kubectl` program with scripted responses, and a way to run `kubectl kv` with it. */
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { runPlugin } from "../src/kubectl/plugin.ts";
@@ -6,17 +6,17 @@ import { type Given, kv, makeDirectory, type Ran } from "./cli.ts";
 
 export interface Response {
   readonly out?: unknown;
-  /** It ends with an error. */
+  /** Makes the fake kubectl fail with this error message. */
   readonly err?: string;
-  /** The first time, it ends with this error. */
+  /** Makes the fake kubectl fail with this error message, but only the first time. */
   readonly firstErr?: string;
-  /** It starts a browser, which outlives the test and could write errors. */
+  /** Makes the fake kubectl start a "browser" that outlives it and keeps standard error open. */
   readonly opensBrowser?: boolean;
-  /** It runs until it's ended. */
+  /** Makes the fake kubectl run until it's killed. */
   readonly stays?: boolean;
 }
 
-/** A shell starts in a fraction of the time that Node takes. */
+/** Builds the fake kubectl as a shell script, which starts much faster than Node. */
 function programFor(responses: readonly (readonly [string, Response])[]): string {
   return `#!/bin/sh
 cd "\${0%/*}"
@@ -28,7 +28,7 @@ esac
 `;
 }
 
-/** As a script that runs the real kubectl, which has a file for as long as it runs. */
+/** Mimics the child of a kubectl wrapper script. A marker file exists for as long as it runs. */
 const STAYING = `(trap 'rm "helper-$$"; exit' TERM; : > "helper-$$"; sleep 1000 & wait)`;
 
 function failOnce(i: number, err: string): string {
@@ -53,7 +53,7 @@ export const store: { readonly metadata: object; readonly status: object } = {
   status: { leader: "store-1", members: [{ name: "store-0" }, { name: "store-1" }] },
 };
 
-/** @param port where the nodes of `store` are */
+/** Returns kubectl's responses for the KVCluster `store`. @param port the port of its nodes */
 export function responsesFor(port: number | string): Record<string, Response> {
   return {
     "get kvclusters.kvcluster.io store": { out: store },
@@ -67,7 +67,7 @@ export interface FakeKubectl {
   readonly plugin: (args: readonly string[], given?: Given) => Promise<Ran>;
   /** The arguments of each `kubectl` that was started. */
   readonly calls: () => readonly string[];
-  /** Processes that haven't ended, and what they have started. */
+  /** Returns the fake kubectl processes that still run, and their children. */
   readonly running: () => readonly (number | string)[];
 }
 

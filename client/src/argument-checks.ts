@@ -1,7 +1,7 @@
 /**
- * Checks what callers pass, before anything is sent. A condition or an end of a range that is
- * undefined or misspelled would vanish from the request, and a careful write would be a blind one.
- * So each method lists its options, and everything else is rejected.
+ * Validates arguments before anything is sent. A condition or a range bound that is undefined or
+ * misspelled would be dropped, which would make a conditional write unconditional. So each method
+ * lists its options, and all others are rejected.
  */
 import { isUint8Array } from "node:util/types";
 import { LEASE_TTL_MS_MAX, LEASE_TTL_MS_MIN } from "@kvcluster/protocol";
@@ -9,7 +9,7 @@ import { KVClientError } from "./errors.ts";
 import type { CallOptions } from "./options.ts";
 import { TIMER_MS_MAX } from "./pause.ts";
 
-/** null when the value can be used, otherwise what it must be. */
+/** Validates a value. Returns null if it's valid, and otherwise what it must be. */
 export type Check = (value: unknown) => string | null;
 
 export type Checks<T> = { readonly [name in Exclude<keyof T, keyof CallOptions>]-?: Check };
@@ -18,7 +18,7 @@ export function invalidArgument(message: string): KVClientError {
   return new KVClientError("INVALID_ARGUMENT", { message });
 }
 
-/** Says what was passed without repeating keys, values or tokens. */
+/** Describes an invalid argument without quoting keys, values or tokens. */
 function describe(value: unknown): string {
   if (typeof value === "string") return value === "" ? '""' : "a string";
   if (typeof value === "object" && value !== null) return "an object";
@@ -35,7 +35,7 @@ function ruleOf(expected: string, isValid: (value: unknown) => boolean): Check {
   return (value) => (isValid(value) ? null : expected);
 }
 
-/** Half of a character, as `slice` leaves it, has no UTF-8: different keys would become one. */
+/** Rejects lone surrogates, which have no UTF-8 encoding, so distinct keys would collide. */
 export const bytesRule: Check = ruleOf(
   "a Uint8Array or a string without half characters (lone surrogates)",
   (value) => (typeof value === "string" ? value.isWellFormed() : isUint8Array(value)),
@@ -75,7 +75,7 @@ export const objectRule: Check = ruleOf(
   (value) => typeof value === "object" && value !== null && !Array.isArray(value),
 );
 
-/** Rejects fields that aren't listed, and listed ones that are present but unusable. */
+/** Rejects unknown fields, and known fields that have invalid values. */
 export function checkFields(
   what: string,
   fields: object,
@@ -92,7 +92,7 @@ export function checkFields(
   }
 }
 
-/** Leaving these out can't change what a call does, so `undefined` means the same. */
+/** Checks of the common options. They may be `undefined`, because omitting them is harmless. */
 const callChecks: Checks<object> & Record<keyof CallOptions, Check> = {
   signal: ruleOf("an AbortSignal", (value) => value === undefined || value instanceof AbortSignal),
   timeoutMs: ruleOf(
@@ -101,7 +101,7 @@ const callChecks: Checks<object> & Record<keyof CallOptions, Check> = {
   ),
 };
 
-/** Checks all options of a method. @returns those that concern every call */
+/** Validates all options of a method. @returns the options that all calls have in common */
 export function callOptionsOf<T extends CallOptions>(options: T, checks: Checks<T>): CallOptions {
   checkFields("the options", options, { ...checks, ...callChecks });
   const { signal, timeoutMs } = options;

@@ -1,4 +1,4 @@
-/** Every method with every kind of unusable argument: nothing may be sent. */
+/** Calls every method with every kind of invalid argument, and checks that nothing is sent. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { startBackend } from "../testing/http/backend.ts";
@@ -15,7 +15,7 @@ const notNumbers = [undefined, null, "", "3", {}, Number.NaN, -1, 1.5, Infinity,
 
 const unusable = {
   key: [undefined, "", new Uint8Array(0), ...notBytes],
-  /** May be empty: a value, or an end of a list. */
+  /** Invalid values for bytes that may be empty, such as a value or a bound of a list. */
   bytes: [undefined, ...notBytes],
   revision: [0, ...notNumbers],
   /** For compareAndSet, null means that the key doesn't exist. */
@@ -65,7 +65,7 @@ const leaseCalls = [
   ["7", call],
 ];
 
-/** Usable arguments of each method. Conditions that exclude each other need a call each. */
+/** Valid arguments for each method. Mutually exclusive conditions get separate calls. */
 const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   get: [
     [key, options],
@@ -195,10 +195,10 @@ const methods: Readonly<Record<string, readonly (readonly unknown[])[]>> = {
   "leases.list": onlyOptions,
 };
 
-/** They send nothing. */
+/** The client's members that send no request. */
 const withoutRequests = ["constructor", "endpoints", "abort", "close"];
 
-test("the table below has every method of the client", () => {
+test("the table of valid arguments covers every method of the client", () => {
   const names = [
     ...Object.getOwnPropertyNames(KVStoreClient.prototype),
     ...Object.getOwnPropertyNames(ClusterAdmin.prototype).map((name) => `admin.${name}`),
@@ -218,7 +218,7 @@ async function invoke(client: KVStoreClient, name: string, args: readonly unknow
 }
 
 for (const [name, calls] of Object.entries(methods)) {
-  test(`${name} sends nothing when an argument is unusable`, async () => {
+  test(`${name} sends nothing when an argument is invalid`, async () => {
     const node = await startBackend("a");
     const client = new KVStoreClient({
       endpoints: node.url,
@@ -230,7 +230,7 @@ for (const [name, calls] of Object.entries(methods)) {
     const requests = (): number => node.received.length + node.checks;
     for (const args of calls) {
       const before = requests();
-      // The backend's response is none of KVCluster's: only whether it was asked matters.
+      // The fake backend's responses are invalid, so only check that it got a request.
       await invoke(client, name, usableArguments(args)).catch(() => null);
       assert.equal(requests(), before + 1, "the usable arguments are usable");
       const none = isEveryArgumentOptional ? [] : [{ title: "no arguments", args: [] }];

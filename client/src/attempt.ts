@@ -1,6 +1,6 @@
 /**
- * What one attempt means: for repeating it, for the endpoint's stats, and for the caller's error.
- * Pure. The rule for writes: only a response that says so, or not a byte sent, proves "no effect".
+ * Interprets one attempt for the retry policy, the endpoint's stats and the caller's error. Pure. A
+ * write counts as having no effect only if a response says so, or if no byte was sent.
  */
 import { concernsNode, errorInfo, isErrorCode, type Problem } from "@kvcluster/protocol";
 import { KVClientError, ResponseTooLargeError, UnknownOutcomeError } from "./errors.ts";
@@ -15,7 +15,7 @@ export interface AttemptView {
   readonly outcome: ExchangeOutcome;
 }
 
-/** Why waiting ended, when it was not the node that ended it. */
+/** The reasons on the client's side for which an attempt may have ended. */
 export interface Endings {
   readonly isCaller: boolean;
   readonly isClosed: boolean;
@@ -33,32 +33,32 @@ export function classify(view: AttemptView, accept: readonly number[]): AttemptF
   const { response } = view.outcome;
   const problem = decodeProblem(response);
   if (response.status < 300) return null;
-  // A page of another server's isn't about a key.
+  // A 404 without a problem document comes from another server, so it doesn't mean "no such key".
   const isOurs = response.status !== 404 || problem !== null;
   if (isOurs && accept.includes(response.status)) return null;
-  return problem === null ? classifyStranger(response) : classifyProblem(problem, response);
+  return problem === null ? classifyForeign(response) : classifyProblem(problem, response);
 }
 
 function classifyProblem(problem: Problem, response: HttpResponse): AttemptFailure {
   if (problem.outcome === "unknown") return { type: "broken" };
   if (!problem.retryable) {
-    // INTERNAL: "A write may or may not have taken effect", whether or not it is said again.
+    // After a server error such as INTERNAL, a write may or may not have taken effect.
     return { type: problem.status >= 500 && !isWithoutEffect(problem) ? "broken" : "final" };
   }
   return { type: "rejected", retryAfterMs: retryAfterMs(response) };
 }
 
-/** Codes of the 5xx range, not retryable, of which the table says that nothing was written. */
+/** Reports whether a non-retryable 5xx error guarantees that nothing was written. */
 function isWithoutEffect(problem: Problem): boolean {
   return problem.code === "VALUE_UNREADABLE";
 }
 
-/** A response without a problem document: some proxy's. Of its 5xx nothing certain is known. */
-function classifyStranger(response: HttpResponse): AttemptFailure {
+/** Classifies a proxy's response, which has no problem document. A 5xx leaves the outcome open. */
+function classifyForeign(response: HttpResponse): AttemptFailure {
   return { type: response.status >= 500 ? "broken" : "final" };
 }
 
-/** Retry-After in milliseconds; its date form is not used by any node and is ignored. */
+/** Returns Retry-After in milliseconds. Ignores the date form, which no node uses. */
 function retryAfterMs(response: HttpResponse): number | null {
   const text = response.headers["retry-after"];
   return typeof text === "string" && /^\d{1,6}$/.test(text) ? Number(text) * 1_000 : null;
@@ -69,7 +69,7 @@ export function wasOnlyQueued({ outcome }: AttemptView): boolean {
   return outcome.type === "failed" && outcome.error instanceof QueuedTooLongError;
 }
 
-/** What the attempt says about the endpoint. */
+/** Converts a failed attempt to the outcome that is recorded for its endpoint. */
 export function describeFailure(view: AttemptView, endings: Endings): AttemptOutcome {
   const { outcome } = view;
   if (outcome.type === "failed") {
@@ -88,7 +88,7 @@ export function describeFailure(view: AttemptView, endings: Endings): AttemptOut
     : { type: "abandoned" };
 }
 
-/** An AggregateError of undici ("happy eyeballs") has no message of its own. */
+/** Describes an error, even undici's AggregateError ("happy eyeballs"), which has no message. */
 export function describeError(error: Error): string {
   const code = "code" in error && typeof error.code === "string" ? error.code : "";
   if (error.message !== "") return error.message;
@@ -100,19 +100,19 @@ export interface FailedCall {
   readonly verdict: RetryVerdict;
   readonly failure: AttemptFailure;
   readonly signals: Endings;
-  /** Why the attempt before failed, if there was one. */
+  /** The error of the previous attempt, if there was one. */
   readonly earlier?: KVClientError | null;
 }
 
 const PATH_SHOWN_CHARACTERS = 120;
 
-/** A call in messages. Its key may have 4096 bytes, and three times as many characters. */
+/** Describes a call for error messages. It shortens the key, which may have 4096 bytes. */
 export function describeCall({ method, path }: AttemptView["call"]): string {
   const isLong = path.length > PATH_SHOWN_CHARACTERS;
   return `${method} ${isLong ? `${path.slice(0, PATH_SHOWN_CHARACTERS)}…` : path}`;
 }
 
-/** The error that the caller sees. */
+/** Converts a failed call to the error that the caller sees. */
 export function toError(failed: FailedCall): KVClientError {
   const { view, verdict } = failed;
   const attempted = `${describeCall(view.call)} at ${view.endpoint}`;
@@ -124,7 +124,7 @@ export function toError(failed: FailedCall): KVClientError {
     });
   }
   if (view.outcome.type === "response")
-    return respondToError(attempted, view, view.outcome.response);
+    return responseError(attempted, view, view.outcome.response);
   return connectionError(attempted, failed, view.outcome.error);
 }
 
@@ -150,7 +150,7 @@ function describe(view: AttemptView): string {
     : `${problem.code}: ${problem.detail}`;
 }
 
-function respondToError(
+function responseError(
   attempted: string,
   view: AttemptView,
   response: HttpResponse,
@@ -171,7 +171,7 @@ function connectionError(attempted: string, failed: FailedCall, error: Error): K
   if (error instanceof ResponseTooLargeError)
     return new KVClientError("RESPONSE_TOO_LARGE", details);
   if (signals.isDeadline) {
-    // This attempt may only have had a millisecond.
+    // Includes the previous error, because the last attempt may have had only a millisecond.
     const message = details.message + (earlier === null ? "" : `; before that: ${earlier.message}`);
     return new KVClientError("DEADLINE_EXCEEDED", { ...details, message, retryable: true });
   }

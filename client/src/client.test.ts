@@ -6,14 +6,14 @@ import { breakOff, failure, open, putResponse } from "../testing/client.ts";
 import { type Backend, reject, startBackend, until } from "../testing/http/backend.ts";
 import { UnknownOutcomeError } from "./errors.ts";
 
-/** An address at which nothing listens. */
+/** Returns an address at which nothing listens. */
 async function deadEndpoint(): Promise<string> {
   const backend = await startBackend("dead");
   await backend.kill();
   return backend.url;
 }
 
-test("a write that was rejected without effect is repeated, at another node first", async () => {
+test("a write that was rejected without effect is retried, preferably on another node", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   a.behaviour = reject("SHUTTING_DOWN");
   b.behaviour = putResponse;
@@ -23,7 +23,7 @@ test("a write that was rejected without effect is repeated, at another node firs
   assert.ok(a.received.length < 10, "a node that rejects is left alone for a while");
 });
 
-test("a single node that rejects is asked again, until it serves", async () => {
+test("a single node that rejects a request is retried until it succeeds", async () => {
   const node = await startBackend("a");
   let rejections = 3;
   node.behaviour = (request, response, body) => {
@@ -34,7 +34,7 @@ test("a single node that rejects is asked again, until it serves", async () => {
   assert.equal(node.received.length, 4);
 });
 
-test("the number of attempts is bounded, and the error says what the node said", async () => {
+test("the number of attempts is limited, and the error has the node's message", async () => {
   const node = await startBackend("a");
   node.behaviour = reject("OVERLOADED");
   const error = await failure(open([node], { limits: { attemptsMax: 3 } }).set("k", "v"));
@@ -43,7 +43,7 @@ test("the number of attempts is bounded, and the error says what the node said",
   assert.equal(node.received.length, 3);
 });
 
-test("the retry budget bounds repetition over all calls", async () => {
+test("the retry budget limits retries across all calls", async () => {
   const node = await startBackend("a");
   node.behaviour = reject("OVERLOADED");
   const client = open([node], { limits: { retryBudgetMax: 2, retryBudgetRatio: 0 } });
@@ -110,7 +110,7 @@ test("slow lists and lease grants, which keep a node busy, need the retry budget
   assert.ok(node.received.length <= 2);
 });
 
-test("a refused connection costs neither reads nor writes when another node lives", async () => {
+test("a refused connection fails no request while another node is up", async () => {
   const node = await startBackend("a");
   node.behaviour = putResponse;
   const client = open([await deadEndpoint(), node]);
@@ -118,7 +118,7 @@ test("a refused connection costs neither reads nor writes when another node live
   assert.equal(node.received.length, 10);
 });
 
-test("nothing listens anywhere: UNREACHABLE, and nothing was sent", async () => {
+test("a call fails with UNREACHABLE if no endpoint is listening", async () => {
   const client = open([await deadEndpoint()], { limits: { attemptsMax: 2 } });
   const error = await failure(client.set("k", "v"));
   assert.deepEqual([error.code, error.retryable], ["UNREACHABLE", true]);
@@ -142,7 +142,7 @@ test("a read is repeated after a broken connection and after any 5xx", async () 
   }
 });
 
-test("a node that does not respond to a read is given up for another", async () => {
+test("a read is retried on another node if the first doesn't respond", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   a.behaviour = () => {};
   b.behaviour = reject("KEY_NOT_FOUND", { status: 404, retryable: false });
@@ -151,7 +151,7 @@ test("a node that does not respond to a read is given up for another", async () 
   assert.ok(a.received.length <= 1, "asked once at most, then left alone");
 });
 
-test("a rejection that is final is thrown as it is, without another attempt", async () => {
+test("a non-retryable error is thrown unchanged, without another attempt", async () => {
   const node = await startBackend("a");
   const client = open([node]);
   for (const [code, status] of [
@@ -199,7 +199,7 @@ test("the deadline ends a call; the outcome of a write that was sent is unknown"
   );
 });
 
-test("the deadline between two attempts reports why the last one failed", async () => {
+test("a deadline that expires between two attempts reports the last attempt's error", async () => {
   const node = await startBackend("a");
   node.behaviour = reject("NO_LEADER");
   const limits = { backoffBaseMs: 4_000, backoffMaxMs: 4_000 };
@@ -207,7 +207,7 @@ test("the deadline between two attempts reports why the last one failed", async 
   assert.equal(error.code, "NO_LEADER");
 });
 
-test("a caller's signal ends a call; before it is sent nothing was changed", async () => {
+test("a caller's signal aborts a call, which has no effect if it wasn't sent yet", async () => {
   const node = await startBackend("a");
   node.behaviour = () => {};
   const client = open([node]);
@@ -225,7 +225,7 @@ test("a caller's signal ends a call; before it is sent nothing was changed", asy
   assert.ok((await write) instanceof UnknownOutcomeError);
 });
 
-test("closing ends what is under way and rejects what comes later", async () => {
+test("closing the client fails pending calls and rejects later ones", async () => {
   const node = await startBackend("a");
   node.behaviour = () => {};
   const client = open([node]);
@@ -246,7 +246,7 @@ test("calls beyond the limit are rejected at once", async () => {
   await first;
 });
 
-test("a response longer than the limit is cut off", async () => {
+test("a response that exceeds the size limit is aborted", async () => {
   const node = await startBackend("a");
   node.behaviour = (_request, response) => response.end(Buffer.alloc(2_000));
   const error = await failure(open([node], { limits: { responseBytesMax: 1_000 } }).get("k"));
@@ -254,7 +254,7 @@ test("a response longer than the limit is cut off", async () => {
   assert.equal(node.received.length, 1);
 });
 
-test("responses that aren't KVCluster's are BAD_RESPONSE", async () => {
+test("a response that doesn't come from a KVCluster fails with BAD_RESPONSE", async () => {
   const node = await startBackend("a");
   const client = open([node]);
   node.behaviour = (_request, response) => response.end("<html>");
@@ -305,7 +305,7 @@ test("writes go to the leader once it is known, and to the next one when it move
   }
 });
 
-test("endpoints and limits that are none are rejected by name", () => {
+test("invalid endpoints and limits are rejected with an error that names them", () => {
   for (const endpoint of ["ftp://h:1", "http://h:1/path", "http://u:p@h:1", ""]) {
     assert.throws(() => open([endpoint]), /not an endpoint/, endpoint);
   }
@@ -321,7 +321,7 @@ test("with TLS settings, no token is ever sent in plain text", () => {
   assert.equal(endpoint?.url, "https://h:1");
 });
 
-test("a file without CAs doesn't mean the public ones", () => {
+test("a CA file without certificates doesn't fall back to the public CAs", () => {
   assert.throws(() => open(["h:1"], { tls: { ca: "" } }), /tls\.ca contains no certificate/);
 });
 

@@ -359,7 +359,7 @@ export class KVStoreClient implements AsyncDisposable {
    * }
    */
   watch(options: WatchOptions = {}): AsyncGenerator<RevisionChanges, void, void> {
-    // Watches hold their connections, and must not keep requests waiting for one.
+    // Watches get their own connection pool, so that they can't starve other requests.
     this.#watchAgent ??= this.#createAgent({
       ...connectionSettings(this.#limits),
       connectionsPerEndpointMax: WATCHES_PER_ENDPOINT_MAX,
@@ -618,7 +618,7 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   #post(path: string, body: Uint8Array, options: CallOptions): Promise<HttpResponse> {
-    // Compacting twice does no harm, and is rejected with a key.
+    // Compaction is safe to repeat, and the node rejects an idempotency key for it.
     const kind = path === "/v1/compact" ? "write" : "idempotentWrite";
     const call = { kind, method: "POST", path, headers: jsonHeaders, body } as const;
     return this.#requester.send(call, options);

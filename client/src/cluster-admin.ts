@@ -71,11 +71,11 @@ function memberPath(member: MemberRef): string {
 
 /** Selects access rules. Without a field, all rules are selected. */
 export interface AccessQuestion {
-  /** Only rules that allow this verb. `read` and `write` need a `key`. */
+  /** Selects only the rules that allow this verb. `read` and `write` need a `key`. */
   readonly verb?: Verb;
   /** The key to which the verb applies. */
   readonly key?: Bytes;
-  /** Only those that match a token with these claims, such as `{ iss, sub }`. */
+  /** Selects only the rules that match a token with these claims, such as `{ iss, sub }`. */
   readonly as?: Claims;
 }
 

@@ -52,7 +52,7 @@ test("a call that is rejected with a rotated token is sent again with the new on
   assert.deepEqual(seen, ["Bearer old", "Bearer newer"]);
 });
 
-test("a token that stays rejected is reported after one more try", async () => {
+test("a token that is rejected again after one retry fails the call", async () => {
   const file = join(makeDirectory(), "token");
   writeFileSync(file, "bad");
   const backend = await startBackend("a");
@@ -63,7 +63,7 @@ test("a token that stays rejected is reported after one more try", async () => {
   assert.equal(backend.received.length, 2);
 });
 
-test("a given token that is rejected is not tried again", async () => {
+test("a fixed token isn't retried after it's rejected", async () => {
   const backend = await startBackend("a");
   backend.behaviour = reject("TOKEN_INVALID", { status: 401, retryable: false });
   const client = new KVStoreClient({ endpoints: backend.url, auth: { token: "t" } });
@@ -72,7 +72,7 @@ test("a given token that is rejected is not tried again", async () => {
   assert.equal(backend.received.length, 1);
 });
 
-test("from a secret a short-lived token for the user is made, and kept until it ages", async () => {
+test("a short-lived token is minted from a secret, and reused until it nears expiry", async () => {
   const file = join(makeDirectory(), "secret");
   const secret = "0123456789abcdef0123456789abcdef";
   writeFileSync(file, `${secret}\n`);
@@ -86,7 +86,7 @@ test("from a secret a short-lived token for the user is made, and kept until it 
   assert.equal(await source.token(), token);
 });
 
-test("a secret is what stands in its file without the final line break", async () => {
+test("a secret is its file's content without the final line break", async () => {
   const file = join(makeDirectory(), "secret");
   for (const end of ["", "\n", "\r\n"]) {
     writeFileSync(file, `${"s".repeat(32)}${end}`);
@@ -94,7 +94,7 @@ test("a secret is what stands in its file without the final line break", async (
   }
 });
 
-test("missing, empty, torn and short files are reported, without their content", async () => {
+test("missing, empty, partly written and short credential files are reported without their content", async () => {
   const directory = makeDirectory();
   const file = join(directory, "file");
   await assert.rejects(createTokenSource({ tokenFile: file }).token(), isCredentials);
@@ -109,7 +109,7 @@ test("missing, empty, torn and short files are reported, without their content",
   assert.throws(() => createTokenSource({ token: "" }), isCredentials);
 });
 
-test("a secret held in memory makes the same tokens", async () => {
+test("tokens can also be minted from a secret in memory", async () => {
   const secret = Buffer.from("0123456789abcdef0123456789abcdef");
   const source = createTokenSource({ secret, user: "operator" });
   const token = await source.token();
@@ -118,7 +118,7 @@ test("a secret held in memory makes the same tokens", async () => {
   assert.equal(await source.token(), token);
 });
 
-test("a token that somebody gives may be another one once it has been good", async (t) => {
+test("a rejected token from getToken is requested again, unless it's new", async (t) => {
   t.mock.timers.enable({ apis: ["Date"] });
   const source = createTokenSource({ getToken: () => Promise.resolve("given") });
   assert.equal(await source.token(), "given");

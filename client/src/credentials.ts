@@ -11,53 +11,53 @@ import type { MintOptions } from "./token.ts";
 /** The source of the bearer token that every request carries. */
 export type Auth =
   | { readonly token: string }
-  /** Called for each request, so it should cache the token. */
+  /** A function that provides the token. It's called for each request, so it should cache. */
   | { readonly getToken: () => Promise<string> }
-  /** Read again when it changes. */
+  /** A file with the token. It's read again when it changes. */
   | { readonly tokenFile: string }
   /** The client logs in as this user, and again before its token expires. */
   | { readonly user: string; readonly password: string }
-  /** The same. The file is read for each login, so the password can be rotated. */
+  /** A login with a password file. It's read for each login, so the password can be rotated. */
   | { readonly user: string; readonly passwordFile: string }
   /** Short-lived tokens are made from the HS256 secret and renewed. */
   | {
       readonly secretFile: string;
       /** The `sub` of the tokens; policies may give it grants. */
       readonly user: string;
-      /** The `kv` claim; left out, the user has what the policies give. */
+      /** The tokens' `kv` claim. If omitted, the user has only what the policies grant. */
       readonly grants?: KvClaim;
       readonly issuer?: string;
       readonly audience?: string;
     }
-  /** The same, with a secret in memory. */
+  /** Short-lived tokens are signed with an HS256 secret that is held in memory. */
   | { readonly secret: Uint8Array; readonly user: string; readonly grants?: KvClaim };
 
 export interface TokenSource {
   /**
-   * null: send no token.
+   * Returns the token for a request, or null to send none.
    * @param signal stops waiting for a login
    * @throws KVClientError CREDENTIALS, ABORTED, or the error of a login
    */
   token(signal?: AbortSignal): Promise<string | null>;
-  /** The token was rejected: drop what is kept. False when another try gives the same token. */
+  /** Discards a rejected token. Returns false if a retry would use the same token. */
   renew(): boolean;
 }
 
-/** A file is not looked at more often than this. */
+/** Minimum time between two checks of a credential file for changes. */
 const FILE_CHECK_INTERVAL_MS = 1_000;
 const MINTED_TOKEN_TTL_SECONDS = 600;
-/** A minted token is replaced when so much of its life is left, well beyond any clock skew. */
+/** A minted token is replaced this long before it expires, well beyond any clock skew. */
 const MINTED_TOKEN_RENEW_MS = 120_000;
-/** A token that is rejected so soon wasn't good before, and there is no other yet. */
+/** If a token is rejected within this time of its first use, no newer one is expected. */
 const NEW_TOKEN_MS = 60_000;
 const SECRET_BYTES_MIN = 32;
 
-/** A login is repeated after this part of its token's lifetime. */
+/** The fraction of a token's lifetime after which the client logs in again. */
 const LOGIN_RENEW_RATIO = 0.8;
 
 type LogIn = (request: LoginRequest) => Promise<LoginResponse>;
 
-/** @param logIn required for a password @throws KVClientError CREDENTIALS */
+/** Creates a token source. @param logIn needed for passwords @throws KVClientError CREDENTIALS */
 export function createTokenSource(auth: Auth | null, logIn?: LogIn): TokenSource {
   if (auth === null) return { token: () => Promise.resolve(null), renew: () => false };
   if ("token" in auth) {
@@ -72,7 +72,7 @@ export function createTokenSource(auth: Auth | null, logIn?: LogIn): TokenSource
   return "tokenFile" in auth ? new FileTokenSource(auth.tokenFile) : new MintedTokenSource(auth);
 }
 
-/** A header value must be one line of visible characters. */
+/** Checks that a token is a valid header value: one line of visible characters. */
 function checkToken(text: string, what: string): string {
   const token = text.trim();
   if (/^[\x21-\x7e]+$/.test(token)) return token;
@@ -116,7 +116,7 @@ class FileTokenSource implements TokenSource {
       return this.#token;
     }
     try {
-      // Kubernetes swaps a symbolic link: the inode changes, size and time need not.
+      // Kubernetes swaps a symbolic link, which changes the inode but maybe not the size or time.
       const { ino, mtimeMs, size } = await stat(this.#path);
       const seen = `${ino} ${mtimeMs} ${size}`;
       if (this.#token === null || seen !== this.#seen) {
@@ -208,7 +208,7 @@ class MintedTokenSource implements TokenSource {
     if (this.#minted !== null && performance.now() < this.#minted.renewAtMs) {
       return this.#minted.token;
     }
-    // Most clients are given a token, and never need what signs one.
+    // Imported on demand, because most clients are given a token and never sign one.
     const { mintToken } = await import("./token.ts");
     const token = mintToken(await mintOptions(this.#auth));
     const lifeMs = MINTED_TOKEN_TTL_SECONDS * 1_000;
@@ -240,8 +240,8 @@ async function mintOptions(auth: MintAuth): Promise<MintOptions> {
 }
 
 /**
- * The HS256 secret of a file, without one final line break, as the node reads it.
- * @throws KVClientError CREDENTIALS when it is missing or too short
+ * Reads an HS256 secret from a file, without one final line break, as the node does.
+ * @throws KVClientError CREDENTIALS if it's missing or too short
  */
 export async function readSecret(path: string): Promise<Uint8Array> {
   let secret: Uint8Array;

@@ -1,13 +1,13 @@
-/** Bytes as text and as base64. Loads nothing: `kv` needs it before it needs a client. */
+/** Converts bytes to text and base64. It has no imports, so that `kv` can load it early. */
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-/** Text when the bytes are UTF-8, else null. */
+/** Decodes bytes as UTF-8, or returns null if they aren't valid UTF-8. */
 export function textOf(bytes: Uint8Array): string | null {
   try {
     return decoder.decode(bytes);
   } catch {
-    // Not UTF-8: that is the response.
+    // The bytes aren't valid UTF-8.
     return null;
   }
 }

@@ -15,14 +15,14 @@ export function toBytes(data: Bytes, name = "the value"): Uint8Array {
   return typeof data === "string" ? encoder.encode(data) : data;
 }
 
-/** The node checks the key's length. @throws INVALID_KEY if the key is empty. */
+/** Converts a key to bytes. The node checks its length. @throws INVALID_KEY if it's empty. */
 export function toKey(key: Bytes): Uint8Array {
   const bytes = toBytes(key, "the key");
   if (bytes.byteLength > 0) return bytes;
   throw new KVClientError("INVALID_KEY", { message: "an empty key" });
 }
 
-/** A key in the form of the protocol's JSON documents. */
+/** Converts a key to the form that the protocol's JSON documents use. */
 export function toJsonKey(key: Bytes): JsonKey {
   const bytes = toKey(key);
   const text = textOf(bytes);

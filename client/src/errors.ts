@@ -1,7 +1,7 @@
 /** The client's errors. Their codes are the protocol's, and a few that arise in the client. */
 import type { ErrorCode, Problem } from "@kvcluster/protocol";
 
-/** Thrown instead of filling the memory with a response. */
+/** Thrown when a response exceeds the size limit, so that it can't exhaust the memory. */
 export class ResponseTooLargeError extends Error {
   override readonly name = "ResponseTooLargeError";
 }

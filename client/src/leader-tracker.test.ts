@@ -1,4 +1,4 @@
-/** Which node gets the writes while leaders freeze and come back. */
+/** Tests which node gets the writes while leaders freeze and recover. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { type Backend, startBackend, until } from "../testing/http/backend.ts";

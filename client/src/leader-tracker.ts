@@ -1,7 +1,7 @@
 /**
- * Learns who leads, from the nodes' own /readyz, while there are writes and a choice of endpoints.
- * It has no timer: it refreshes on demand, when its knowledge is old. A request never waits for
- * it. Nodes that don't respond or aren't ready get no requests while others are.
+ * Finds the leader through the nodes' /readyz, for a client that writes and has several endpoints.
+ * It refreshes on demand instead of on a timer, and no request waits for it. Nodes that are
+ * unresponsive or unready get no requests while others are ready.
  */
 import type { Dispatcher } from "undici";
 import { type ProbeOutcome, probeReadiness } from "./http/probe.ts";
@@ -12,10 +12,10 @@ export interface LeaderTrackerSettings {
   readonly probeTimeoutMs: number;
 }
 
-/** After a failure the leader is looked for again, but not more often than this. */
+/** Minimum time between two leader lookups that failures trigger. */
 const SUSPECT_REFRESH_MS = 250;
 
-/** An attempt without a response for so long triggers a refresh. Its node may be frozen. */
+/** An attempt that takes this long triggers a leader lookup, as its node may be frozen. */
 export const SLOW_ATTEMPT_MS = 500;
 
 export class LeaderTracker {
@@ -33,12 +33,12 @@ export class LeaderTracker {
     this.#settings = settings;
   }
 
-  /** Whether nodes are left out that may be back by now. */
+  /** Whether any nodes are excluded as unhealthy. They may have recovered since. */
   get hasLeftOut(): boolean {
     return this.#leftOut.size > 0;
   }
 
-  /** An attempt failed or takes long, or its node is about to stop: leadership may have moved. */
+  /** Notes that the leader may have changed: an attempt failed or is slow, or a node stops. */
   suspect(): void {
     this.#isSuspect = true;
   }
@@ -69,7 +69,7 @@ export class LeaderTracker {
   async #probe(url: string): Promise<ProbedEndpoint> {
     const responded = this.#responded(url);
     const outcome = await probeReadiness(this.#dispatcher, url, this.#settings.probeTimeoutMs);
-    // Requests may leave no connection to a busy node for the probe.
+    // A probe of a busy node may find no free connection, so other responses prove that it's up.
     const isBusy = outcome.type === "unreachable" && this.#responded(url) !== responded;
     if (outcome.type !== "ready" && !isBusy) {
       const isSilent = outcome.type === "unreachable";
@@ -96,8 +96,8 @@ export interface ProbedEndpoint {
 }
 
 /**
- * The endpoints of the leaders: one, or one for each shard. A node that says "I lead" is believed
- * first: endpoints may differ from the addresses that members announce (a port-forward, a Service).
+ * Returns the leaders' endpoints: one, or one per shard. A node's own claim to lead comes first, as
+ * endpoints may differ from the addresses that members announce (a port-forward, a Service).
  */
 export function leadersAmong(probed: readonly ProbedEndpoint[]): readonly string[] {
   const selfDeclared = probed.filter(

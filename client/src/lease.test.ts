@@ -7,7 +7,7 @@ import type { Lease } from "./lease.ts";
 
 const TTL_MS = 1000;
 
-/** A process that is held up for so long doesn't lose its lease. */
+/** A TTL that is long enough for the lease to survive a pause of the test process. */
 const LONG_TTL_MS = 6000;
 
 function grants(ttlMs: number): Behaviour {
@@ -47,7 +47,7 @@ test("a lease is renewed until it's revoked", async () => {
   await client.close();
 });
 
-test("a lease is renewed after a quarter of its time", async () => {
+test("a lease is renewed after a quarter of its TTL", async () => {
   const { node, client } = await open(4_000);
   // The backend has installed the loop clock, so this doesn't depend on the machine's speed.
   const grantedMs = performance.now();
@@ -58,7 +58,7 @@ test("a lease is renewed after a quarter of its time", async () => {
   client.abort();
 });
 
-test("a lease outlasts a grant that has taken most of its time", async () => {
+test("a lease survives even if the response to its grant took most of its TTL", async () => {
   const node = await startBackend("a");
   node.behaviour = (...exchange) => {
     node.behaviour = grants(4_000);

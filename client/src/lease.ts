@@ -1,6 +1,6 @@
 /**
- * Leases: one that renews itself, and calls by ID. A lease ends for its owner before it can expire
- * in the store, because the remaining time counts from when a renewal was sent.
+ * Self-renewing leases, and lease calls by ID. The owner considers a lease lost before it can
+ * expire in the store, because it counts the TTL from when a renewal was sent.
  */
 
 import type { DeleteResponse, LeaseRenewal, LeaseSummary } from "@kvcluster/protocol";
@@ -114,13 +114,13 @@ export interface LeaseOptions extends CallOptions {
 
 export const leaseChecks: Checks<LeaseOptions> = { ttlMs: ttlRule };
 
-/** Leaves room for two failed leaders before the lease expires. */
+/** Renewals per TTL. Four leave room for two leader failures before the lease expires. */
 const RENEWALS_PER_TTL = 4;
 /** Pause between renewals that fail. */
 const RETRY_MS = 100;
-/** The longest time that Node's timers take. */
+/** The longest delay that Node's timers support. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-/** Time to revoke a lease that its caller doesn't wait for any more. */
+/** Time limit for revoking a lease whose grant the caller has aborted. */
 const ABANDON_TIMEOUT_MS = 2_000;
 
 /** A lease that renews itself. `client.lease` creates it, and `await using` revokes it. */
@@ -141,7 +141,7 @@ export class Lease implements AsyncDisposable {
     this.ttlMs = ttlMs;
     this.#endsAtMs = endsAtMs;
     this.#watchEnd();
-    // It never throws: what goes wrong for too long ends the lease.
+    // The renewal loop never throws. If renewals fail for too long, it ends the lease.
     void this.#renewAll();
   }
 
@@ -237,13 +237,13 @@ export class Lease implements AsyncDisposable {
   }
 }
 
-/** @returns 404 when the lease was gone already, maybe by an earlier attempt */
+/** Revokes a lease. @returns 404 if it was already gone, perhaps through an earlier attempt */
 export async function revokeLease(
   requester: Requester,
   id: string,
   options: CallOptions,
 ): Promise<HttpResponse> {
-  // One that is gone already is what was asked for, so this can be repeated.
+  // Revoking is idempotent, so it's retried like a read.
   const call = { kind: "read", method: "DELETE", path: `/v1/leases/${id}`, accept: [404] } as const;
   return await requester.send(call, options);
 }
@@ -251,18 +251,18 @@ export async function revokeLease(
 /** The client picks the ID, so that it can retry the grant or revoke it without a response. */
 function newLeaseId(): string {
   const [id = 0n] = crypto.getRandomValues(new BigUint64Array(1));
-  // Positive for etcd's clients too, whose IDs are signed.
+  // Keeps the ID positive for etcd's clients, whose IDs are signed.
   return String((id >> 1n) | 1n);
 }
 
 export interface GrantedLease {
   readonly id: string;
   readonly ttlMs: number;
-  /** In the clock of `performance.now`. */
+  /** When the lease ends, on the clock of `performance.now`. */
   readonly endsAtMs: number;
 }
 
-/** @throws KVClientError */
+/** Grants a lease under an ID that the client picks. @throws KVClientError */
 export async function grantLease(
   requester: Requester,
   options: LeaseOptions,
@@ -279,9 +279,9 @@ export async function grantLease(
     return { ...decodeLeaseSummary(response), endsAtMs };
   } catch (error) {
     const code = error instanceof KVClientError ? error.code : "";
-    // It's the one of an earlier attempt that had no response.
+    // An earlier attempt, whose response was lost, has created the lease.
     if (code === "LEASE_EXISTS") return { id, ttlMs, endsAtMs };
-    // If this fails too, the lease ends by itself.
+    // Revokes the lease in case it was created. If that fails too, it expires.
     if (code === "ABORTED") {
       await revokeLease(requester, id, { timeoutMs: ABANDON_TIMEOUT_MS }).catch(() => undefined);
     }

@@ -31,7 +31,7 @@ export interface ClientLimits {
    * `readAttemptTimeoutMs` don't count.
    */
   readonly retryBudgetMax: number;
-  /** Retries that each call adds to that budget. */
+  /** Retries that each call adds to the retry budget. */
   readonly retryBudgetRatio: number;
   /** Maximum concurrent calls. More are rejected with OVERLOADED. */
   readonly callsMax: number;
@@ -45,7 +45,7 @@ export interface ClientLimits {
   readonly responseBytesMax: number;
   /** How often a writing client with several endpoints checks which one is the leader. */
   readonly leaderRefreshMs: number;
-  /** Time limit for one such check. */
+  /** Time limit for one check of which endpoint is the leader. */
   readonly probeTimeoutMs: number;
 }
 
@@ -109,7 +109,7 @@ export function parseEndpoints(
 }
 
 /**
- * Without any CA, Node would trust the public ones.
+ * Rejects a `ca` without certificates, because Node would then trust the public CAs.
  * @throws KVClientError INVALID_ARGUMENT
  */
 export function checkTls(tls: TlsSettings = {}): TlsSettings {
@@ -119,12 +119,12 @@ export function checkTls(tls: TlsSettings = {}): TlsSettings {
   });
 }
 
-/** @throws KVClientError INVALID_ARGUMENT naming the limit */
+/** Applies defaults to the limits. @throws KVClientError INVALID_ARGUMENT naming a bad one */
 export function resolveLimits(given: Partial<ClientLimits>): ClientLimits {
   const limits = { ...defaultClientLimits, ...given };
   for (const [name, value] of Object.entries(limits)) {
     const max = name.endsWith("Ms") ? TIMER_MS_MAX : Number.MAX_SAFE_INTEGER;
-    // No deadline at all is written as Infinity, and no call takes 24 days.
+    // Infinity means no deadline, and so does any timeout beyond Node's limit of 24 days.
     const isEndless = name === "timeoutMs" && value > max;
     if (isEndless || (value >= 0 && value <= max)) continue;
     throw new KVClientError("INVALID_ARGUMENT", {
@@ -135,7 +135,7 @@ export function resolveLimits(given: Partial<ClientLimits>): ClientLimits {
 }
 
 export function connectionSettings(limits: ClientLimits): ConnectionSettings {
-  // The call's own deadline ends every wait, so the agent's timeouts are only a second line.
+  // The call's own deadline ends every wait, so the agent's timeouts are only a backstop.
   const longestMs = Math.max(limits.timeoutMs, defaultClientLimits.timeoutMs) * 12;
   const lastResortMs = Math.min(Math.ceil(longestMs), TIMER_MS_MAX);
   return {

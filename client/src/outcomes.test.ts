@@ -58,7 +58,7 @@ test("a write is repeated with the same idempotency key until its outcome is kno
   }
 });
 
-test("a write is not repeated when the cluster may have forgotten the first attempt", async () => {
+test("a write isn't retried once the cluster may have forgotten its idempotency key", async () => {
   const node = await startBackend("a");
   const heldMs = 50;
   node.behaviour = (request) => void setTimeout(() => breakOff(request), heldMs);
@@ -67,7 +67,7 @@ test("a write is not repeated when the cluster may have forgotten the first atte
   assert.equal(node.received.length, 1);
 });
 
-test("only what the store holds settles a write that may have taken effect", async () => {
+test("after a lost response, only an error about the stored data makes a write's outcome known", async () => {
   const node = await startBackend("a");
   const client = open([node], { limits: { attemptsMax: 3 } });
   const after = async (behaviour: Behaviour): Promise<KVClientError> => {
@@ -83,14 +83,14 @@ test("only what the store holds settles a write that may have taken effect", asy
     reject("NO_LEADER"),
     reject("FORBIDDEN", { status: 403, retryable: false }),
     reject("REVISION_COMPACTED", { status: 410, retryable: false }),
-    // No other client has the key: a proxy has changed one of the copies.
+    // Idempotency keys are random, so this error means that a proxy has altered an attempt.
     reject("IDEMPOTENCY_KEY_REUSED", { status: 422, retryable: false }),
   ]) {
     assert.ok((await after(rejection)) instanceof UnknownOutcomeError);
   }
 });
 
-test("a token that is gone after a write was sent doesn't settle it", async (t) => {
+test("a write's outcome stays unknown if the credentials disappear after it was sent", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kv-token-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const secretFile = join(directory, "secret");
@@ -99,7 +99,7 @@ test("a token that is gone after a write was sent doesn't settle it", async (t) 
   const client = open([node], { auth: { secretFile, user: "u" } });
   node.behaviour = (request, response, body) => {
     rmSync(secretFile, { force: true });
-    // The first response has the client make a new token.
+    // The first response makes the client mint a new token.
     const isFirst = node.received.length === 1;
     if (isFirst) breakOff(request);
     else reject("TOKEN_EXPIRED", { status: 401, retryable: false })(request, response, body);
@@ -122,7 +122,7 @@ test("a write without an idempotency key is never repeated after an unknown outc
   }
 });
 
-test("responses that leave the outcome of a write open are UnknownOutcomeError too", async () => {
+test("inconclusive responses to a write cause an UnknownOutcomeError", async () => {
   const node = await startBackend("a");
   const client = open([node], { limits: { attemptsMax: 1 } });
   const html = (status: number) => (_request: IncomingMessage, response: ServerResponse) => {

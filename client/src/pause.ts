@@ -1,4 +1,4 @@
-/** 24 days, the longest timer of Node. A longer one would fire at once. */
+/** The longest delay of a Node timer, about 24 days. A longer one would fire at once. */
 export const TIMER_MS_MAX = 2_147_483_647;
 
 /** Waits for a time, or until the signal is aborted. Never rejects: callers check the signal. */

@@ -1,7 +1,7 @@
 /**
- * Carries one call out: picks an endpoint, sends, and repeats only what is safe, within a deadline,
- * a number of attempts and a retry budget. A write that got no response is retried only
- * with an idempotency key, so that it takes effect once.
+ * Executes one call: picks an endpoint, sends the request, and retries what is safe to retry,
+ * within a deadline, an attempt limit and a retry budget. A write that got no response is retried
+ * only with an idempotency key, so that it takes effect once.
  */
 import { randomUUID } from "node:crypto";
 import {
@@ -37,13 +37,13 @@ export interface Call {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | null;
-  /** A read of which the leader knows most. Writes prefer the leader anyway. */
+  /** Whether a read should go to the leader, which knows the most. Writes always prefer it. */
   readonly prefersLeader?: boolean;
-  /** A read of one key, which costs a node little however long it takes. */
+  /** Whether the call reads one key, which costs a node little however long it takes. */
   readonly isPointRead?: boolean;
-  /** A login has no token. Other calls wait for it, so `callsMax` doesn't apply. */
+  /** Whether the call is a login, which needs no token and is exempt from `callsMax`. */
   readonly isLogin?: boolean;
-  /** Statuses beyond 2xx that aren't errors: 304, 404 of a key. */
+  /** Statuses other than 2xx that aren't errors, such as 304, or 404 for a missing key. */
   readonly accept?: readonly number[];
 }
 
@@ -55,14 +55,14 @@ export interface RequesterParts {
   readonly limits: ClientLimits;
 }
 
-/** What one call knows of itself while it runs. */
+/** The state of one call across its attempts. */
 interface CallState {
   readonly call: Call;
-  /** The same for each attempt of an idempotent write; null: it has none. */
+  /** The idempotency key that all attempts of a write share, or null if it has none. */
   readonly idempotencyKey: string | null;
-  /** An attempt was sent, and may have taken effect. */
+  /** Whether an attempt was sent and may have taken effect. */
   isUncertain: boolean;
-  /** The first attempt, in monotonic ms. */
+  /** When the first attempt started, in milliseconds on a monotonic clock. */
   readonly startedMs: number;
   readonly signal: AbortSignal;
   readonly callerSignal: AbortSignal | undefined;
@@ -70,7 +70,7 @@ interface CallState {
   readonly tried: Set<string>;
   attempts: number;
   hasRenewedToken: boolean;
-  /** Why the attempt before was not good enough. */
+  /** The error of the previous attempt. */
   lastError: KVClientError | null;
 }
 
@@ -78,7 +78,7 @@ type Step =
   | { readonly type: "response"; readonly response: HttpResponse }
   | { readonly type: "again"; readonly afterMs: number };
 
-/** No further attempt of a write begins so shortly before the deadline. */
+/** A write isn't retried if less than this time is left before its deadline. */
 const LAST_WRITE_MS = 20;
 
 export class Requester {
@@ -93,14 +93,14 @@ export class Requester {
     this.#budget = new RetryBudget(parts.limits);
   }
 
-  /** Calls under way. */
+  /** The number of pending calls. */
   get calls(): number {
     return this.#calls;
   }
 
   /**
-   * The start of the cluster's ID, from the last response with an ETag: revisions that the caller
-   * has are from there. null before the first one.
+   * The first characters of the cluster ID, from the last response with an ETag, or null before
+   * that. The revisions that the caller holds belong to this cluster.
    */
   get clusterId(): string | null {
     return this.#clusterId;
@@ -148,7 +148,7 @@ export class Requester {
     return this.#closing.signal;
   }
 
-  /** Fails every call under way, and every later one. */
+  /** Fails all pending and future calls. */
   close(): void {
     this.#closing.abort(closedError());
   }
@@ -158,7 +158,7 @@ export class Requester {
       const step = await this.#attempt(state);
       if (step.type === "response") return step.response;
       await pause(step.afterMs, state.signal);
-      // Nothing is under way now and nothing had an effect: the failure before says why.
+      // If the call ends between two attempts, its error is based on the last failure.
       if (state.signal.aborted || isTooLate(state)) throw this.#endedBetweenAttempts(state);
     }
   }
@@ -172,7 +172,7 @@ export class Requester {
     return state.lastError ?? new KVClientError("DEADLINE_EXCEEDED", { message, retryable: true });
   }
 
-  /** One attempt: a response, or the permission to try again, or the call's error is thrown. */
+  /** Makes one attempt. Returns a response or a decision to retry, or throws the call's error. */
   async #attempt(state: CallState): Promise<Step> {
     const { picker, leader, limits } = this.#parts;
     const { call, tried } = state;
@@ -210,7 +210,7 @@ export class Requester {
     return { type: "again", afterMs: this.#pauseBefore(state, failure) };
   }
 
-  /** @throws KVClientError CREDENTIALS, or that the outcome of an earlier attempt is unknown */
+  /** Gets a token. @throws KVClientError CREDENTIALS, or an earlier attempt's unknown outcome */
   async #tokenFor(state: CallState): Promise<string | null> {
     const { call, signal, isUncertain, lastError } = state;
     if (call.isLogin === true) return null;
@@ -252,7 +252,7 @@ export class Requester {
       body: call.body ?? null,
       responseBytesMax: limits.responseBytesMax,
       signal: AbortSignal.any([state.signal, attempt.signal]),
-      // A large value on a slow line takes its time, but it keeps coming.
+      // Progress restarts the attempt's timer, so a large value on a slow link doesn't time out.
       onProgress: () => {
         timer?.refresh();
         clearInterval(slow);
@@ -278,7 +278,7 @@ export class Requester {
     };
   }
 
-  /** A token that was rejected once may have been replaced in its file: 401 changed nothing. */
+  /** Whether to retry a 401, which changed nothing, with a token that may have been rotated. */
   #mayRenewToken(state: CallState, view: AttemptView): boolean {
     if (state.call.isLogin === true) return false;
     const isRejected = view.outcome.type === "response" && view.outcome.response.status === 401;
@@ -288,7 +288,7 @@ export class Requester {
     return true;
   }
 
-  /** None when another endpoint is untried: only retries on the same endpoint need a pause. */
+  /** Returns the pause before a retry. There is none if another endpoint is still untried. */
   #pauseBefore(state: CallState, failure: { readonly type: string }): number {
     const { picker, limits } = this.#parts;
     const retryAfterMs =
@@ -302,7 +302,7 @@ export class Requester {
   }
 }
 
-/** A node that is about to stop says so. A write on a new connection there could be lost. */
+/** Detects a node that is about to stop, where a write on a new connection could be lost. */
 function endsConnection({ outcome }: AttemptView): boolean {
   return outcome.type === "response" && outcome.response.headers.connection === "close";
 }
@@ -317,26 +317,26 @@ function responded(view: AttemptView): Step {
   return { type: "response", response: view.outcome.response };
 }
 
-/** A write that's cut off in its last moment may have taken effect: better not to begin it. */
+/** Whether the deadline is too close to start a write, whose outcome would then be unknown. */
 function isTooLate({ call, deadlineMs, isUncertain }: CallState): boolean {
   return call.kind !== "read" && !isUncertain && deadlineMs - performance.now() < LAST_WRITE_MS;
 }
 
-/** What idempotent writes are to a cluster that doesn't support keys yet. */
+/** Returns a call's kind for the retry policy. Without a key, a write isn't idempotent. */
 function kindOf({ call, idempotencyKey }: CallState): RequestKind {
   return call.kind === "idempotentWrite" && idempotencyKey === null ? "write" : call.kind;
 }
 
-/** Responses to a copy of a write that took effect. */
+/** Error codes that a retry can get even though an earlier attempt took effect. */
 const copyCodes: ReadonlySet<string> = new Set<ErrorCode>([
   "REVISION_COMPACTED",
-  // Keys are random, so it's this write that had the key: a proxy has changed one of the copies.
+  // Idempotency keys are random, so this means that a proxy has altered one of the attempts.
   "IDEMPOTENCY_KEY_REUSED",
 ]);
 
 /**
- * Whether a rejection is what the write came to, whichever attempt the cluster saw first: those for
- * reasons in the data are remembered with the key.
+ * Reports whether a rejection is the write's final outcome, whichever attempt arrived first. The
+ * cluster stores rejections that depend on the data with the idempotency key.
  */
 function isSettled({ outcome }: AttemptView): boolean {
   if (outcome.type !== "response") return false;
@@ -344,7 +344,7 @@ function isSettled({ outcome }: AttemptView): boolean {
   return concernsData(code) && !copyCodes.has(code);
 }
 
-/** The node gives up a little earlier than this client, so that its precise error arrives. */
+/** Returns the node's deadline, a little before the client's, so its precise error arrives. */
 export function nodeTimeoutMs(attemptMs: number): number {
   const nodeMs = Math.max(1, Math.floor(attemptMs - Math.min(250, attemptMs / 10)));
   return Math.min(nodeMs, defaultLimits.requestDeadlineMaxMs);

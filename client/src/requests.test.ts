@@ -5,7 +5,7 @@ import { KVStoreClient } from "./client.ts";
 import { textOf } from "./encoding.ts";
 import { batchBody, conditionHeaders, deletePath, keyPath, listPath } from "./requests.ts";
 
-test("keys of any bytes are written in paths and queries", () => {
+test("keys with arbitrary bytes are encoded in paths and queries", () => {
   assert.equal(keyPath("users/ann e?#%"), "/v1/kv/users/ann%20e%3F%23%25");
   assert.equal(keyPath(new Uint8Array([0, 0xff, 0x2f])), "/v1/kv/%00%FF/");
   assert.equal(keyPath("a/../b"), "/v1/kv/a%2F..%2Fb");
@@ -14,7 +14,7 @@ test("keys of any bytes are written in paths and queries", () => {
   assert.equal(deletePath({ all: true }), "/v1/kv?all=true");
 });
 
-test("conditions become the headers of RFC 9110", () => {
+test("write conditions are sent as the conditional headers of RFC 9110", () => {
   assert.deepEqual(conditionHeaders({ ifRevision: 5 }, null), { "if-match": '"5"' });
   const ifMatch = { "if-match": '"1a2b3c4d-5"' };
   assert.deepEqual(conditionHeaders({ ifRevision: 5 }, "1a2b3c4d"), ifMatch);
@@ -23,7 +23,7 @@ test("conditions become the headers of RFC 9110", () => {
   assert.deepEqual(conditionHeaders({}, "1a2b3c4d"), {});
 });
 
-test("a revision is only valid in the cluster from which the client has it", async () => {
+test("a revision condition applies only to the cluster from which the client got the revision", async () => {
   const backend = await startBackend("a");
   const client = new KVStoreClient({ endpoints: backend.url });
   after(() => client.close());
@@ -51,7 +51,7 @@ test("a revision is only valid in the cluster from which the client has it", asy
   assert.deepEqual(conditions, ['"3"', '"3"', a, a, b]);
 });
 
-test("a page asks for no more than is still wanted, and not for more than a page may have", () => {
+test("a page requests no more keys than remain of the limit, or than the page size allows", () => {
   const limitOf = (path: string): string | null =>
     new URLSearchParams(path.split("?")[1]).get("limit");
   assert.equal(limitOf(listPath({}, null, Number.POSITIVE_INFINITY)), "1000");
@@ -71,11 +71,11 @@ test("a page asks for no more than is still wanted, and not for more than a page
     keysOnly: "true",
     continue: "a+b/=",
   });
-  // The node rejects it together with the token, which has it.
+  // Only the first page names the revision. The node rejects it together with a continue token.
   assert.equal(listPath({ revision: 8 }, null, 1), "/v1/kv?prefix=&revision=8&limit=1");
 });
 
-test("a page of a tree names its delimiter", () => {
+test("a list with a delimiter sends it in the query", () => {
   const path = listPath({ prefix: "a/", delimiter: "/" }, null, 7);
   assert.equal(path, "/v1/kv?prefix=a%2F&delimiter=%2F&limit=7");
 });

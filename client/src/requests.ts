@@ -1,4 +1,4 @@
-/** How each call is written as an HTTP request: paths, queries, headers and bodies. Pure. */
+/** Encodes each call as an HTTP request: its path, query, headers and body. Pure. */
 import {
   type BatchOperation,
   defaultLimits,
@@ -44,11 +44,11 @@ export interface GetOptions extends ReadOptions {}
 
 /** Options of `set`. At most one condition is allowed, and only one of `lease` and `ttlMs`. */
 export interface SetOptions extends CallOptions {
-  /** Only if the key's modRevision is this. */
+  /** Writes only if the key's `modRevision` equals this. */
   readonly ifRevision?: number;
-  /** Only if the key does not exist. */
+  /** Writes only if the key doesn't exist. */
   readonly ifAbsent?: boolean;
-  /** Only if the key exists. */
+  /** Writes only if the key exists. */
   readonly ifExists?: boolean;
   /**
    * The ID of a lease to attach the key to, or "kept" to keep its lease. By default it has none.
@@ -77,9 +77,9 @@ export const setChecks: Checks<SetOptions> = {
 
 /** Options of `delete`. At most one condition is allowed. */
 export interface DeleteOptions extends CallOptions {
-  /** Only if the key's modRevision is this. */
+  /** Deletes only if the key's `modRevision` equals this. */
   readonly ifRevision?: number;
-  /** Only if the key exists. */
+  /** Deletes only if the key exists. Otherwise the call fails. */
   readonly ifExists?: boolean;
 }
 
@@ -91,16 +91,16 @@ export const deleteChecks: Checks<DeleteOptions> = {
 /** The keys with a prefix, or those with start ≤ key < end. Without any field, all keys. */
 export interface KeyRange {
   readonly prefix?: Bytes;
-  /** Inclusive. */
+  /** The first key of the range, inclusive. */
   readonly start?: Bytes;
-  /** Exclusive. */
+  /** The end of the range, exclusive. */
   readonly end?: Bytes;
 }
 
 /** The range of `deleteRange`. Unlike for a list, it has no default and no open end. */
 export type RangeToDelete =
   | { readonly prefix: Bytes }
-  /** start ≤ key < end. */
+  /** The keys with start ≤ key < end. */
   | { readonly start: Bytes; readonly end: Bytes }
   /** Every key of the store. */
   | { readonly all: true };
@@ -123,7 +123,7 @@ export interface ListOptions extends ReadOptions, KeyRange {
   readonly limit?: number;
   /** Keys per request: 1,000 by default and at most. */
   readonly pageSize?: number;
-  /** Omits the values. */
+  /** Returns only the keys, without their values. */
   readonly keysOnly?: boolean;
   /** Sets each page's `count` to the number of keys from that page on. */
   readonly count?: boolean;
@@ -153,7 +153,7 @@ export type BatchItem =
 
 export const jsonHeaders: Readonly<Record<string, string>> = { "content-type": "application/json" };
 
-/** @throws KVClientError INVALID_ARGUMENT for undefined and NaN, which JSON would drop or change */
+/** Encodes JSON. @throws KVClientError INVALID_ARGUMENT for undefined and NaN, which it lacks */
 export function jsonBody(document: object): Uint8Array {
   const text = JSON.stringify(document, (name, value: unknown) => {
     if (value !== undefined && !(typeof value === "number" && !Number.isFinite(value))) {
@@ -169,8 +169,8 @@ export function keyPath(key: Bytes): string {
 }
 
 /**
- * @param clusterId of the cluster that `ifRevision` is from, null when it isn't known
- * @throws KVClientError INVALID_ARGUMENT when conditions contradict each other
+ * Builds a write's condition headers. @param clusterId the cluster of `ifRevision`, or null
+ * @throws KVClientError INVALID_ARGUMENT if conditions contradict each other
  */
 export function conditionHeaders(
   options: SetOptions,
@@ -186,7 +186,7 @@ export function conditionHeaders(
   return ifExists ? { "if-match": "*" } : {};
 }
 
-/** Of a write. */
+/** Returns the query string for a write's `lease` or `ttlMs` option. */
 export function leaseQuery({ lease, ttlMs }: SetOptions): string {
   if (lease !== undefined && ttlMs !== undefined) {
     throw invalidArgument("lease and ttlMs exclude each other");
@@ -194,7 +194,7 @@ export function leaseQuery({ lease, ttlMs }: SetOptions): string {
   return queryOf({ lease: lease ?? null, ttl: ttlMs === undefined ? null : String(ttlMs) });
 }
 
-/** `?…` or nothing. Values are already encoded. */
+/** Builds a query string from encoded values. It's empty if there are no parameters. */
 function queryOf(parameters: Readonly<Record<string, string | null>>): string {
   const present = Object.entries(parameters).flatMap(([name, value]) =>
     value === null ? [] : [`${name}=${value}`],
@@ -215,7 +215,7 @@ export function readQuery(options: ReadOptions): string {
   return queryOf(readParameters(options));
 }
 
-/** @throws KVClientError INVALID_ARGUMENT when a prefix and a range are given */
+/** Encodes a range. @throws KVClientError INVALID_ARGUMENT if it has both a prefix and bounds */
 function rangeParameters(range: KeyRange): Record<string, string | null> {
   const { prefix, start, end } = range;
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {
@@ -227,7 +227,7 @@ function rangeParameters(range: KeyRange): Record<string, string | null> {
   return { prefix: isAll ? "" : encode(prefix), start: encode(start), end: encode(end) };
 }
 
-/** @throws KVClientError unless the range is named completely */
+/** Returns the path that deletes a range. @throws KVClientError if the range is incomplete */
 export function deletePath(range: RangeToDelete): string {
   const names = Object.keys(Object(range)).sort().join();
   if (names !== "prefix" && names !== "end,start" && names !== "all") {
@@ -251,7 +251,7 @@ function allRule(value: unknown): string | null {
   return value === true ? null : "true";
 }
 
-/** One page. `next` continues the page before; `remaining` is what the caller still wants. */
+/** Returns the path of one page. `next` is the continue token, `remaining` the limit left. */
 export function listPath(options: ListOptions, next: string | null, remaining: number): string {
   const pageSize = Math.min(
     options.pageSize ?? defaultLimits.pageItemsMax,
@@ -262,7 +262,7 @@ export function listPath(options: ListOptions, next: string | null, remaining: n
     ...rangeParameters(options),
     delimiter: options.delimiter === undefined ? null : encodeKeyQuery(toBytes(options.delimiter)),
     ...readParameters(options),
-    // The token of the page before has the revision.
+    // The continue token already contains the revision, so later pages omit it.
     ...(next === null ? {} : { revision: null }),
     limit: String(pageSize),
     keysOnly: options.keysOnly === true ? "true" : null,

@@ -5,7 +5,7 @@ import type { Call } from "./requester.ts";
 
 /** Options of a call about the members or the leader. Each shard has its own. */
 export interface ShardOptions extends CallOptions {
-  /** Set it in a sharded store. By default, the call is about the shard of any endpoint. */
+  /** The shard that the call is about. By default, it's the shard of the node that responds. */
   readonly shard?: number;
 }
 

@@ -1,4 +1,4 @@
-/** Slow responses, and the deadlines that allow them. */
+/** Tests slow responses and the deadlines that apply to them. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { type Backend, startBackend } from "../testing/http/backend.ts";
@@ -12,7 +12,7 @@ function open(nodes: readonly Backend[], limits: Partial<ClientLimits> = {}): KV
   return client;
 }
 
-test("a value that takes longer than an attempt may wait arrives if it keeps coming", async () => {
+test("a large value may take longer than the attempt timeout if its bytes keep arriving", async () => {
   const node = await startBackend("a");
   const pieces = 30;
   node.behaviour = (_request, response) => {
@@ -30,7 +30,7 @@ test("a value that takes longer than an attempt may wait arrives if it keeps com
   assert.equal(node.received.length, 1);
 });
 
-test("a node that stops in the middle of a value is given up for another", async () => {
+test("a read is retried on another node if the first stalls in the middle of a value", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   for (const node of [a, b]) {
     node.behaviour = (_request, response) => {
@@ -57,7 +57,7 @@ test("a deadline beyond the longest timer doesn't expire at once", async () => {
   assert.throws(() => open([node], tooLong), /limits.probeTimeoutMs must be a number from 0 to/);
 });
 
-test("an attempt that the deadline cuts short doesn't hide why the one before failed", async () => {
+test("an attempt that the deadline cuts short doesn't hide the previous attempt's error", async () => {
   const node = await startBackend("a");
   node.behaviour = (_request, response) => {
     if (node.received.length === 1) response.writeHead(502).end();

@@ -85,7 +85,7 @@ test("a stale backup doesn't fall back to a member that has fewer writes", async
   assert.equal((await failure(sourceOf(nodes, "stale"))).code, "STALENESS_EXCEEDED");
 });
 
-test("two saves to one name each leave a whole backup", async () => {
+test("two concurrent saves to one file name each leave a complete backup", async () => {
   const directory = makeDirectory();
   const path = join(directory, "backup");
   const [slow, fast] = [backupOf("the slow save's data"), backupOf("fast")];

@@ -1,4 +1,4 @@
-/** A backup as a stream. Other endpoints are tried until it begins, but never after that. */
+/** Streams a backup. Other endpoints are tried until the stream begins, but never after that. */
 import { Readable } from "node:stream";
 import { crc32 } from "node:zlib";
 import { BACKUP_END_BYTES, concernsNode, headers, isBackupEnd } from "@kvcluster/protocol";
@@ -12,19 +12,22 @@ import type { CallOptions, ClientLimits } from "./options.ts";
 import type { Picked, Picker } from "./picking/picker.ts";
 import { nodeTimeoutMs } from "./requester.ts";
 
-/** Passes the bytes of a backup on and fails unless it is complete and undamaged. */
+/** Returns the error for a backup that is incomplete or damaged. */
 function incomplete(why: string, cause?: unknown): KVClientError {
   const message = `the backup is incomplete or damaged and can't be used: ${why}`;
   return new KVClientError("CONNECTION_BROKEN", { message, retryable: true, cause });
 }
 
-/** @throws KVClientError CONNECTION_BROKEN, possibly only after the last byte */
+/**
+ * Passes a backup's bytes through, and verifies that it's complete and undamaged.
+ * @throws KVClientError CONNECTION_BROKEN, possibly only after the last byte
+ */
 export async function* checkBackup(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<Uint8Array, void> {
   let bytes = 0;
   let crc = 0;
-  /** The latest bytes. They may be the file's end, which the totals don't include. */
+  /** The last bytes received. They may be the file's trailer, which its totals don't cover. */
   let latest: Uint8Array = new Uint8Array(0);
   try {
     for await (const chunk of chunks) {
@@ -44,7 +47,7 @@ export async function* checkBackup(
 
 /** A backup, with its position in the log and the name of the node that sends it. */
 export interface SnapshotStream {
-  /** Ends only if the backup is complete; otherwise the stream fails. */
+  /** The backup's bytes. The stream ends only if the backup is complete, and otherwise fails. */
   readonly body: Readable;
   readonly index: number;
   readonly term: number;
@@ -88,8 +91,8 @@ export async function openSnapshot(
     const picked = picker.pick({ preferLeader: false, avoid });
     tried.add(picked.url);
     const endpointsLeft = order.length - tried.size;
-    // An equal share, so that an endpoint that never responds leaves time for the others. A stale
-    // backup waits for the most advanced member, because the others may have less.
+    // Each endpoint gets an equal share of the time, so a silent one can't use it all up. A stale
+    // backup waits for the most advanced member, because the others may lack writes.
     const shares = isStale ? 1 : endpointsLeft + 1;
     const attemptMs = Math.max(1, Math.floor((deadlineMs - performance.now()) / shares));
     try {
@@ -103,12 +106,12 @@ export async function openSnapshot(
 
 function isWorthAnotherEndpoint(error: unknown): boolean {
   if (!(error instanceof KVClientError)) return false;
-  // This member has writes that it can't include. A backup from another would silently lack them.
+  // The member has writes that it can't include, and another member's backup would lack them.
   if (error.code === "STALENESS_EXCEEDED") return false;
   return error.retryable || concernsNode(error.code) || (error.status ?? 0) >= 500;
 }
 
-/** The endpoints that are members of a cluster, the most up-to-date log first (Raft §5.4.1). */
+/** Returns the endpoints that are cluster members, most up-to-date log first (Raft §5.4.1). */
 async function rankByLog(agent: Agent, request: SnapshotRequest): Promise<readonly string[]> {
   const { picker, token, limits, signal } = request;
   if (picker.urls.length === 1) return [];

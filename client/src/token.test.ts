@@ -13,7 +13,7 @@ function rejected(message: RegExp) {
     error instanceof KVClientError && error.code === "CREDENTIALS" && message.test(error.message);
 }
 
-test("a token says who, for whom, until when and what it grants", () => {
+test("a token has a subject, an audience, an expiry time and its grants", () => {
   const grants = [{ prefix: "app/", verbs: ["read", "write"] as const }];
   const token = mintToken({ ...options, grants, keyId: "k1" });
   const { header, payload } = jwt.verify(token, secret, {
@@ -29,14 +29,14 @@ test("a token says who, for whom, until when and what it grants", () => {
   assert.equal((payload.exp ?? 0) - (payload.iat ?? 0), 60);
 });
 
-test("issuer and audience can be others, and a token may grant nothing itself", () => {
+test("a token can have a custom issuer and audience, and no grants of its own", () => {
   const token = mintToken({ ...options, issuer: "me", audience: "you" });
   const payload = jwt.verify(token, secret, { algorithms: ["HS256"] });
   assert.ok(typeof payload === "object");
   assert.deepEqual([payload.iss, payload.aud, "kv" in payload], ["me", "you", false]);
 });
 
-test("what no node would take is not minted", () => {
+test("a token that no node would accept isn't minted", () => {
   const mint = (change: Partial<MintOptions>) => () => mintToken({ ...options, ...change });
   assert.throws(mint({ secret: randomBytes(31) }), rejected(/31 bytes/));
   assert.throws(mint({ subject: "" }), rejected(/subject/));

@@ -1,35 +1,35 @@
 /**
- * Mints tokens from the HS256 secret of a cluster. A holder of that secret can grant anything, so
- * what is minted here is short-lived and no wider than asked for. Knows no files.
+ * Mints tokens from a cluster's HS256 secret. Whoever has the secret can grant anything, so the
+ * tokens are short-lived and grant only what was requested. It reads no files.
  */
 import { createSecretKey } from "node:crypto";
 import { type KvClaim, verbs } from "@kvcluster/protocol";
 import jwt from "jsonwebtoken";
 import { KVClientError } from "./errors.ts";
 
-/** What the nodes of a cluster expect unless they are configured otherwise. */
+/** The issuer and audience that nodes expect by default. */
 const DEFAULT_NAME = "kvcluster";
 
 const SECRET_BYTES_MIN = 32;
 const TTL_SECONDS_MAX = 366 * 24 * 3600;
 const GRANTS_MAX = 64;
-/** Many proxies reject a longer one. */
+/** Maximum length of a token. Many proxies reject longer headers. */
 const TOKEN_CHARS_MAX = 8192;
 
 export interface MintOptions {
   /** The bytes of the secret file without its final line break; at least 32. */
   readonly secret: Uint8Array;
-  /** `sub`: who the token stands for. */
+  /** The `sub` claim: the user that the token identifies. */
   readonly subject: string;
-  /** How long it is valid from now, 1 second to 366 days. */
+  /** How long the token is valid from now: 1 second to 366 days. */
   readonly ttlSeconds: number;
-  /** The `kv` claim; left out, the token has what the nodes' policies give its subject. */
+  /** The `kv` claim. If omitted, the token has what the nodes' policies grant its subject. */
   readonly grants?: KvClaim;
-  /** `iss`, "kvcluster" unless given. */
+  /** The `iss` claim. Defaults to "kvcluster". */
   readonly issuer?: string;
-  /** `aud`, "kvcluster" unless given. */
+  /** The `aud` claim. Defaults to "kvcluster". */
   readonly audience?: string;
-  /** `kid`, for nodes that have several keys of one issuer. */
+  /** The `kid` header, for nodes that have several keys of one issuer. */
   readonly keyId?: string;
 }
 
@@ -59,8 +59,8 @@ function findProblem(options: MintOptions): string | null {
 }
 
 /**
- * A compact JWT, signed with HS256.
- * @throws KVClientError CREDENTIALS when no node would take the token
+ * Returns a compact JWT, signed with HS256.
+ * @throws KVClientError CREDENTIALS if no node would accept the token
  */
 export function mintToken(options: MintOptions): string {
   const problem = findProblem(options);

@@ -40,7 +40,7 @@ export type TransactionCondition = KeyOrRange &
     | { readonly version: Expected<number> }
     | { readonly createRevision: Expected<number> }
     | { readonly modRevision: Expected<number> }
-    /** False for a key that doesn't exist. */
+    /** Compares the value. The comparison is false for a key that doesn't exist. */
     | { readonly value: Expected<Bytes> }
   );
 
@@ -59,9 +59,9 @@ export type TransactionOperation =
 /** Conditions and two branches. A branch may change each key only once. */
 export interface Transaction {
   readonly if?: readonly TransactionCondition[];
-  /** Runs if all conditions hold. */
+  /** The operations that run if all conditions hold. */
   readonly do?: readonly TransactionOperation[];
-  /** Runs otherwise. */
+  /** The operations that run if any condition doesn't hold. */
   readonly else?: readonly TransactionOperation[];
 }
 
@@ -69,13 +69,13 @@ export interface Transaction {
 export type TransactionOperationResult =
   | { readonly type: "put"; readonly previous: Entry | null }
   | { readonly type: "delete"; readonly deleted: number; readonly previous: readonly Entry[] }
-  /** `more`: the limit has left keys out. */
+  /** The result of a get. `more` is true if the limit has left keys out. */
   | { readonly type: "get"; readonly entries: readonly Entry[]; readonly more: boolean }
   | ({ readonly type: "txn" } & TransactionBranchResult);
 
 /** Which branch ran, and its results. */
 export interface TransactionBranchResult {
-  /** All conditions held. */
+  /** Whether all conditions held. */
   readonly succeeded: boolean;
   /** One result for each operation of the branch that ran. */
   readonly results: readonly TransactionOperationResult[];
@@ -104,7 +104,7 @@ function toRange(what: string, fields: object): JsonRange {
   throw invalidArgument(`${what} needs a key, a prefix, or start and end; got ${given.join(", ")}`);
 }
 
-/** Unlike a key, the edge of a range may be empty. */
+/** Encodes a bound of a range for JSON. Unlike a key, it may be empty. */
 function toJsonBytes(bytes: Bytes): ReturnType<typeof toJsonKey> {
   return toBytes(bytes).byteLength === 0 ? { key: "" } : toJsonKey(bytes);
 }
@@ -202,7 +202,7 @@ function toStep(operation: TransactionOperation): TransactionStep {
   }
 }
 
-/** @throws KVClientError INVALID_ARGUMENT */
+/** Validates and encodes a transaction. @throws KVClientError INVALID_ARGUMENT */
 export function toRequest(transaction: Transaction): TransactionRequest {
   checkFields("a transaction", transaction, branchChecks);
   return {

@@ -1,4 +1,4 @@
-/** Watches through nodes and proxies that fail in every way. */
+/** Tests watches against nodes and proxies that fail in various ways. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { type Backend, type Behaviour, reject, startBackend } from "../testing/http/backend.ts";
@@ -25,7 +25,7 @@ function put(revision: number): string {
   return eventOf("changes", { revision, changes: [{ type: "put", ...item }] });
 }
 
-/** Responds to the first request with the first behaviour, and so on; the last one stays. */
+/** Handles each request with the next of the given handlers, and then repeats the last one. */
 function inSequence(...behaviours: readonly Behaviour[]): Behaviour {
   let next = 0;
   return (...exchange) => {
@@ -50,7 +50,7 @@ async function take(client: KVStoreClient, count: number): Promise<number[]> {
   return delivered.map(({ revision }) => revision);
 }
 
-test("a connection that breaks in an event is taken up after the last whole one", async () => {
+test("a watch whose connection breaks mid-event resumes after the last complete event", async () => {
   const node = await startBackend("a");
   const half = put(8).slice(0, 40);
   node.behaviour = inSequence(
@@ -61,7 +61,7 @@ test("a connection that breaks in an event is taken up after the last whole one"
   assert.deepEqual(node.received, ["GET /v1/watch?prefix=", "GET /v1/watch?prefix=&revision=8"]);
 });
 
-test("a node that only says where it begins isn't asked again without pauses", async () => {
+test("a watch backs off from a node that fails right after its first progress event", async () => {
   const node = await startBackend("a");
   const problem = { code: "SHUTTING_DOWN", detail: "it ends", retryable: true };
   node.behaviour = stream(`${progress(6)}${eventOf("error", problem)}`);
@@ -70,7 +70,7 @@ test("a node that only says where it begins isn't asked again without pauses", a
   assert.ok(node.received.length <= 5, `${node.received.length} connections in a second`);
 });
 
-test("a watch goes on after a proxy's error page and a node's rejection", async () => {
+test("a watch resumes after a proxy's error page and a node's rejection", async () => {
   const node = await startBackend("a");
   const page: Behaviour = (_request, response) => {
     response.writeHead(502, { "content-type": "text/html" }).end("<h1>Bad Gateway</h1>");
@@ -79,7 +79,7 @@ test("a watch goes on after a proxy's error page and a node's rejection", async 
   assert.deepEqual(await take(open(node), 1), [7]);
 });
 
-test("a page instead of a stream, and an event that is too long, end a watch", async () => {
+test("a watch fails on an HTML page instead of a stream, and on an oversized event", async () => {
   const node = await startBackend("a");
   node.behaviour = (_request, response) => {
     response.writeHead(200, { "content-type": "text/html" }).end("<h1>Log in</h1>");

@@ -67,7 +67,7 @@ const watchChecks: Checks<WatchOptions> = {
   previous: flagRule,
 };
 
-/** The options for a watch that continues where a list ends. */
+/** Returns the options for a watch that continues where a list ends. */
 export function resumeAfter({
   revision,
   clusterId,
@@ -108,7 +108,7 @@ export interface WatchParts {
 /** A node sends an event at least every 5 s. After this much silence it's considered dead. */
 const SILENCE_MS = 15_000;
 
-/** @throws KVClientError INVALID_ARGUMENT */
+/** Returns the request path of a watch. @throws KVClientError INVALID_ARGUMENT */
 function pathOf(options: WatchOptions): string {
   const { key, prefix, start, end } = options;
   const ranges = Object.entries({ prefix, start, end }).filter(([, bytes]) => bytes !== undefined);
@@ -153,7 +153,7 @@ export async function* watchChanges(
       Math.random,
     );
     position.failures += 1;
-    // The first endpoint that fails has others beside it.
+    // The first failure needs no pause, because another endpoint can be tried.
     if (position.failures > 1) await pause(pauseMs, signal);
   }
   if (parts.closing.aborted) throw new KVClientError("CLOSED", { message: "the client is closed" });
@@ -162,21 +162,21 @@ export async function* watchChanges(
 interface Position {
   /** The first revision that wasn't delivered yet; null until a node reports where it starts. */
   from: number | null;
-  /** Whose revision that is; null before the first response. */
+  /** The ID of the cluster that the revision belongs to, or null before the first response. */
   clusterId: string | null;
-  /** Connections in a row that delivered nothing. */
+  /** The number of consecutive connections that delivered nothing. */
   failures: number;
 }
 
-/** A token may have been replaced in its file. */
+/** Reports whether a watch can resume after an error, such as with a rotated token. */
 function canResume(error: unknown, tokens: TokenSource): boolean {
   if (!(error instanceof KVClientError)) return false;
-  // A proxy's own page: it may reach a node again soon.
+  // A 5xx without a problem document comes from a proxy, which may soon reach a node again.
   if (error.problem === null && (error.status ?? 0) >= 500) return true;
   return error.retryable || (error.code.startsWith("TOKEN_") && tokens.renew());
 }
 
-/** One connection, until it ends. @throws KVClientError */
+/** Yields the changes from one connection until it ends. @throws KVClientError */
 async function* follow(
   parts: WatchParts & Required<Pick<WatchOptions, "signal" | "onStatus">>,
   path: string,
@@ -187,7 +187,7 @@ async function* follow(
   position.clusterId ??= clusterId;
   if (clusterId !== null && clusterId !== position.clusterId) {
     body.on("error", () => undefined).destroy();
-    // The remedy is the same as after a compaction: list again.
+    // A replaced cluster is reported like a compaction, so that the caller lists again.
     const why = `cluster ${clusterId} has replaced ${position.clusterId}`;
     const message = `GET /v1/watch at ${url}: ${why}`;
     throw new KVClientError("REVISION_COMPACTED", { message, endpoint: url });
@@ -196,7 +196,7 @@ async function* follow(
   try {
     for await (const event of readServerEvents(body, parts.limits.responseBytesMax)) {
       const delivered = toRevision(event, url);
-      // The first event only marks the start. A node that fails after it has delivered nothing.
+      // The first event only marks the start, so it doesn't reset the count of failures.
       if (!isFirst || delivered.changes.length > 0) position.failures = 0;
       if (isFirst) parts.onStatus(null);
       isFirst = false;
@@ -214,7 +214,7 @@ interface Connection {
   readonly body: Dispatcher.ResponseData["body"];
 }
 
-/** @throws KVClientError */
+/** Opens a watch's event stream at one endpoint. @throws KVClientError */
 async function connect(
   { agent, picker, tokens, signal, limits }: WatchParts & { readonly signal: AbortSignal },
   path: string,
@@ -256,7 +256,7 @@ function toClientError(cause: unknown, endpoint: string): KVClientError {
   if (cause instanceof KVClientError) return cause;
   const why = cause instanceof Error ? describeError(cause) : String(cause);
   const details = { message: `GET /v1/watch at ${endpoint}: ${why}`, endpoint, cause };
-  // The same event would come again.
+  // An oversized event can't be retried, because it would be sent again.
   if (cause instanceof ResponseTooLargeError)
     return new KVClientError("RESPONSE_TOO_LARGE", details);
   return new KVClientError("CONNECTION_BROKEN", { ...details, retryable: true });

@@ -16,7 +16,7 @@ export function moveOf(given: Partial<MoveStatus> = {}): MoveStatus {
   };
 }
 
-/** @param down the number of a shard that is unavailable */
+/** Builds a `/v1/shards` response. @param down the number of an unavailable shard */
 export function shardsOf(given: Partial<ShardsResponse> = {}, down = -1): ShardsResponse {
   return {
     ...{ version: 5, prefixes: [""], pendingPrefixes: null, balance: true, settled: true },

@@ -1,6 +1,6 @@
 /**
- * Calls with one argument replaced by something unusable. A call is written down with its usable
- * arguments, each in a slot that says what kind it is, and every variation is derived from that.
+ * Generates calls in which one argument is invalid. A call is written with its valid arguments,
+ * each in a slot that names its kind, and all variations are derived from that.
  */
 
 /** An argument, or a field of one, that a caller can get wrong. */
@@ -36,7 +36,7 @@ export function usableArguments(args: readonly unknown[]): readonly unknown[] {
   return args.map((arg) => fill(arg, ({ usable }) => usable));
 }
 
-/** Each slot in turn gets each unusable value of its kind. The others keep their usable ones. */
+/** Returns the variations of a call: each slot in turn gets each invalid value of its kind. */
 export function vary<Kind extends string>(
   args: readonly unknown[],
   unusable: Readonly<Record<Kind, readonly unknown[]>>,

@@ -1,4 +1,4 @@
-/** Where the browser begins: styles in their order, then the page. */
+/** The console's entry point in the browser. It imports the styles in order, then the page. */
 import "./style/tokens.css";
 import "./style/base.css";
 import "./style/shell.css";
@@ -7,7 +7,7 @@ import "./style/parts.css";
 import "uplot/dist/uPlot.min.css";
 import "./components/data-table.css";
 import "./components/code.css";
-// Those of all pages: they are small, and a page must never appear without them.
+// The styles of all pages load up front. They're small, and no page may appear unstyled.
 import "./pages/access/access.css";
 import "./pages/cluster/cluster.css";
 import "./pages/coordination/coordination.css";

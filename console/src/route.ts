@@ -1,21 +1,21 @@
 /**
- * Which page is shown, as the address bar has it: a key, a revision or a lock has a link that can
- * be shared. Ordinary links lead there; nothing is loaded again.
+ * Routing: the URL decides which page is shown, so a key, a revision or a lock has a link that can
+ * be shared. Ordinary links navigate without reloading the page.
  */
 import { type Signal, signal } from "@preact/signals";
 
-/** All pages are below it. */
+/** The path below which all pages of the console are. */
 export const HOME = "/console";
 
 export interface Route {
-  /** `data` in `/console/data/keys?prefix=app`; empty at the entrance. */
+  /** The page's name: `data` in `/console/data/keys?prefix=app`. Empty on the home page. */
   readonly page: string;
-  /** What follows the page: `keys`. */
+  /** The path after the page's name: `keys` in `/console/data/keys`. */
   readonly rest: string;
   readonly query: URLSearchParams;
 }
 
-/** @param url a path with its query */
+/** Parses a route. @param url a path with its query */
 export function readRoute(url: string): Route {
   const { pathname, searchParams } = new URL(url, "http://console");
   const [page = "", ...rest] = pathname.slice(HOME.length + 1).split("/");
@@ -26,7 +26,7 @@ function here(): string {
   return `${location.pathname}${location.search}`;
 }
 
-/** Changes with the address bar. */
+/** The current route, which follows the browser's address bar. */
 export const route: Signal<Route> = signal(readRoute(here()));
 
 function follow(): void {
@@ -34,11 +34,11 @@ function follow(): void {
 }
 
 export interface NavigateOptions {
-  /** Instead of the entry in the browser's history that is shown now. */
+  /** Whether to replace the current entry in the browser's history instead of adding one. */
   readonly replace?: boolean;
 }
 
-/** Shows another page, or this one in another state. @param url path with query, from `home` on */
+/** Navigates within the console. @param url an absolute path, with its query */
 export function navigate(url: string, { replace = false }: NavigateOptions = {}): void {
   if (url === here()) return;
   if (replace) history.replaceState(null, "", url);
@@ -48,19 +48,19 @@ export function navigate(url: string, { replace = false }: NavigateOptions = {})
   if (route.value.page !== before) scrollTo(0, 0);
 }
 
-/** The address of a page. Parameters that are null are left out. */
+/** Returns the URL of a page. Parameters that are null are left out. */
 export function urlOf(page: string, query: Readonly<Record<string, string | null>> = {}): string {
   const given = Object.entries(query).filter((one): one is [string, string] => one[1] !== null);
   const text = new URLSearchParams(given).toString();
   return `${HOME}/${page}${text === "" ? "" : `?${text}`}`;
 }
 
-/** The address of a page with one parameter changed, and the others as they are now. */
+/** Returns the URL of a page with one parameter changed, and the others as they are now. */
 export function urlWith(page: string, name: string, value: string): string {
   return urlOf(page, { ...Object.fromEntries(route.value.query), [name]: value });
 }
 
-/** Links within the console change the page instead of loading it; others are the browser's. */
+/** Intercepts clicks on links within the console, so that they don't reload the page. */
 export function followLinks(): void {
   addEventListener("popstate", follow);
   addEventListener("click", (event) => {

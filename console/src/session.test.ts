@@ -1,4 +1,4 @@
-/** Sessions without a browser: only the globals that they use, made here. */
+/** Tests sessions without a browser, with fakes of the globals that they use. */
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 
@@ -50,7 +50,7 @@ test("after a failure, people can try the identity provider again", async (t) =>
   assert.match(JSON.stringify(session.value), /signedOut.*people failed: it doesn’t respond/);
 });
 
-test("a page without TLS says why nobody can sign in at an identity provider", async (t) => {
+test("a page without TLS explains why sign-in at an identity provider isn't possible", async (t) => {
   t.mock.method(globalThis, "fetch", respondWith(metadata));
   Object.assign(globalThis, { isSecureContext: false });
   t.after(() => Object.assign(globalThis, { isSecureContext: true }));
@@ -58,7 +58,7 @@ test("a page without TLS says why nobody can sign in at an identity provider", a
   assert.match(JSON.stringify(session.value), /must begin with https:/);
 });
 
-test("only the expected response signs in, and no code stays in the address", async (t) => {
+test("only the expected OAuth response signs in, and its code is removed from the URL", async (t) => {
   t.mock.method(globalThis, "fetch", respondWith(metadata));
   const strange = "https://store.example/console?code=stolen&state=other";
   location.href = strange;
@@ -71,7 +71,7 @@ test("only the expected response signs in, and no code stays in the address", as
   assert.equal(storage.size, 0);
 });
 
-test("a strange response doesn't end the session of a user with a token", async (t) => {
+test("an unexpected OAuth response doesn't end the session of a signed-in user", async (t) => {
   t.mock.method(globalThis, "fetch", respondWith(metadata));
   await signInAt(issuer);
   await signIn("token");

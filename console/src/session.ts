@@ -1,7 +1,7 @@
 /**
- * Who uses the console, and what they may do. The token stays in this tab: it's gone when the tab
- * is closed, and no other site can send it. A session that ends leaves the address as it is, so
- * that signing in leads back to it.
+ * The console's user and their permissions. The token is kept only in this tab, so it's gone when
+ * the tab closes and no other site can send it. When a session ends, the URL stays, so that signing
+ * in returns to the same page.
  */
 import { KVClientError } from "@kvcluster/client/browser";
 import type { AccessResponse, Grant, SignInIssuer, Verb } from "@kvcluster/protocol";
@@ -18,28 +18,26 @@ function grantsVerb(grants: readonly Grant[], verb: Verb): boolean {
 }
 
 const TOKEN_NAME = "kvcluster.token";
-/** What an identity provider's response needs. It's of no use to others, and used once. */
+/** The storage key of a pending sign-in's state, which is used once and useless to others. */
 const ATTEMPT_NAME = "kvcluster.attempt";
 
 export type Session =
-  /** The page has just begun. */
+  /** The page has just loaded, and the session isn't known yet. */
   | { readonly type: "opening" }
-  /**
-   * @param why the last session ended, or the last attempt failed; null: there was no attempt yet
-   */
+  /** The user is signed out. `why` explains the last sign-out or failed attempt, if any. */
   | { readonly type: "signedOut"; readonly why: string | null }
   | { readonly type: "signedIn"; readonly access: AccessResponse };
 
 const current: Signal<Session> = signal({ type: "opening" });
 export const session: ReadonlySignal<Session> = current;
 
-/** Whether the person may do something on any key at all; `admin`: to the cluster. */
+/** Reports whether the user has a verb on any key or, for `admin`, on the cluster. */
 export function may(verb: Verb): boolean {
   const { value } = current;
   return value.type === "signedIn" && grantsVerb(value.access.grants, verb);
 }
 
-/** Tries a token and keeps it if it's good. */
+/** Signs in with a token, and stores it if the node accepts it. */
 export async function signIn(token: string): Promise<void> {
   setToken(token);
   try {
@@ -52,7 +50,7 @@ export async function signIn(token: string): Promise<void> {
   }
 }
 
-/** Forgets the token. @param why to be shown above the form */
+/** Discards the token. @param why the message to show above the sign-in form */
 export function endSession(why: string | null): void {
   setToken(null);
   sessionStorage.removeItem(TOKEN_NAME);
@@ -62,7 +60,7 @@ export function endSession(why: string | null): void {
 const CODE_ELSEWHERE =
   "This link signs in only at the address that `make run` printed. Here, use a token.";
 
-/** `make run` shows a link with a code that its balancer exchanges for a token, once. */
+/** Exchanges the one-time code in the link of `make run` for a token, at its balancer. */
 async function exchangeCode(code: string): Promise<void> {
   try {
     const { token } = await fetchJson<{ readonly token: string }>("/balancer/sign-in", {
@@ -80,7 +78,7 @@ const leaving: Signal<string | null> = signal(null);
 /** Name of the identity provider that the browser is about to go to. */
 export const leavingFor: ReadonlySignal<string | null> = leaving;
 
-/** The browser leaves for the identity provider, and comes back to the same page. */
+/** Redirects the browser to the identity provider, which sends it back to the same page. */
 export async function signInAt(issuer: SignInIssuer): Promise<void> {
   leaving.value = issuer.name;
   try {
@@ -108,7 +106,7 @@ async function comeBack(attempt: string, response: URLSearchParams): Promise<voi
   }
 }
 
-/** Takes the code of the address, or the token that this tab already has. */
+/** Starts the session from the sign-in code in the URL, or from this tab's stored token. */
 export async function begin(): Promise<void> {
   onTokenRejected(endSession);
   const response = new URLSearchParams(location.search);

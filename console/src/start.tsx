@@ -1,4 +1,4 @@
-/** Puts the console into its page. */
+/** Mounts the console in its HTML page. */
 import { render } from "preact";
 import { followLinks } from "./route.ts";
 import { begin } from "./session.ts";

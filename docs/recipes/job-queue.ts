@@ -15,7 +15,7 @@ async function run(job: string, signal: AbortSignal): Promise<string> {
   return job.toUpperCase();
 }
 
-/** @returns the revision of this worker's claim; null if the job has another worker */
+/** Claims a job. @returns the revision of the claim, or null if another worker has the job */
 async function claim(id: string): Promise<number | null> {
   try {
     const options = { ifAbsent: true, lease: lease.id };
@@ -31,7 +31,7 @@ async function work(id: string): Promise<boolean> {
   if (claimed === null) return false;
   const job = await store.get(`jobs/waiting/${id}`);
   if (job === null) {
-    // Another worker has finished it just before the claim.
+    // Another worker finished the job just before this claim.
     await store.delete(`jobs/claimed/${id}`);
     return false;
   }

@@ -1,4 +1,4 @@
-/** Runs in every Pod of a Deployment. One of them counts, the others wait to replace it. */
+/** Runs in every Pod of a Deployment. The leader increments a counter, and the others wait. */
 import { hostname } from "node:os";
 import { setTimeout as pause } from "node:timers/promises";
 import { KVStoreClient } from "@kvcluster/client";
@@ -27,7 +27,7 @@ process.once("SIGTERM", () => stopping.abort());
 
 async function waitAndLead(): Promise<void> {
   const options = { ttlMs: 10_000, value: hostname(), signal: stopping.signal };
-  // Released at the end of this function, so that the next Pod needn't wait for `ttlMs`.
+  // Leadership is released when this function ends, so the next Pod needn't wait for `ttlMs`.
   await using leadership = await store.elect("counting/leader", options);
   const { token } = leadership;
   const signal = AbortSignal.any([leadership.signal, stopping.signal]);

@@ -6,11 +6,11 @@ await using store = new KVStoreClient({
   auth: { tokenFile: process.env["KV_TOKEN_FILE"] ?? ".data/token" },
 });
 
-/** Each step changes one user. Changing a user twice must have the same result as once. */
+/** Each step converts one user's record, and must be idempotent. */
 const steps: readonly ((user: string) => string)[] = [
-  // From plain text to JSON.
+  // Step 1 converts plain text to JSON.
   (user) => (user.startsWith("{") ? user : JSON.stringify({ name: user })),
-  // Everybody has a role.
+  // Step 2 gives every user a role.
   (user) => JSON.stringify({ role: "guest", ...JSON.parse(user) }),
 ];
 

@@ -4,13 +4,13 @@ import { KVClientError, KVStoreClient } from "@kvcluster/client";
 
 const REQUESTS_MAX = 10;
 const WINDOW_MS = 60_000;
-/** A user who sends requests at the same time competes with himself. */
+/** Maximum attempts to update a counter. A user's concurrent requests conflict with each other. */
 const ATTEMPTS_MAX = 20;
 
 await using store = new KVStoreClient({
   endpoints: process.env["KV_ENDPOINTS"] ?? "http://127.0.0.1:6500",
   auth: { tokenFile: process.env["KV_TOKEN_FILE"] ?? ".data/token" },
-  // Nobody should wait for the limiter for longer than this.
+  // A short timeout keeps the rate limiter from delaying requests.
   limits: { timeoutMs: Number(process.env["KV_TIMEOUT_MS"] ?? 500) },
 });
 
@@ -40,7 +40,7 @@ async function isAllowed(user: string): Promise<boolean> {
 const server = createServer(async (request, response) => {
   const user = encodeURIComponent(String(request.headers["x-user"] ?? "anonymous"));
   const allowed = await isAllowed(user).catch((error: unknown) => {
-    // Without the store, serve everybody rather than nobody.
+    // Fails open: if the store is unavailable, the request is served.
     console.error(`no limit for ${user}: ${error}`);
     return true;
   });

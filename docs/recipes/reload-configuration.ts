@@ -7,7 +7,7 @@ interface Settings {
   readonly usersMax: number;
 }
 
-/** @throws Error if the text isn't a complete configuration */
+/** Parses the configuration. @throws Error if it's incomplete */
 function parse(text: string): Settings {
   const { greeting, usersMax } = JSON.parse(text);
   if (typeof greeting === "string" && Number.isInteger(usersMax)) return { greeting, usersMax };
@@ -20,7 +20,7 @@ let settings: Settings = { greeting: "Hello", usersMax: 100 };
 
 function apply({ revision, changes }: RevisionChanges): void {
   for (const { entry } of changes) {
-    // Deleted: keep the last configuration.
+    // If the key was deleted, keep the last configuration.
     if (entry === null) continue;
     // The prefix also matches other keys, such as config/shop.json.bak.
     if (entry.keyText() !== KEY) continue;
@@ -40,6 +40,6 @@ await using store = new KVStoreClient({
 await using cache = await store.cache({ prefix: KEY, onChange: apply });
 console.log("ready");
 
-// Only if the store rejects the watch, for example because the token lost its permission.
+// The cache stops only if the store rejects the watch, as when the token loses its permission.
 if (!cache.signal.aborted) await once(cache.signal, "abort");
 throw cache.signal.reason;

@@ -9,17 +9,17 @@ import type { MarkdownRenderer } from "vitepress";
 const docs = join(import.meta.dirname, "..");
 const root = join(docs, "..");
 
-/** Paths from the repository's root. */
+/** The linked source files, as paths from the repository's root. */
 const linkedSources = new Set<string>();
 
-/** The anchor that GitHub gives a heading. tests/tidy/documents.test.ts checks links to them. */
+/** Returns GitHub's anchor for a heading. tests/tidy/documents.test.ts checks such links. */
 export const githubAnchor = (heading: string): string =>
   heading
     .toLowerCase()
     .replace(/[^\p{L}\p{N}\s_-]/gu, "")
     .replace(/\s/g, "-");
 
-/** @throws Error if a link leads nowhere */
+/** Converts a Markdown link to a link on the site. @throws Error if its target doesn't exist */
 function siteLink(page: string, link: string): string {
   const [path = "", anchor] = link.split("#");
   if (path === "" || /^([a-z][a-z0-9+.-]*:|\/)/i.test(link)) return link;

@@ -1,4 +1,4 @@
-/** The order of the pages. Documents that no group names are in the last one. */
+/** The order of the pages in the sidebar. Documents that no group lists go in the last group. */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { DefaultTheme } from "vitepress";
@@ -8,7 +8,7 @@ const docs = join(import.meta.dirname, "..");
 interface Group {
   readonly text: string;
   readonly isCollapsed?: boolean;
-  /** Patterns of files in docs/. */
+  /** Patterns that match the group's files in docs/. */
   readonly pages: readonly string[];
 }
 
@@ -61,7 +61,7 @@ const groups: readonly Group[] = [
   { text: "More", pages: ["*.md", "*/*.md"] },
 ];
 
-/** Where the title of a page is too long for the menu. */
+/** Short titles for the pages whose own title is too long for the menu. */
 const shortTitles: Readonly<Record<string, string>> = {
   "README.md": "Overview",
   "tutorial.md": "Tutorial",

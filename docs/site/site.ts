@@ -3,7 +3,7 @@ import type { DefaultTheme, Plugin, UserConfig } from "vitepress";
 import { githubAnchor, linkToSources, writeSources } from "./links.ts";
 import { sidebar } from "./sidebar.ts";
 
-/** Pages are outside of docs/site, and Node looks for packages above the file that imports them. */
+/** Resolves the pages' imports from docs/site, where Node wouldn't look for their packages. */
 const packagesOfThisDirectory: Plugin = {
   name: "packages-of-this-directory",
   enforce: "pre",

@@ -83,13 +83,13 @@ export function hasCluster({ path }: ClusterDirectory, variable: string): Launch
   );
 }
 
-/** `kv promote` waits for this. */
+/** Marks the standby as promoted, which `kv promote` waits for. */
 export function endStandby(directory: ClusterDirectory): void {
   if (directory.record.standby !== null) directory.update({ standby: null });
   rmSync(join(directory.path, PLAN_FILE), { force: true });
 }
 
-/** @returns null if the archive is empty, and may be */
+/** Plans the restore. @returns null if the archive is empty and `mayBeEmpty` is set */
 async function makePlan(source: Source, mayBeEmpty: boolean): Promise<RestorePlan | null> {
   const { url, timeline, settings, directory } = source;
   const { namespace, name } = storeNameOf(source);
@@ -128,7 +128,7 @@ function shardsOf({ shards }: RestorePlan): readonly number[] {
 /** Builds the first node of a shard. @returns what the tool prints */
 function buildShard(source: Source, shard: number, flags: readonly string[]): Promise<string> {
   const { settings, directory, url } = source;
-  // All possible shards, because a standby can't know how many there will be.
+  // Describes all possible shards, because a standby can't know how many there will be.
   const members = Array.from({ length: SHARDS_MAX }, (_, at) => describeNode(settings, 1, at));
   const node = describeNode(settings, 1, shard);
   const target = shardDirectory(join(directory.path, UNFINISHED), shard);
@@ -142,7 +142,7 @@ function buildShard(source: Source, shard: number, flags: readonly string[]): Pr
   return runBackupTool(source, words, node);
 }
 
-/** @param built the tool's output for the shards that a standby has followed */
+/** Completes a restore. @param built the tool's output for the shards that a standby followed */
 async function finish(source: Source, plan: RestorePlan, built: readonly string[]): Promise<void> {
   const { directory } = source;
   const outputs: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * Follows a running cluster's backups. It reports when they begin to work or to fail, records the
- * timeline for the time when the cluster is stopped, and archives the last writes at the end.
+ * Monitors a running cluster's backups. It reports when they start to work or to fail, records the
+ * timeline for use while the cluster is stopped, and archives the last writes at shutdown.
  */
 import { type BackupStatus, KVClientError, type KVStoreClient } from "@kvcluster/client";
 import { archivingProblemOf, isArchiving, isFlushed, revisionOf } from "@kvcluster/client/health";
@@ -8,15 +8,15 @@ import { poll } from "./formation.ts";
 import { messageOf } from "./launch-error.ts";
 import type { RecoveryParts } from "./recovery.ts";
 
-/** Two uploads at the default interval, and the time that idle shards need to advance. */
+/** Time limit for the final flush: two default upload intervals, plus time for idle shards. */
 const FLUSH_MS_MAX = 12_000;
-/** Shard 0 starts first and misses the others. It reports that until its next attempt. */
+/** Grace period after the start, while shard 0 still reports the other shards as missing. */
 const STARTING_MS = 15_000;
 const STATUS = { timeoutMs: 3_000 } as const;
 const POLL_MS = { running: 2_000, stopping: 100 } as const;
 
 interface WatchParts extends Pick<RecoveryParts, "directory" | "print" | "signal"> {
-  /** The watch closes it. */
+  /** The client, which the archive watch closes when it ends. */
   readonly client: Pick<KVStoreClient, "close"> & {
     readonly admin: Pick<KVStoreClient["admin"], "backupStatus" | "flushBackup">;
   };
@@ -33,7 +33,7 @@ export class ArchiveWatch {
     this.#parts = parts;
   }
 
-  /** Returns after the first report, and continues until the signal fires. */
+  /** Starts monitoring until the signal fires. Resolves after the first report. */
   async start(): Promise<void> {
     const { signal } = this.#parts;
     this.#startedAtMs = performance.now();
@@ -42,7 +42,7 @@ export class ArchiveWatch {
     this.#watching = poll(() => this.#report(), forever);
   }
 
-  /** Call it after the signal has fired, and before the nodes stop. */
+  /** Archives the last writes. Call it after the signal has fired, and before the nodes stop. */
   async finish(): Promise<void> {
     const { client, print } = this.#parts;
     const flushed = this.#watching.then(() => this.#flush());

@@ -11,21 +11,21 @@ import { LaunchError, messageOf } from "./launch-error.ts";
 import { shellWord } from "./lost-data.ts";
 import type { RecoveryParts } from "./recovery.ts";
 
-/** Where this run archives to; null if it doesn't. */
+/** Returns the URL of the archive that this run writes to, or null if backups are off. */
 export function archiveUrlOf({ settings, directory }: RecoveryParts): string | null {
   return settings.archive === "off"
     ? null
     : (settings.archive ?? directory.record.archive?.url ?? null);
 }
 
-/** The file may not exist. */
+/** Returns the path of the recovery key's file, which may not exist. */
 export function recoveryKeyOf({ settings, directory }: RecoveryParts): string {
   return (
     settings.recoveryKeyFile ?? directory.record.recoveryKeyFile ?? directory.secrets.recoveryKey
   );
 }
 
-/** Tries only a new URL: an outage of a known archive must not keep the store from starting. */
+/** Tests only a new archive URL, so an outage of a known archive doesn't block the start. */
 export async function checkArchive(parts: RecoveryParts): Promise<void> {
   const { recoveryKeyFile } = parts.settings;
   if (recoveryKeyFile !== null && !existsSync(recoveryKeyFile)) {
@@ -58,7 +58,7 @@ export async function recordArchive(parts: RecoveryParts): Promise<void> {
   directory.update({ archive, recoveryKeyFile, unarchivedSource });
 }
 
-/** A standby reads its key file again while it runs, so a leaked key may have been replaced. */
+/** Rereads the recovery key, because a leaked one may have been replaced while a standby ran. */
 export async function renewRecipient(parts: RecoveryParts): Promise<void> {
   const { archive } = parts.directory.record;
   if (archive === null || !existsSync(recoveryKeyOf(parts))) return;
@@ -84,7 +84,7 @@ export function storeNameOf({ env, directory }: RecoveryParts): StoreName {
       .slice(-63)
       .replace(/^[_.-]+/, "");
   const { path } = directory;
-  // Most data directories are called .data.
+  // Most data directories are called .data, so a hidden one is named after its parent.
   const name = basename(basename(path).startsWith(".") ? dirname(path) : path);
   return {
     name: env["KVCLUSTER_BACKUP_NAME"] ?? clean(name),
@@ -111,7 +111,7 @@ export function withArchive(parts: RecoveryParts): NodeJS.ProcessEnv {
   };
 }
 
-/** A store that came from a backup should have backups, so every start says that it has none. */
+/** Warns at every start if a store that was restored from a backup has no backups itself. */
 export function warnIfUnarchived({ directory, print }: RecoveryParts): void {
   const source = directory.record.unarchivedSource;
   if (source === null) return;

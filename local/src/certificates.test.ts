@@ -1,4 +1,4 @@
-/** The certificates of a local cluster's nodes, from one start to the next. */
+/** Tests how the certificates of a local cluster's nodes are reused across starts. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";

@@ -14,13 +14,13 @@ import { writePrivateFile } from "./private-files.ts";
 
 const CA_DAYS = 3_650;
 
-/** False before its time, too: this machine's clock may have been ahead when it was made. */
+/** Reports whether a certificate is valid now. One issued while the clock was ahead isn't. */
 function isValidNow({ validFromDate, validToDate }: X509Certificate): boolean {
   const nowMs = Date.now();
   return validFromDate.getTime() <= nowMs && nowMs < validToDate.getTime();
 }
 
-/** The file has certificate and key, so neither is ever alone. Made unless a valid one is there. */
+/** Loads the CA, or creates it if there's no valid one. One file holds certificate and key. */
 async function openCa(path: string): Promise<CertificatePair> {
   if (existsSync(path)) {
     const text = readFileSync(path, "utf8");
@@ -33,11 +33,11 @@ async function openCa(path: string): Promise<CertificatePair> {
   return made;
 }
 
-/** Longer than any local cluster runs. */
+/** Lifetime of the server certificate, which is longer than any local cluster runs. */
 const SERVER_CERTIFICATE_DAYS = 365;
 
 /**
- * Writes the files for nodes and clients. This process trusts the CA from now on.
+ * Writes the TLS files for nodes and clients. This process trusts the CA from now on.
  * @returns the certificate for the balancer
  */
 export async function startTls({ caFile, secrets }: ClusterDirectory): Promise<CertificatePair> {
@@ -52,12 +52,12 @@ export async function startTls({ caFile, secrets }: ClusterDirectory): Promise<C
   return issued;
 }
 
-/** `kv` uses TLS if the file is there. */
+/** Deletes the clients' CA file, because `kv` uses TLS whenever that file exists. */
 export function stopTls({ caFile }: ClusterDirectory): void {
   rmSync(caFile, { force: true });
 }
 
-/** Longer than any local cluster runs, twice. */
+/** Lifetime of a peer certificate. Even half of it is longer than any local cluster runs. */
 const PEER_CERTIFICATE_DAYS = 730;
 const DAY_MS = 86_400_000;
 
@@ -87,7 +87,7 @@ function isFresh(path: string, ca: CertificatePair): boolean {
   return leftMs > (PEER_CERTIFICATE_DAYS / 2) * DAY_MS && certificate.verify(publicKey);
 }
 
-/** Writes what is missing or old. The nodes must not run: the files change one after the other. */
+/** Renews missing or old peer certificates. That isn't atomic, so the nodes must be stopped. */
 export async function renewPeerCertificates(
   secrets: Pick<SecretFiles, "peerCa" | "peerCertificates">,
   names: readonly string[],

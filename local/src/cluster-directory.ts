@@ -1,8 +1,8 @@
 /**
- * The data directory of a local cluster: made once, locked while it is used, never mixed with
- * another's.
+ * The data directory of a local cluster. It's created once, locked while in use, and never shared
+ * with another cluster.
  *
- *   cluster.json     the record; written last when the directory is made, so it means "whole"
+ *   cluster.json     the cluster record; written last, so it marks the directory as complete
  *   LOCK LOCK.owner  see `lockDirectory`
  *   secrets/         HS256 secret of the tokens, secret and certificates of the peers, key ring of
  *                    the values, recovery key of the archive
@@ -43,23 +43,23 @@ export interface ClusterRecord {
   readonly format: typeof RECORD_FORMAT;
   readonly version: 1;
   readonly createdAt: string;
-  /** null until node 1 was bootstrapped. */
+  /** The cluster ID, or null until node 1 has been bootstrapped. */
   readonly clusterId: string | null;
-  /** Nodes of the last run. */
+  /** The number of nodes in the last run. */
   readonly nodes: number;
-  /** The number that was last asked for. Only the shard map knows which shards have data. */
+  /** The last requested number of shards. Only the shard map records which shards have data. */
   readonly shards: number;
-  /** The members know each other by these ports: they cannot change once there are several. */
+  /** Base of the peer ports. Members store them, so it can't change in a multi-node cluster. */
   readonly peerPortBase: number;
-  /** Where the nodes archive to, and the recovery key's public key. `kv backup` reads this, too. */
+  /** The archive's URL and the public half of the recovery key. `kv backup` reads them too. */
   readonly archive: { readonly url: string; readonly recipient: string } | null;
   /** The timeline that the cluster last reported; null before that. `kv backup` reads it. */
   readonly timeline: string | null;
-  /** What a restore or a standby began with, until ARCHIVE names an archive or is "off". */
+  /** The backup that a restore or standby began with. Cleared once ARCHIVE is a URL or "off". */
   readonly unarchivedSource: string | null;
-  /** The last RECOVERY_KEY; null for the one in `secrets/`. */
+  /** The last value of RECOVERY_KEY, or null to use the key in `secrets/`. */
   readonly recoveryKeyFile: string | null;
-  /** What a standby follows, until its nodes serve. The timeline is empty unless it was named. */
+  /** The archive that a standby follows until promoted. The timeline is empty unless given. */
   readonly standby: { readonly url: string; readonly timeline: string } | null;
 }
 
@@ -78,18 +78,18 @@ function hasTexts<Name extends string>(
   return names.every((name) => typeof Object(value)[name] === "string");
 }
 
-/** Development builds wrote version 1, too. Only the name of the format distinguishes them. */
+/** Detects a record from a development build. It also has version 1, but another format name. */
 function isDevelopmentRecord(text: string): boolean {
   return /"format":\s*"kvcluster local cluster"/.test(text);
 }
 
-/** The record, or what is wrong with it. */
+/** Parses `cluster.json`. Returns the record, or an error that describes what is wrong. */
 function decodeClusterRecord(text: string): ClusterRecord | { readonly error: string } {
   let document: Partial<Record<keyof ClusterRecord, unknown>>;
   try {
     document = Object(JSON.parse(text));
   } catch {
-    // An interrupted write, or another tool's file.
+    // The file is from an interrupted write, or belongs to another tool.
     return { error: "it is not JSON" };
   }
   const { format, version, createdAt, clusterId, nodes, shards = 1, peerPortBase } = document;
@@ -114,11 +114,12 @@ function decodeClusterRecord(text: string): ClusterRecord | { readonly error: st
 }
 
 /**
- * Keeps a second local cluster off the same data directory. SQLite's exclusive lock on an empty
- * file is the lock: the kernel gives it up however the process ends, so nothing stale is ever left.
+ * The lock file that keeps two local clusters from sharing a data directory. SQLite locks this
+ * empty file exclusively. The kernel releases the lock however the process ends, so it's never
+ * stale.
  */
 const LOCK_FILE = "LOCK";
-/** Who holds the lock, in words: only for the message of the one that does not get it. */
+/** A file that describes the lock's holder, only for the error message of a second process. */
 const LOCK_OWNER_FILE = "LOCK.owner";
 const SQLITE_BUSY = 5;
 
@@ -126,7 +127,7 @@ export interface DirectoryLock {
   release(): void;
 }
 
-/** @throws LaunchError when another process holds the lock, naming it */
+/** Locks the data directory. @throws LaunchError naming the process that holds the lock */
 function lockDirectory(directory: string): DirectoryLock {
   const path = join(directory, LOCK_FILE);
   let database: DatabaseSync;
@@ -137,7 +138,7 @@ function lockDirectory(directory: string): DirectoryLock {
     throw new LaunchError(`${path} cannot be opened: ${messageOf(cause)}`, { cause });
   }
   try {
-    // No journal file: nothing is ever written.
+    // Nothing is ever written, so SQLite needs no journal file.
     database.exec("PRAGMA journal_mode = MEMORY; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE");
   } catch (cause) {
     database.close();
@@ -167,7 +168,7 @@ const RECORD_FILE = "cluster.json";
 const SECRETS_DIRECTORY = "secrets";
 const NODE_DIRECTORY = /^node-\d+$/;
 const DRAINED_DIRECTORY = "drained";
-/** What an interrupted first start may leave. */
+/** Names of the files that an interrupted first start may leave behind. */
 const EARLY_NAMES: readonly string[] = [
   LOCK_FILE,
   LOCK_OWNER_FILE,
@@ -176,19 +177,19 @@ const EARLY_NAMES: readonly string[] = [
 ];
 const NAMES_SHOWN_MAX = 5;
 
-/** Files that nodes are given. */
+/** Paths of the cluster's secret files. */
 export interface SecretFiles {
   readonly tokenSecret: string;
   readonly peerSecret: string;
   readonly keyRing: string;
   readonly policies: string;
-  /** Made by the first start with ARCHIVE and without RECOVERY_KEY. Nodes never read it. */
+  /** The recovery key, created if ARCHIVE is set without RECOVERY_KEY. Nodes never read it. */
   readonly recoveryKey: string;
-  /** Made by the first start, as is the next one. */
+  /** The CA for peer connections. The first start creates it and the peer certificates. */
   readonly peerCa: string;
   /** The directory that has a certificate for each node. */
   readonly peerCertificates: string;
-  /** Made by the first start with TLS, as are the next two. */
+  /** The CA for client TLS, with its key. The first start with TLS creates all three TLS files. */
   readonly caWithKey: string;
   readonly certificate: string;
   readonly certificateKey: string;
@@ -201,7 +202,7 @@ export class ClusterDirectory {
   readonly secrets: SecretFiles;
   readonly tokenFile: string;
   readonly caFile: string;
-  /** Messages about repairs that were made while opening it. */
+  /** Messages about repairs that were made while opening the directory. */
   readonly notices: readonly string[];
   readonly #lock: DirectoryLock;
   #record: ClusterRecord;
@@ -231,26 +232,24 @@ export class ClusterDirectory {
     writeRecord(this.path, this.#record);
   }
 
-  /** Ids of the nodes that have a directory here, in order. */
+  /** Returns the IDs of a shard's nodes that have a directory, in ascending order. */
   nodeIds(shard = 0): readonly number[] {
     return numbersIn(shardDirectory(this.path, shard), "node");
   }
 
-  /** The shards other than 0 that have a directory here, in order. */
+  /** Returns the numbers of the shards that have a directory, except 0, in ascending order. */
   shardNumbers(): readonly number[] {
     return numbersIn(this.path, "shard");
   }
 
-  /** Deletes a shard that isn't in the map. The rename keeps a crash from leaving a part of it. */
+  /** Deletes a former shard's directory. Renaming it first makes that atomic in a crash. */
   deleteShard(shard: number): void {
     const drained = join(this.path, DRAINED_DIRECTORY);
     renameSync(shardDirectory(this.path, shard), drained);
     rmSync(drained, { recursive: true });
   }
 
-  /**
-   * Puts the directory of a former member out of the way; nothing is deleted. @returns where it is
-   */
+  /** Moves a former member's directory to `removed/`. @returns the new path */
   setAside(node: LocalNode): string {
     const removed = join(this.path, "removed");
     mkdirSync(removed, { recursive: true, mode: 0o700 });
@@ -264,7 +263,7 @@ export class ClusterDirectory {
   }
 }
 
-/** The numbers of the entries that are named like `node-1`, in order. */
+/** Returns the numbers of the directory entries that are named like `node-1`, sorted. */
 function numbersIn(path: string, kind: "node" | "shard"): readonly number[] {
   const pattern = new RegExp(`^${kind}-[1-9]\\d*$`);
   return (existsSync(path) ? readdirSync(path) : [])
@@ -294,8 +293,8 @@ function writeRecord(path: string, record: ClusterRecord): void {
 }
 
 /**
- * Opens the directory, or makes it. Nothing is written into a directory that is not ours.
- * @throws LaunchError: foreign, of another format, damaged, in use, or not accessible
+ * Opens or creates the data directory. It never writes to a directory that isn't a cluster's.
+ * @throws LaunchError if it's foreign, of another format, damaged, in use, or not accessible
  */
 export function openClusterDirectory(
   settings: LaunchSettings,
@@ -339,7 +338,7 @@ function listDirectory(path: string): string[] {
   }
 }
 
-/** Runs before the lock is taken, because locking writes into the directory. */
+/** Checks the directory's format. It runs before locking, which writes to the directory. */
 function assertSupported(path: string): void {
   if (!isDevelopmentRecord(readFileSync(join(path, RECORD_FILE), "utf8"))) return;
   throw new LaunchError(
@@ -350,8 +349,8 @@ function assertSupported(path: string): void {
   );
 }
 
-/** For a file that is missing or damaged. @param record null: it can't be read */
-function otherwise(settings: LaunchSettings, record: ClusterRecord | null): string {
+/** Returns advice for a missing or damaged file. @param record null if it's unreadable */
+function adviceFor(settings: LaunchSettings, record: ClusterRecord | null): string {
   const advice = adviseWithoutData({ settings, record, secrets: secretFilesOf(settings.dataDir) });
   return `Put it back from a copy if you have one.\n${advice}`;
 }
@@ -362,7 +361,7 @@ function assertEmptyOrBegun(settings: LaunchSettings, names: readonly string[]):
   if (nodes.length > 0) {
     throw new LaunchError(
       `${path} holds ${nodes.join(", ")} but no ${RECORD_FILE}: it is half-written or damaged.\n` +
-        otherwise(settings, null),
+        adviceFor(settings, null),
     );
   }
   const foreign = names.filter((name) => !EARLY_NAMES.includes(name));
@@ -380,7 +379,7 @@ function readRecord(settings: LaunchSettings): ClusterRecord {
   const file = join(settings.dataDir, RECORD_FILE);
   const decoded = decodeClusterRecord(readFileSync(file, "utf8"));
   if (!("error" in decoded)) return decoded;
-  throw new LaunchError(`${file} cannot be read: ${decoded.error}.\n${otherwise(settings, null)}`);
+  throw new LaunchError(`${file} cannot be read: ${decoded.error}.\n${adviceFor(settings, null)}`);
 }
 
 function makeRecord(settings: LaunchSettings, nodesDefault: number): ClusterRecord {
@@ -400,7 +399,7 @@ function makeRecord(settings: LaunchSettings, nodesDefault: number): ClusterReco
   };
 }
 
-/** Each is written whole or not at all, so what an interrupted start left is kept. */
+/** Creates the missing secrets. Each write is atomic, so existing files can be kept. */
 function makeSecrets(path: string): void {
   const { tokenSecret, peerSecret, keyRing } = secretFilesOf(path);
   const directory = join(path, SECRETS_DIRECTORY);
@@ -427,5 +426,5 @@ function assertSecrets(settings: LaunchSettings, record: ClusterRecord): void {
   ].filter(([file = ""]) => !existsSync(file));
   if (missing.length === 0) return;
   const lines = missing.map(([file, why]) => `${file} is missing: without it ${why}.`);
-  throw new LaunchError(`${lines.join("\n")}\n${otherwise(settings, record)}`);
+  throw new LaunchError(`${lines.join("\n")}\n${adviceFor(settings, record)}`);
 }

@@ -10,7 +10,7 @@ export const SIGN_IN_PATH = "/balancer/sign-in";
 
 export interface ConsoleSignInParts {
   readonly mintToken: () => Promise<string>;
-  /** The code was used: another browser needs another one. */
+  /** Called after a sign-in code was used, since the next browser needs a new link. */
   readonly onUsed: () => void;
 }
 
@@ -40,14 +40,14 @@ export class ConsoleSignIn {
     this.#parts = parts;
   }
 
-  /** @param address base URL of the balancer */
+  /** Returns the current sign-in link. @param address base URL of the balancer */
   link(address: string): string {
     return `${address}/console#code=${this.#code.toString("base64url")}`;
   }
 
   async respond(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const code = await readCode(request);
-    // Nothing is awaited between the comparison and the next code: it works once.
+    // There's no await between checking and replacing the code, so each code works only once.
     if (code.length !== CODE_BYTES || !timingSafeEqual(code, this.#code)) {
       response.shouldKeepAlive = false;
       sendProblem(response, { code: "TOKEN_INVALID", detail: USED_UP });

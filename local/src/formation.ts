@@ -12,7 +12,7 @@ import { describeLostQuorum, findLostQuorum, type LostQuorum } from "./lost-quor
 interface PollOptions {
   readonly everyMs: number;
   readonly withinMs: number;
-  /** Ends the waiting at once. */
+  /** Aborts the polling at once. */
   readonly signal: AbortSignal;
 }
 
@@ -50,12 +50,12 @@ function pause(ms: number, signal: AbortSignal): Promise<void> {
 }
 
 export interface FormationLimits {
-  /** A node that was started must respond within this. */
+  /** Time limit for a node's first response after it was started. */
   readonly responseMs: number;
-  /** From there all must be voters and ready within this: elections and catching up included. */
+  /** Time limit until all nodes are ready voters, including elections and catching up. */
   readonly settleMs: number;
   readonly pollMs: number;
-  /** One administrative request. */
+  /** Time limit for one admin request. */
   readonly requestMs: number;
 }
 
@@ -66,28 +66,28 @@ export const defaultFormationLimits: FormationLimits = {
   requestMs: 10_000,
 };
 
-/** A process of the cluster, as far as forming it is concerned. */
+/** The view of a node's process that is needed to form the cluster. */
 export interface FormationNode {
   readonly node: LocalNode;
   readonly isRunning: boolean;
   explainFailure(what: string): LaunchError;
-  /** Stops it, puts its directory out of the way and starts it blank. */
+  /** Stops the node, moves its directory aside and starts it again without data. */
   startOver(): Promise<void>;
 }
 
 export interface FormationParts {
-  /** Every node that runs, former members included. */
+  /** Returns all running nodes, including former members. */
   readonly running: () => readonly FormationNode[];
-  /** Ids that are to be members in the end. */
+  /** IDs of the nodes that should end up as members. */
   readonly wanted: ReadonlySet<number>;
   readonly auth: Auth;
-  /** As recorded when node 1 was bootstrapped; null before. */
+  /** The cluster ID that was recorded when node 1 was bootstrapped, or null before that. */
   readonly clusterId: string | null;
   readonly onBootstrapped: (clusterId: string) => void;
-  /** What to do if no node has data. */
+  /** Returns advice for the user in case no node has data. */
   readonly adviseWithoutData: () => string;
   readonly print: (line: string) => void;
-  /** At the first start a process that dies will not get better; later it is started again. */
+  /** Whether a node's exit is an error. It is during startup; later, the node is restarted. */
   readonly deadIsFatal: boolean;
   readonly limits: FormationLimits;
   readonly signal: AbortSignal;
@@ -95,13 +95,13 @@ export interface FormationParts {
 
 interface ObservedNode {
   readonly process: FormationNode;
-  /** null: it does not respond. */
+  /** The node's phase, or null if the node doesn't respond. */
   readonly phase: NodePhase | null;
   readonly isReady: boolean;
   readonly reasons: readonly string[];
 }
 
-/** What to do next; `settled` when there is nothing. */
+/** The result of one step in forming the cluster. `settled` means that no work is left. */
 type Step =
   | { readonly type: "settled" }
   | { readonly type: "wait"; readonly why: string }
@@ -132,7 +132,7 @@ export class Formation {
     this.#clusterId = parts.clusterId;
   }
 
-  /** @throws LaunchError with the reason when the cluster does not come to be in time */
+  /** Forms the cluster. @throws LaunchError with the reason if it isn't ready in time */
   async settle(): Promise<void> {
     const { limits, signal } = this.#parts;
     await this.#waitForResponses();
@@ -160,7 +160,7 @@ export class Formation {
     return (await this.#findLostQuorum(seen)) === null;
   }
 
-  /** Returns null if the quorum is intact, or if the survivors can't report on it now. */
+  /** Describes the lost quorum. Returns null if it's intact or the survivors can't report now. */
   async #findLostQuorum(seen: readonly ObservedNode[]): Promise<LostQuorum | null> {
     const withData = seen.filter((one) => !isWithoutData(one));
     const asked = seen
@@ -175,7 +175,7 @@ export class Formation {
     }
   }
 
-  /** Every process must respond, ready or not; if one exits first, the error has its log. */
+  /** Waits until all nodes respond, ready or not. If one exits first, the error has its log. */
   async #waitForResponses(): Promise<void> {
     const { limits, signal } = this.#parts;
     let silent: readonly ObservedNode[] = [];
@@ -233,7 +233,7 @@ export class Formation {
     }
   }
 
-  /** No node belongs to a cluster: the very first start, or everything was wiped. */
+  /** Handles the case that no node is a member: the first start, or all data was wiped. */
   async #begin(seen: readonly ObservedNode[]): Promise<Step> {
     const [first] = seen.filter(({ process }) => this.#parts.wanted.has(process.node.id));
     if (first === undefined || first.phase !== "blank") return waitFor("nodes are starting");
@@ -265,7 +265,7 @@ export class Formation {
     this.#parts.onBootstrapped(clusterId);
   }
 
-  /** The first difference between the members that are and those that should be. */
+  /** Corrects the first difference between the actual and the desired members. */
   async #change(
     seen: readonly ObservedNode[],
     via: LocalNode,
@@ -292,7 +292,7 @@ export class Formation {
     return this.#judgeMembers(seen, cluster);
   }
 
-  /** A blank node becomes a learner. If it is a member by name, that member's data is lost. */
+  /** Adds a blank node as a learner. A member of that name lost its data and is removed first. */
   async #admit(node: LocalNode, via: LocalNode, cluster: ClusterStatus): Promise<Step> {
     const old = cluster.members.find(({ name }) => name === node.name);
     if (old !== undefined) {
@@ -315,7 +315,7 @@ export class Formation {
     return done;
   }
 
-  /** Takes a member out that is not wanted any more; leadership moves away from it first. */
+  /** Removes a member that is no longer wanted, after transferring leadership away from it. */
   async #remove(extra: ClusterMember, via: LocalNode, cluster: ClusterStatus): Promise<Step> {
     if (cluster.leader?.id === extra.id) {
       const successor = cluster.members.find(({ id, role }) => id !== extra.id && role === "voter");
@@ -330,7 +330,7 @@ export class Formation {
     return done;
   }
 
-  /** Other HTTP ports than last time: the members' announced addresses follow. */
+  /** Updates the members' advertised addresses if the HTTP ports changed since the last run. */
   async #announceAddresses(
     seen: readonly ObservedNode[],
     via: LocalNode,
@@ -397,10 +397,10 @@ function reasonsOf(seen: readonly ObservedNode[]): string {
     .join("; ");
 }
 
-/** True if a later attempt may succeed, or find that the change was made. */
+/** Reports whether a retry may succeed after this error, or find that the change was made. */
 export function isTransient(error: unknown): boolean {
   if (!(error instanceof KVClientError)) return false;
   if (error.code === "CHANGE_REJECTED") return transientReasons.has(error.problem?.reason ?? "");
-  // Unknown outcomes too: the next observation shows whether the change was made.
+  // An unknown outcome is transient too: the next observation shows whether the change was made.
   return error.retryable || error.code === "OUTCOME_UNKNOWN";
 }

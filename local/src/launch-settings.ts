@@ -3,9 +3,9 @@ import { resolve } from "node:path";
 import { formatTarget, parseTarget, TARGET_FORMS } from "@kvcluster/protocol";
 import { LaunchError } from "./launch-error.ts";
 
-/** Each is null if its variable isn't set. */
+/** Settings for backups and restores. Each field is null if its variable isn't set. */
 interface BackupSettings {
-  /** A URL, or "off". */
+  /** The URL of the archive for continuous backups, or "off". */
   readonly archive: string | null;
   /** A backup file to begin a new cluster with. */
   readonly restoreFile: string | null;
@@ -18,9 +18,9 @@ interface BackupSettings {
 }
 
 export interface LaunchSettings extends BackupSettings {
-  /** null: as many as the data directory already has, or the default. */
+  /** The number of nodes. null means as many as the data directory has, or the default. */
   readonly nodes: number | null;
-  /** null: as many as the data directory already has, or one. */
+  /** The number of shards. null means as many as the data directory has, or one. */
   readonly shards: number | null;
   readonly dataDir: string;
   readonly httpPortBase: number;
@@ -28,20 +28,20 @@ export interface LaunchSettings extends BackupSettings {
   readonly metricsPortBase: number;
   readonly etcdPortBase: number;
   readonly balancerPort: number;
-  /** Start a new cluster from the most advanced survivor of a lost quorum. */
+  /** Whether to start a new cluster from the most advanced survivor of a lost quorum. */
   readonly recovers: boolean;
-  /** The recovery uses only the survivors' data. */
+  /** Whether a recovery ignores the archive and uses only the survivors' data. */
   readonly skipsArchive: boolean;
-  /** TLS for clients. */
+  /** Whether clients connect with TLS. */
   readonly isSecure: boolean;
-  /** Whether to run the sample operations. null: at the first start without a terminal. */
+  /** Whether to run the sample operations. null: only at a first start without a terminal. */
   readonly showsSamples: boolean | null;
 }
 
 export const NODES_DEFAULT = 3;
-/** More than nine on one machine prove nothing; the ports of two kinds must not meet either. */
+/** Maximum number of nodes. More add nothing on one machine, and port ranges would overlap. */
 export const NODES_MAX = 9;
-/** The default HTTP and peer ports are 100 apart. */
+/** Maximum number of shards, limited by the gap of 100 between default HTTP and peer ports. */
 export const SHARDS_MAX = 10;
 const PORTS_PER_SHARD = 10;
 
@@ -68,7 +68,7 @@ const variables = {
 
 export type LaunchVariable = keyof typeof variables;
 
-/** `NAME  meaning` lines. */
+/** Returns the help text for the environment variables, one `NAME  meaning` line each. */
 export function variablesHelp(): string {
   return Object.entries(variables)
     .map(([name, meaning]) => `  ${name.padEnd(18)} ${meaning}`)
@@ -96,7 +96,7 @@ function checkUrl(name: LaunchVariable, text: string | null): string | null {
   throw new LaunchError(`${name} must be like file:///ABSOLUTE/PATH or s3://BUCKET/PREFIX`);
 }
 
-/** Turns an age into a time, so that it doesn't move while the cluster starts. */
+/** Converts a restore point given as an age to a time, so it can't drift during startup. */
 function pinPoint(text: string, nowMs: number): string {
   const target = parseTarget(text, nowMs);
   if (target !== null) return formatTarget(target);
@@ -105,7 +105,7 @@ function pinPoint(text: string, nowMs: number): string {
 
 function readBackupSettings(env: Environment, cwd: string, nowMs: number): BackupSettings {
   const read = (name: LaunchVariable): string | null => env[name]?.trim() || null;
-  // The nodes' own setting must not get around the check for an archive that isn't empty.
+  // KVCLUSTER_BACKUP_URL counts as ARCHIVE, or it would bypass the check for a non-empty archive.
   const archive = read("ARCHIVE") ?? (env["KVCLUSTER_BACKUP_URL"] || null);
   const [restore, recoveryKey] = [read("RESTORE"), read("RECOVERY_KEY")];
   const restoreUrl = restore?.includes("://") ? checkUrl("RESTORE", restore) : null;
@@ -130,7 +130,7 @@ function readBackupSettings(env: Environment, cwd: string, nowMs: number): Backu
 
 const base: Bounds = { min: 1, max: 65_535 - NODES_MAX };
 
-/** @throws LaunchError naming the variable */
+/** Reads the settings from the environment. @throws LaunchError naming an invalid variable */
 export function readLaunchSettings(
   env: Environment,
   cwd: string,
@@ -156,9 +156,9 @@ export function readLaunchSettings(
 
 /** One node of the local cluster: its name, addresses and files. */
 export interface LocalNode {
-  /** Unique within its shard. */
+  /** The node's number, which is unique within its shard. */
   readonly id: number;
-  /** null in an unsharded store. */
+  /** The node's shard, or null in an unsharded store. */
   readonly shard: number | null;
   readonly name: string;
   readonly httpPort: number;
@@ -167,7 +167,7 @@ export interface LocalNode {
   readonly etcdPort: number;
   readonly clientAddress: string;
   readonly peerAddress: string;
-  /** Everything of this node; its data is in `data/` below. */
+  /** The directory with all files of this node. Its data is in the subdirectory `data/`. */
   readonly directory: string;
   readonly dataDir: string;
   readonly configFile: string;
@@ -175,14 +175,14 @@ export interface LocalNode {
   readonly pidFile: string;
 }
 
-/** Everything listens here only: the local cluster is for this machine. */
+/** The only address that the local cluster listens on, since it serves just this machine. */
 export const LOCAL_HOST = "127.0.0.1";
 
 export function nodeName(id: number): string {
   return `node-${id}`;
 }
 
-/** Where the directories of a shard's nodes are. */
+/** Returns the directory that contains the directories of a shard's nodes. */
 export function shardDirectory(dataDir: string, shard: number): string {
   return shard === 0 ? dataDir : resolve(dataDir, `shard-${shard}`);
 }

@@ -1,6 +1,6 @@
 /**
- * The local cluster as a whole: directory, node processes, formation, balancer, token. Owns their
- * order of starting and stopping; knows nothing of the terminal but a `print`.
+ * Starts and stops the parts of the local cluster in order: directory, node processes, membership,
+ * balancer and token. Its only access to the terminal is a `print` function.
  */
 import { readFileSync } from "node:fs";
 import type { CertificatePair } from "@kvcluster/certificates";
@@ -36,7 +36,7 @@ import type { LiveNode } from "./screen.ts";
 const TOKEN_TTL_SECONDS = 7 * 24 * 3_600;
 const TOKEN_RENEW_MS = 24 * 3_600 * 1_000;
 const TOKEN_SUBJECT = "local-admin";
-/** Of a browser: a working day. */
+/** Lifetime of a browser's token for the console: one working day. */
 const CONSOLE_TOKEN_TTL_SECONDS = 12 * 3_600;
 
 export interface LauncherParts {
@@ -52,9 +52,9 @@ export class Launcher {
   #directory: ClusterDirectory | null = null;
   #isNew = false;
   #wanted: ReadonlySet<number> = new Set();
-  /** `known` includes the shards of earlier runs, which may still have data. */
+  /** Numbers of shards. `known` includes those of earlier runs, which may still have data. */
   #shards = { wanted: 1, known: 1 };
-  /** By shard number. That of shard 0 is in the directory's record. */
+  /** Cluster IDs by shard number. The ID of shard 0 is in `cluster.json` instead. */
   readonly #clusterIds = new Map<number, string>();
   #etcdConnections = 0;
   readonly #signIn = new ConsoleSignIn({
@@ -79,7 +79,7 @@ export class Launcher {
     return this.#balancer.address;
   }
 
-  /** The wanted nodes with their processes. */
+  /** The nodes that should be members, with their process IDs. */
   get nodes(): readonly (LocalNode & { readonly pid: number | null })[] {
     return [...this.#processes.values()]
       .filter(({ node }) => (node.shard ?? 0) < this.shards)
@@ -91,7 +91,7 @@ export class Launcher {
     return this.#shards.wanted;
   }
 
-  /** This start made the store, and not from a backup. */
+  /** Whether this start created an empty store, as opposed to reopening or restoring one. */
   get isNew(): boolean {
     return this.#isNew;
   }
@@ -105,7 +105,7 @@ export class Launcher {
     return this.#openDirectory.tokenFile;
   }
 
-  /** null: the cluster speaks plain HTTP. */
+  /** Path of the CA file for clients, or null if the cluster uses plain HTTP. */
   get caFile(): string | null {
     return this.#certificate === null ? null : this.#openDirectory.caFile;
   }
@@ -114,7 +114,7 @@ export class Launcher {
     return readFileSync(this.tokenFile, "utf8").trim();
   }
 
-  /** @throws LaunchError; call `stop` afterwards all the same */
+  /** Starts the cluster. @throws LaunchError, after which `stop` must still be called */
   start(): Promise<void> {
     this.#starting = this.#start();
     return this.#starting;
@@ -138,7 +138,7 @@ export class Launcher {
     this.#tokenTimer.unref();
     if (await prepareArchive(this.#recoveryParts)) {
       this.#isNew = false;
-      // The archive has decided the number of shards, and a standby may have waited for months.
+      // Prepare again: the archive sets the shard count, and a standby may have waited months.
       this.#countShards(1);
       await this.#prepareNodes(directory);
     }
@@ -156,7 +156,7 @@ export class Launcher {
     await this.#archiveWatch?.start();
   }
 
-  /** @param restored the number of shards in a backup that is about to be restored */
+  /** Sets the shard counts. @param restored the number of shards in a backup to be restored */
   #countShards(restored: number): void {
     const directory = this.#openDirectory;
     const stored = Math.max(restored, directory.record.shards);
@@ -188,7 +188,7 @@ export class Launcher {
     await this.#dropFormer();
   }
 
-  /** Shard 0 is running. The balancer starts before the moves end, since clients don't see them. */
+  /** Starts the shards after shard 0, and the balancer. Clients needn't wait for range moves. */
   async #startShards(directory: ClusterDirectory): Promise<void> {
     const { settings, print } = this.#parts;
     const { known } = this.#shards;
@@ -206,7 +206,7 @@ export class Launcher {
       }
       const wanted = await resharding.limit(this.#shards.wanted, shards.length);
       this.#shards = { wanted, known };
-      // A formation that knows its cluster ID never bootstraps.
+      // With its cluster ID known, an existing shard can't be bootstrapped again.
       for (const { number, clusterId } of shards.slice(1)) this.#clusterIds.set(number, clusterId);
       for (let shard = 1; shard < Math.max(wanted, shards.length); shard += 1) {
         this.#startNodes(this.#nodesToRun(shard));
@@ -232,7 +232,7 @@ export class Launcher {
     return { clusterId, members: nodes.map(({ name, peerAddress }) => ({ name, peerAddress })) };
   }
 
-  /** The shard must have left the map. */
+  /** Stops and deletes a shard, which must already be out of the shard map. */
   async #dropShard(shard: number): Promise<void> {
     await this.#forming;
     const processes = this.#processesOf(shard);
@@ -252,13 +252,13 @@ export class Launcher {
     });
   }
 
-  /** What the store holds, in words. */
+  /** Returns a sentence that summarizes the store's contents. */
   async describeData(): Promise<string> {
     const auth = { tokenFile: this.tokenFile };
     const client = new KVStoreClient({ endpoints: this.address, auth });
     try {
       if (this.#isSharded) {
-        // The status has only one shard's keys, and counting a large store would take long.
+        // Use estimates: the status covers only one shard, and counting a large store is slow.
         const counts = (await client.admin.shards()).shards.map(({ keys }) => keys);
         return `Estimated keys per shard: ${counts.join(", ")}`;
       }
@@ -269,11 +269,11 @@ export class Launcher {
     }
   }
 
-  /** Takes no more requests, stops every node, gives the directory back. Never throws. */
+  /** Stops accepting requests, stops every node and unlocks the directory. Never throws. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     if (this.#tokenTimer !== null) clearInterval(this.#tokenTimer);
-    // The caller of `start` gets its error. Here it only has to be finished.
+    // Only wait for the start to end. Its error goes to the caller of `start`.
     await Promise.allSettled([this.#starting, this.#forming]);
     await Promise.all([this.#balancer?.close(), this.#relay?.close()]);
     await this.#archiveWatch?.finish();
@@ -308,7 +308,7 @@ export class Launcher {
     await restoreNode(node, { restoreFile, secrets: directory.secrets, env, signal });
   }
 
-  /** The running nodes know the voters, so they decide whether a recovery is allowed. */
+  /** Recovers from a lost quorum, once the running nodes confirm that it's lost. */
   async #recover(directory: ClusterDirectory): Promise<void> {
     const isNew = directory.record.clusterId === null;
     if (isNew || (await this.#hasQuorums(directory))) {
@@ -324,7 +324,7 @@ export class Launcher {
     this.#startNodes(this.#nodesToRun(0));
   }
 
-  /** Shard 0 is running. This starts the others, until it finds one without a quorum. */
+  /** Reports whether all shards have a quorum, starting those after shard 0 until one has none. */
   async #hasQuorums(directory: ClusterDirectory): Promise<boolean> {
     for (const shard of [0, ...directory.shardNumbers()]) {
       if (shard > 0) this.#startNodes(this.#nodesToRun(shard));
@@ -346,7 +346,7 @@ export class Launcher {
     if (this.#stopping.signal.aborted) throw new LaunchError("interrupted");
   }
 
-  /** The wanted nodes, and members of the last run: those must take part until they are removed. */
+  /** Returns the wanted nodes and the last run's members, which must run until they're removed. */
   #nodesToRun(shard: number): readonly LocalNode[] {
     const directory = this.#openDirectory;
     const former = directory.record.clusterId === null ? [] : directory.nodeIds(shard);
@@ -392,7 +392,7 @@ export class Launcher {
     }
   }
 
-  /** A restarted node may be blank, and then has to be added again. */
+  /** Forms the cluster again after a node's restart, since a blank node must be added again. */
   #formAgain({ name, shard }: LocalNode): void {
     const diedAtMs = this.#processes.get(name)?.diedAtMs ?? performance.now();
     this.#forming = this.#forming.then(async () => {
@@ -439,9 +439,7 @@ export class Launcher {
     };
   }
 
-  /**
-   * Members of the last run that were removed now: their processes end, their directories are kept.
-   */
+  /** Stops the processes of members that were just removed, and keeps their directories. */
   async #dropFormer(): Promise<void> {
     const former = [...this.#processes.values()].filter(({ node }) => !this.#wanted.has(node.id));
     for (const process of former) {
@@ -483,7 +481,7 @@ export class Launcher {
     await this.#relay.start();
   }
 
-  /** A leader's, if there is one: writes go there in any case. Several shards take turns. */
+  /** Picks a node's etcd port, preferring leaders since writes go there. Shards take turns. */
   #chooseEtcdPort(): number | null {
     const ready = this.nodeStates().filter(({ isReady }) => isReady);
     const leaders = ready.filter(({ isLeader }) => isLeader);

@@ -21,7 +21,7 @@ function archivedCluster(t: TestContext) {
   return { path, settings, record: directory.record, secrets: directory.secrets };
 }
 
-test("the advice is a shell command that restores the cluster's timeline beside it", (t) => {
+test("the advice after data loss is a shell command that restores into a new directory", (t) => {
   const cluster = archivedCluster(t);
   const advice = adviseWithoutData(cluster);
   const [, variables] = /^ {2}(.*) make run$/m.exec(advice) ?? assert.fail(advice);
@@ -34,7 +34,7 @@ test("the advice is a shell command that restores the cluster's timeline beside 
   assert.match(adviseWithoutData(cluster), /recovery key .* is missing/);
 });
 
-test("a lost key ring or a damaged record leads to the archive, and not to starting over", (t) => {
+test("after a lost key ring or a damaged cluster.json, the advice is to restore the archive", (t) => {
   const { path, settings, secrets } = archivedCluster(t);
   const open = () => openClusterDirectory(settings, 3);
   rmSync(secrets.keyRing);
@@ -43,7 +43,7 @@ test("a lost key ring or a damaged record leads to the archive, and not to start
   assert.throws(open, /ARCHIVE=URL .*make run.*recovery key is inside/s);
 });
 
-test("RESTORE_TO takes an age, which is fixed at the start", () => {
+test("RESTORE_TO accepts an age, and converts it to a fixed time at startup", () => {
   const read = (RESTORE_TO: string) =>
     readLaunchSettings({ RESTORE: "file:///a", RESTORE_TO }, "/", 120_000).restoreTo;
   assert.equal(read("1m"), "1970-01-01T00:01:00.000Z");

@@ -1,9 +1,9 @@
-/** What to tell a user whose local cluster can't start from its data directory. */
+/** Advice for a user whose local cluster can't start from its data directory. */
 import { existsSync } from "node:fs";
 import { sep } from "node:path";
 import { type LaunchSettings, NODES_DEFAULT, readLaunchSettings } from "./launch-settings.ts";
 
-/** The part of a directory's record that a restore needs. */
+/** The part of `cluster.json` that a restore needs. */
 export interface ArchiveRecord {
   readonly archive: { readonly url: string } | null;
   readonly timeline: string | null;
@@ -13,7 +13,7 @@ export interface ArchiveRecord {
 
 export interface LostCluster {
   readonly settings: LaunchSettings;
-  /** null: it can't be read. */
+  /** The content of `cluster.json`, or null if it can't be read. */
   readonly record: ArchiveRecord | null;
   readonly secrets: { readonly recoveryKey: string; readonly keyRing: string };
 }
@@ -23,7 +23,7 @@ export function shellWord(text: string): string {
   return /^[\w./:@%+,-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }
 
-/** The variables that give a new cluster the same addresses and size. */
+/** Returns the variables that give a new cluster the same addresses and size as the old one. */
 function variablesOf(settings: LaunchSettings, nodes: number): Readonly<Record<string, string>> {
   const valuesOf = (one: LaunchSettings, count: number) => ({
     NODES: count,
@@ -49,7 +49,7 @@ function unusedPath(path: string): string {
   return candidate();
 }
 
-/** Names the way back that is known. It never advises a step that loses a key. */
+/** Returns advice on restoring a cluster that lost its data. No advised step loses a key. */
 export function adviseWithoutData({ settings, record, secrets }: LostCluster): string {
   const path = settings.dataDir;
   const key = settings.recoveryKeyFile ?? record?.recoveryKeyFile ?? secrets.recoveryKey;

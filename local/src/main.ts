@@ -21,7 +21,7 @@ import {
 
 const REFRESH_MS = 1_000;
 
-/** Null if the output isn't a terminal. */
+/** The live status display, or null if the output isn't a terminal. */
 const screen = process.stdout.isTTY ? new LiveScreen(process.stdout) : null;
 
 function print(line: string): void {
@@ -34,17 +34,17 @@ interface StopReason {
   readonly error: unknown;
 }
 
-/** Resolves at the first reason; further ones change nothing: stopping is bounded anyway. */
+/** Resolves at the first reason to stop. Later ones are ignored, as stopping has a time limit. */
 function waitForStop(): Promise<StopReason> {
   return new Promise((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
       process.on(signal, () => resolve({ error: null }));
     }
-    // `make run | head`: the user can no longer see that a cluster is running.
+    // Stop if the output closes, as in `make run | head`, or the cluster would run unnoticed.
     for (const stream of [process.stdout, process.stderr]) {
       stream.on("error", () => resolve({ error: null }));
     }
-    // The nodes are processes of their own: if this one just crashed, they would go on without it.
+    // The nodes are separate processes, which would keep running if the launcher just crashed.
     process.on("uncaughtException", (error) => resolve({ error }));
   });
 }
@@ -74,7 +74,7 @@ async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promi
   const count = launcher.nodes.length === 1 ? "1 node" : `${launcher.nodes.length} nodes`;
   const shards = launcher.shards === 1 ? "" : ` in ${launcher.shards} shards`;
   print(`Started ${count}${shards} and a load balancer in ${seconds} s. ${found}.`);
-  // A person at a terminal tries it with the console, or the commands that stay on the screen.
+  // A terminal gets no samples by default, since it shows the console link and example commands.
   const isFirst = launcher.isNew && screen === null;
   if (settings.showsSamples ?? isFirst) await showSamples(launcher);
   if (screen !== null) return;

@@ -6,7 +6,7 @@ import type { SecretFiles } from "./cluster-directory.ts";
 import { LOCAL_HOST, type LocalNode } from "./launch-settings.ts";
 import { writePrivateFile } from "./private-files.ts";
 
-/** YAML; every string is quoted as JSON, which YAML reads alike. */
+/** Returns a node's configuration as YAML. Strings are quoted as JSON, which is valid YAML. */
 export function nodeConfig(node: LocalNode, secrets: SecretFiles): string {
   const text = JSON.stringify;
   const tls = `tls:
@@ -45,7 +45,7 @@ auth:
 ${sharding}${node.clientAddress.startsWith("https:") ? tls : ""}`;
 }
 
-/** Writes nothing if nothing has changed, so that a node can restart on a full disk. */
+/** Writes a node's configuration only if it changed, so a node can restart on a full disk. */
 export function writeNodeConfig(node: LocalNode, secrets: SecretFiles): void {
   const config = nodeConfig(node, secrets);
   if (existsSync(node.configFile) && readFileSync(node.configFile, "utf8") === config) return;
@@ -53,7 +53,7 @@ export function writeNodeConfig(node: LocalNode, secrets: SecretFiles): void {
   writePrivateFile(node.configFile, config);
 }
 
-/** Settings that the configuration file decides: the environment must not say otherwise. */
+/** Environment variables that must not override a node's configuration file. */
 const decidedHere = [
   "KVCLUSTER_NAME",
   "KVCLUSTER_CONFIG",
@@ -65,22 +65,22 @@ const decidedHere = [
   "KVCLUSTER_SHARDING_SHARD",
   "KVCLUSTER_LISTEN_",
   "KVCLUSTER_ADVERTISE_",
-  // All of TLS but the CAs of identities, which the API server of Kubernetes needs.
+  // All TLS settings except the identity CAs, which users set for the Kubernetes API server.
   "KVCLUSTER_TLS_MODE",
   "KVCLUSTER_TLS_CERTIFICATE_FILE",
   "KVCLUSTER_TLS_KEY_FILE",
   "KVCLUSTER_TLS_CLIENT_CA_FILE",
 ];
 
-/** From node/Containerfile and the operator. The image's mmap threshold is for small pods. */
+/** Memory settings of node/Containerfile and the operator, but no small-pod mmap threshold. */
 const MEMORY_AS_IN_PODS = {
   MALLOC_ARENA_MAX: "2",
   NODE_OPTIONS: "--max-semi-space-size=16",
 };
 
 /**
- * The environment of a node: everything else may be set for all nodes at once. In a clone the code
- * that Node compiled is kept inside the clone, so that three nodes start as fast as one.
+ * Returns a node's environment, through which users can configure all nodes at once. In a git
+ * clone, Node's compile cache is kept in the clone, so that three nodes start as fast as one.
  */
 export function nodeEnvironment(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const modules = join(import.meta.dirname, "../../node_modules");

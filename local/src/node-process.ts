@@ -1,7 +1,7 @@
 /**
- * One node as a child process: started with its configuration, started again when it dies, stopped
- * within a bound. It has a process group of its own, so that Ctrl-C reaches the launcher only,
- * which then stops the nodes in order.
+ * Runs one node as a child process, restarts it when it dies, and stops it within a time limit. The
+ * child has its own process group, so that Ctrl-C reaches only the launcher, which then stops the
+ * nodes in order.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import {
@@ -22,7 +22,7 @@ import type { LocalNode } from "./launch-settings.ts";
 import { nodeEnvironment, writeNodeConfig } from "./node-config.ts";
 import { writePrivateFile } from "./private-files.ts";
 
-/** A longer log is put aside (log.1) when its node starts. */
+/** A log above this size is renamed to log.1 when its node starts. */
 const LOG_BYTES_MAX = 33_554_432;
 const TAIL_BYTES = 65_536;
 
@@ -32,7 +32,7 @@ function openLog(path: string): number {
   return openSync(path, "a", 0o600);
 }
 
-/** The last lines, made readable. Empty when there is no log. */
+/** Returns the last lines of a log in readable form, or none if there's no log. */
 function readLogTail(path: string, lines: number): string[] {
   if (!existsSync(path)) return [];
   const file = openSync(path, "r");
@@ -57,13 +57,13 @@ const levels: Readonly<Record<number, string>> = {
   60: "fatal",
 };
 
-/** A line of pino as `level message: error`; any other line as it is. */
+/** Formats a pino log line as `level message: error`. Other lines are returned unchanged. */
 function readable(line: string): string {
   let fields: { level?: unknown; msg?: unknown; err?: { message?: unknown } | null };
   try {
     fields = Object(JSON.parse(line));
   } catch {
-    // Not JSON: what Node itself prints when it dies.
+    // The line isn't JSON, as when Node itself prints a fatal error.
     return line;
   }
   if (typeof fields.msg !== "string") return line;
@@ -74,13 +74,13 @@ function readable(line: string): string {
 }
 
 /**
- * Nodes that an earlier launcher left behind because it was killed: found by their pid file, known
- * by their command line, stopped before their ports and data are wanted again.
+ * How long an orphan gets to stop. Orphans are nodes that a killed launcher left running. They're
+ * found by pid file and command line, and stopped before their ports and data are reused.
  */
 const STOP_GRACE_MS = 15_000;
 const POLL_MS = 50;
 
-/** Stops what is left of earlier runs. @throws LaunchError when one does not stop */
+/** Stops nodes left running by earlier runs. @throws LaunchError if one doesn't stop */
 export async function stopOrphans(
   nodes: readonly LocalNode[],
   print: (line: string) => void,
@@ -94,7 +94,7 @@ export async function stopOrphans(
   }
 }
 
-/** The process of the pid file, if it lives and is that node: pids are used again by others. */
+/** Returns the pid in a node's pid file if that process is still the node, as pids are reused. */
 function orphanOf(node: LocalNode): number | null {
   if (!existsSync(node.pidFile)) return null;
   const pid = Number(readFileSync(node.pidFile, "utf8").trim());
@@ -102,19 +102,19 @@ function orphanOf(node: LocalNode): number | null {
   return commandLineOf(pid).includes(node.configFile) ? pid : null;
 }
 
-/** Empty when there is no such process. */
+/** Returns the command line of a process, or an empty string if there's no such process. */
 function commandLineOf(pid: number): string {
   const file = `/proc/${pid}/cmdline`;
   try {
     if (existsSync("/proc/self/cmdline")) return readFileSync(file, "utf8");
     return execFileSync("ps", ["-o", "command=", "-p", String(pid)], { encoding: "utf8" });
   } catch {
-    // No such process, which is what was asked.
+    // The process doesn't exist, which is a valid result.
     return "";
   }
 }
 
-/** False when the process is gone. */
+/** Sends a signal to a process. Returns false if the process no longer exists. */
 function signal(pid: number, name: "SIGTERM" | "SIGKILL" | 0): boolean {
   try {
     process.kill(pid, name);
@@ -135,7 +135,7 @@ async function stopProcess(pid: number, node: LocalNode): Promise<void> {
 
 async function isGone(pid: number, withinMs: number): Promise<boolean> {
   const deadlineMs = performance.now() + withinMs;
-  // A zombie whose parent is gone is reaped by init; its command line is empty before that.
+  // An empty command line means a zombie: it has exited, but init hasn't reaped it yet.
   while (signal(pid, 0) && commandLineOf(pid) !== "") {
     if (performance.now() > deadlineMs) return false;
     await new Promise((resolve) => setTimeout(resolve, POLL_MS));
@@ -147,9 +147,9 @@ export interface NodeProcessLimits {
   /** Pause before a node that died is started again; doubles with each death in a row. */
   readonly restartBaseMs: number;
   readonly restartMaxMs: number;
-  /** A node that lived this long starts over with the shortest pause. */
+  /** Uptime after which a node's restart backoff is reset. */
   readonly restartForgottenMs: number;
-  /** After SIGTERM; then SIGKILL. Above the node's own grace for requests in flight. */
+  /** Time between SIGTERM and SIGKILL. It exceeds the node's own grace period for requests. */
   readonly stopGraceMs: number;
 }
 
@@ -165,13 +165,13 @@ export interface NodeProcessParts {
   readonly env: NodeJS.ProcessEnv;
   readonly limits: NodeProcessLimits;
   readonly print: (line: string) => void;
-  /** The node died and was started again. */
+  /** Called after a node has died and was restarted. */
   readonly onRestarted: (node: LocalNode) => void;
 }
 
 const LOG_TAIL_LINES = 12;
 
-/** Arguments that run one of the node's scripts: source or built, like this file. */
+/** Returns the arguments that run a node script, from source or from the build like this file. */
 export function nodeCommand(name: "main" | "snapshot-tool" | "backup-tool"): readonly string[] {
   const root = join(import.meta.dirname, "../../node");
   const isSource = import.meta.filename.endsWith(".ts");
@@ -200,7 +200,7 @@ export class NodeProcess {
     return this.#child?.pid ?? null;
   }
 
-  /** When it last ended, in the clock of `performance.now`. */
+  /** When the process last exited, as a `performance.now` time. */
   get diedAtMs(): number {
     return this.#diedAtMs;
   }
@@ -209,7 +209,7 @@ export class NodeProcess {
     return this.#child !== null;
   }
 
-  /** Starts the process; whether it serves is for others to ask. */
+  /** Starts the process, without waiting until the node serves requests. */
   start(): void {
     const { node } = this;
     writeNodeConfig(node, this.#parts.secrets);
@@ -232,7 +232,7 @@ export class NodeProcess {
     if (child.pid !== undefined) this.#recordPid(child.pid);
   }
 
-  /** The file only helps the next launcher if this one is killed. On a full disk, do without it. */
+  /** Writes the pid file unless the disk is full. It's only needed if the launcher is killed. */
   #recordPid(pid: number): void {
     const { name, pidFile } = this.node;
     try {
@@ -244,7 +244,7 @@ export class NodeProcess {
     }
   }
 
-  /** What to say of a node that does not come up: how it ended and the end of its log. */
+  /** Builds the error for a node that fails to start, with its exit status and last log lines. */
   explainFailure(what: string): LaunchError {
     const ended = this.#lastExit === null ? "" : ` (${this.#lastExit})`;
     const tail = readLogTail(this.node.logFile, LOG_TAIL_LINES).map((line) => `    ${line}`);
@@ -253,7 +253,7 @@ export class NodeProcess {
     return new LaunchError(`${this.node.name} ${what}${ended}${log}`);
   }
 
-  /** SIGTERM, then SIGKILL after the grace. Resolves when the process is gone. */
+  /** Sends SIGTERM, then SIGKILL after the grace period. Resolves when the process has exited. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     if (this.#restartTimer !== null) clearTimeout(this.#restartTimer);
@@ -295,7 +295,7 @@ export class NodeProcess {
     }, pauseMs);
   }
 
-  /** What keeps a node from starting, such as a full disk, may pass. The other nodes go on. */
+  /** Restarts the node. A failure isn't fatal, as a cause like a full disk may be temporary. */
   #restart(): void {
     try {
       this.start();

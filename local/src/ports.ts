@@ -10,7 +10,7 @@ import {
 
 interface NeededPort {
   readonly port: number;
-  /** `the HTTP port of node-1`. */
+  /** What the port is for, such as `the HTTP port of node-1`. */
   readonly purpose: string;
   readonly variable: LaunchVariable;
 }
@@ -46,7 +46,7 @@ export function neededPorts(
   return [balancer, relay, ...ofNodes];
 }
 
-/** @throws LaunchError naming both purposes when two want the same port */
+/** Checks that no port is needed twice. @throws LaunchError naming both uses of the port */
 export function assertDistinct(ports: readonly NeededPort[]): void {
   const taken = new Map<number, NeededPort>();
   for (const wanted of ports) {
@@ -61,7 +61,7 @@ export function assertDistinct(ports: readonly NeededPort[]): void {
   }
 }
 
-/** @throws LaunchError listing every port in use, with the setting that moves it */
+/** Checks that the ports are free. @throws LaunchError listing each busy port and its setting */
 export async function assertFree(ports: readonly NeededPort[]): Promise<void> {
   const problems: string[] = [];
   for (const wanted of ports) {

@@ -1,8 +1,8 @@
-/** Files that only their owner may read, written whole or not at all. */
+/** Writes files atomically, readable only by their owner. */
 import { closeSync, fsyncSync, openSync, renameSync, writeSync } from "node:fs";
 import { dirname } from "node:path";
 
-/** Durable when it returns; a crash leaves the old file or the new one. */
+/** Writes a private file durably. A crash leaves either the old file or the new one. */
 export function writePrivateFile(path: string, content: string): void {
   const partial = `${path}.partial`;
   const file = openSync(partial, "w", 0o600);

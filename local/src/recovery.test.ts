@@ -1,4 +1,4 @@
-// When a quorum counts as lost, and what a start makes of an interrupted recovery.
+// Tests when a quorum counts as lost, and how a start handles an interrupted recovery.
 import assert from "node:assert/strict";
 import {
   existsSync,
@@ -19,7 +19,7 @@ import { readLaunchSettings } from "./launch-settings.ts";
 import { findLostQuorum } from "./lost-quorum.ts";
 import { finishRecovery, type RecoveryParts } from "./recovery.ts";
 
-/** @param names one letter for each member; upper case: a learner */
+/** Builds a cluster status. @param names one letter per member, upper case for a learner */
 function viewOf(names: string, lastTerm = 1, lastIndex = 1): ClusterStatus {
   const members = [...names].map((name) => ({ name, role: name < "a" ? "learner" : "voter" }));
   return { node: { lastTerm, lastIndex }, members } as unknown as ClusterStatus;
@@ -58,7 +58,7 @@ test("a recovery that wasn't committed is discarded", (t) => {
   assert.equal(existsSync(join(directory.path, "recovering")), false);
 });
 
-test("a standby keeps its shards' states, but not an unfinished promotion", (t) => {
+test("a standby's restart keeps its shards' data, but discards an unfinished promotion", (t) => {
   const kept = ["recovering/data/standby", "recovering/shard-1/data/standby"];
   const undone = ["data/member", "shard-1/data/member", "status-0", "cluster-id"];
   const parts = openWith(t, [...kept, ...undone.map((name) => `recovering/${name}`)]);
@@ -73,7 +73,7 @@ test("a standby keeps its shards' states, but not an unfinished promotion", (t) 
   assert.deepEqual(leaves(), []);
 });
 
-test("a committed recovery is finished, however many old directories were moved before", (t) => {
+test("a committed recovery completes, however many old directories were already moved", (t) => {
   const names = ["node-1", "node-2", "node-3"];
   for (let moved = 0; moved <= names.length; moved += 1) {
     const old = names.map((name, at) => `${at < moved ? "removed/" : ""}${name}/data/old`);

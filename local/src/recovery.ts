@@ -41,7 +41,7 @@ import { writePrivateFile } from "./private-files.ts";
 import { cannotRestore, runSnapshotTool } from "./restore-node.ts";
 
 export const UNFINISHED = "recovering";
-/** In `UNFINISHED`, followed by a shard's number. */
+/** Name prefix of the per-shard status files in `UNFINISHED`. The shard's number follows. */
 export const STATUS_FILE = "status-";
 const COMMITTED = "recovered";
 const CLUSTER_ID_FILE = "cluster-id";
@@ -60,12 +60,12 @@ type Contents =
   | ({ readonly state: "member"; readonly clusterId: string } & LogEnd)
   | { readonly state: "damaged"; readonly reason: string };
 
-/** All nodes must be stopped. @throws LaunchError; the old cluster is then unchanged */
+/** Recovers a stopped cluster. @throws LaunchError, leaving the old cluster unchanged */
 export async function recover(parts: RecoveryParts): Promise<void> {
   const { settings, directory, print } = parts;
   const survivors: LocalNode[] = [];
   for (const shard of [0, ...directory.shardNumbers()]) {
-    // The tool knows whether the store needs a shard that has none, and takes it from the archive.
+    // If a needed shard has no survivor, the snapshot tool restores it from the archive.
     const best = await chooseSurvivor(parts, shard);
     if (best !== undefined) survivors.push(best);
   }
@@ -115,7 +115,7 @@ function cannotSalvage(what: string, cause: unknown, advice: string): LaunchErro
   return new LaunchError(`${problem}.\nNothing was changed.`, { cause });
 }
 
-/** @param shards what the tool has reported of each one's data */
+/** Prints where each shard's data came from. @param shards the tool's report per shard */
 function reportSources(
   { directory, print }: RecoveryParts,
   shards: readonly { readonly source: string; readonly reason: string }[],
@@ -159,7 +159,7 @@ export async function restoreShards(
   commit(parts, outputs, "Restored");
 }
 
-/** Builds the first node of each shard. @returns what the tool has printed for each */
+/** Builds the first node of each shard. @returns the snapshot tool's output for each shard */
 async function buildShards(
   parts: RecoveryParts,
   restoreFile: string,
@@ -184,7 +184,7 @@ async function buildShards(
   return outputs;
 }
 
-/** @param outputs of the tool, for each shard */
+/** Commits a recovery or restore. @param outputs the tool's output for each shard */
 export function commit(parts: RecoveryParts, outputs: readonly string[], verb: string): void {
   const { directory, print } = parts;
   const shards = outputs.map((output) => JSON.parse(output));
@@ -207,7 +207,7 @@ export function finishRecovery({ settings, directory, print }: RecoveryParts): b
   else discardUnfinished(directory);
   const committed = join(directory.path, COMMITTED);
   if (!existsSync(committed)) return false;
-  // This also syncs the directory, so the commit is durable before anything is moved.
+  // The update also syncs the directory, so the commit is durable before anything is moved.
   directory.update({ clusterId: readFileSync(join(committed, CLUSTER_ID_FILE), "utf8") });
   for (const shard of [...directory.shardNumbers(), 0]) {
     const built = shardDirectory(committed, shard);
@@ -240,7 +240,7 @@ function undoPromotion({ path }: ClusterDirectory): void {
 /** Reports what each node has, and returns the member with the most advanced log. */
 async function chooseSurvivor(parts: RecoveryParts, shard: number): Promise<LocalNode | undefined> {
   const { settings, directory, print } = parts;
-  // Only the shard map has the other shards' IDs. The salvage checks them.
+  // Only the shard map has the other shards' cluster IDs, so the salvage checks those.
   const clusterId = shard === 0 ? directory.record.clusterId : null;
   const survivors: (LogEnd & { readonly node: LocalNode })[] = [];
   for (const node of directory.nodeIds(shard).map((id) => describeNode(settings, id, shard))) {

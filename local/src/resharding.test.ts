@@ -9,7 +9,7 @@ function statusOf(version: number, ...phases: readonly string[]) {
   return { version, shards, prefixes: ["users/"], ranges: [], move: null };
 }
 
-/** Each request takes the next of `responses`. */
+/** Creates a `Resharding` with a fake client that returns `responses` in order. */
 function withResponses(responses: object[]) {
   const declared: ShardingRequest[] = [];
   const shards = async () => responses.shift() ?? assert.fail("one request too many");
@@ -26,7 +26,7 @@ const SHARDED = statusOf(5, "active", "active");
 const DRAINING = statusOf(6, "active", "draining");
 const ADDRESS = { clusterId: "1".repeat(32), members: [] };
 
-test("a map from before the store had shards doesn't end a drain", async () => {
+test("a stale shard map from before sharding isn't mistaken for a finished drain", async () => {
   const responses = [SHARDED, DRAINING, statusOf(0, "active"), statusOf(9, "active")];
   const { resharding } = withResponses(responses);
   await resharding.declare([]);
@@ -34,20 +34,20 @@ test("a map from before the store had shards doesn't end a drain", async () => {
   assert.deepEqual(responses, []);
 });
 
-test("a demoted store starts with the shards that it has", async () => {
+test("a demoted store starts with its existing shards, even if more are requested", async () => {
   const { resharding } = withResponses([{ alarms: [{ code: "DEMOTED" }] }, { alarms: [] }]);
   assert.equal(await resharding.limit(3, 2), 2);
   assert.equal(await resharding.limit(3, 2), 3);
   assert.equal(await resharding.limit(1, 2), 1);
 });
 
-test("the prefixes stay if the store was about to remove all of them", async () => {
+test("declaring shards keeps the partition prefixes if all were pending removal", async () => {
   const { resharding, declared } = withResponses([{ ...DRAINING, pendingPrefixes: [] }, SHARDED]);
   await resharding.declare([ADDRESS]);
   assert.deepEqual(declared[0]?.prefixes, ["users/"]);
 });
 
-test("the prefixes survive a time with one shard", async () => {
+test("partition prefixes survive shrinking to one shard and growing again", async () => {
   const single = { ...statusOf(9, "active"), balance: true };
   const { resharding, declared } = withResponses([single, SHARDED]);
   await resharding.declare([ADDRESS]);

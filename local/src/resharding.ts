@@ -7,20 +7,20 @@ import type { ShardAddress, ShardsResponse } from "@kvcluster/protocol";
 import { defaultFormationLimits, isTransient, poll } from "./formation.ts";
 import { LaunchError } from "./launch-error.ts";
 
-/** Enough for open watches to read a drained shard's last events. */
+/** How long a drained shard is kept, so that open watches can read its last events. */
 const RETAIN_MS = 2_000;
 const POLL_MS = 200;
-/** After so long without progress, the user gets a hint. The store serves meanwhile. */
+/** Time without progress after which the user gets a hint. The store keeps serving. */
 const STALL_MS = 60_000;
 
 export interface ReshardingParts {
-  /** Of a single node of shard 0, so that no response has an older map than the one before. */
+  /** A client of just one node of shard 0, so that the shard map's version never decreases. */
   readonly client: KVStoreClient;
   readonly print: (line: string) => void;
   readonly signal: AbortSignal;
 }
 
-/** Every method throws LaunchError if it fails or is interrupted. */
+/** Changes the number of shards. Every method throws LaunchError on failure or interruption. */
 export class Resharding {
   readonly #parts: ReshardingParts;
   #declaredVersion = 0;
@@ -34,7 +34,7 @@ export class Resharding {
     return this.#retry(() => client.admin.shards({ signal }));
   }
 
-  /** A demoted store can't get further shards, but it must start, so that it can be promoted. */
+  /** Caps the shard count. A demoted store can't add shards, but must start to be promoted. */
   async limit(wanted: number, present: number): Promise<number> {
     const { client, print, signal } = this.#parts;
     if (wanted <= present) return wanted;
@@ -44,7 +44,7 @@ export class Resharding {
     return present;
   }
 
-  /** Keeps any prefixes, and the balancing of a sharded store. @param shards all but shard 0 */
+  /** Declares the shards, keeping the prefixes and balancing. @param shards all but shard 0 */
   async declare(shards: readonly ShardAddress[]): Promise<void> {
     const { client, print, signal } = this.#parts;
     const before = await this.status();
@@ -87,7 +87,7 @@ export class Resharding {
     const tolerate = (error: unknown): null => {
       if (!(error instanceof KVClientError)) throw error;
       problem = `the shards can't be set up: ${error.message}`;
-      // A conflict may only mean that a node is restarting.
+      // Retry a sharding conflict too, since it may only mean that a node is restarting.
       if (signal.aborted || isTransient(error) || error.code === "SHARDING_CONFLICT") return null;
       throw new LaunchError(problem, { cause: error });
     };
@@ -98,7 +98,7 @@ export class Resharding {
   }
 }
 
-/** In steps of 10 %, so that a long move doesn't flood a log. null: nothing has happened yet. */
+/** Describes progress in steps of 10 %, to keep logs short. Returns null before any move. */
 function describeProgress({ shards, ranges, move, lastMove }: ShardsResponse): string | null {
   const down = shards.find(({ available }) => !available);
   if (down !== undefined) return `Waiting for shard ${down.number}`;

@@ -17,7 +17,7 @@ export interface RestoreParts {
   readonly signal: AbortSignal;
 }
 
-/** @throws LaunchError when the backup is rejected; the node is still blank then */
+/** Restores a backup into a node. @throws LaunchError if it's rejected; the node stays blank */
 export async function restoreNode(node: LocalNode, parts: RestoreParts): Promise<void> {
   const { restoreFile, secrets, env, signal } = parts;
   writeNodeConfig(node, secrets);
@@ -43,7 +43,7 @@ export async function countShards(file: string): Promise<number> {
     buffer(createReadStream(file, { start, end: start + bytes - 1 }));
   const magic = BACKUP_MAGIC + String.fromCharCode(BACKUP_VERSION_SHARDED);
   try {
-    // A pipe can be read only once.
+    // Don't read the header from a pipe, since a pipe can be read only once.
     if (!statSync(file).isFile()) return 1;
     const start = await read(0, magic.length + 4);
     if (!start.toString("latin1").startsWith(magic)) return 1;
@@ -57,8 +57,8 @@ export async function countShards(file: string): Promise<number> {
 }
 
 /**
- * The tool's pid goes into the node's pid file, so that `stopOrphans` finds a restore that has
- * outlived a killed launcher.
+ * Runs the snapshot tool. Its pid goes into the node's pid file, so that `stopOrphans` finds a
+ * restore that has outlived a killed launcher.
  * @returns the JSON document that the tool prints
  * @throws LaunchError with the tool's message
  */

@@ -19,7 +19,7 @@ interface SampleRequest {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
-  /** What is to be seen; anything else is pointed out. */
+  /** The expected HTTP statuses. Any other status is flagged in the output. */
   readonly expect: readonly number[];
 }
 
@@ -81,19 +81,19 @@ function shown(before: string, text: string | undefined): string {
   return `${before}${cut}`;
 }
 
-/** Of a problem document the code and what it says. */
+/** Shortens a problem document to its code and detail. Other bodies are returned unchanged. */
 function summary(status: number, body: string): string {
   if (status < 400) return body;
   try {
     const { code, detail } = Object(JSON.parse(body));
     return typeof code === "string" ? `${code}: ${String(detail)}` : body;
   } catch {
-    // Not a problem document: shown as it came.
+    // The body isn't a problem document, so show it unchanged.
     return body;
   }
 }
 
-/** @returns how many responses were not as expected */
+/** Runs the sample operations. @returns the number of unexpected responses */
 export async function runSamples(parts: SampleParts): Promise<number> {
   const run = new SampleRun(parts);
   await runSingleKeys(run);
@@ -179,7 +179,7 @@ function continuationOf(body: string): string | null {
     const { continue: next } = Object(JSON.parse(body));
     return typeof next === "string" ? next : null;
   } catch {
-    // The response was no page, which was pointed out when it was shown.
+    // The response wasn't a page of keys, which was already flagged in the output.
     return null;
   }
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import { LiveScreen, renderLiveStatus } from "./screen.ts";
 
-/** A terminal as far as LiveScreen uses one: lines, and moving up to clear. */
+/** A fake terminal with what LiveScreen needs: printing lines, and moving up to clear them. */
 class Terminal {
   readonly columns: number;
   #rows: string[] = [""];
@@ -30,7 +30,7 @@ class Terminal {
   }
 }
 
-test("new lines go above those that stay, however long both are", () => {
+test("new output appears above the pinned status lines, even if lines wrap", () => {
   const terminal = new Terminal(10);
   const screen = new LiveScreen(terminal);
   screen.print("starting");

@@ -4,7 +4,7 @@ import type { WriteStream } from "node:tty";
 import { stripVTControlCharacters, styleText } from "node:util";
 import { LOCAL_HOST, type LocalNode } from "./launch-settings.ts";
 
-/** Moves up, and clears from there. */
+/** Returns the escape sequence that moves the cursor up and clears the screen below it. */
 function clearLast(rows: number): string {
   return rows === 0 ? "" : `\x1b[${rows}A\r\x1b[J`;
 }
@@ -18,12 +18,12 @@ export class LiveScreen {
     this.#terminal = terminal;
   }
 
-  /** Adds a line above those that stay. */
+  /** Prints a line above the pinned status lines. */
   print(line: string): void {
     this.#replace(`${line}\n`, this.#lines);
   }
 
-  /** Replaces those that stay. */
+  /** Replaces the pinned status lines. */
   show(lines: readonly string[]): void {
     if (lines.join("\n") !== this.#lines.join("\n")) this.#replace("", lines);
   }
@@ -34,7 +34,7 @@ export class LiveScreen {
     this.#lines = lines;
   }
 
-  /** A line that is longer than the terminal is wide takes several. */
+  /** Counts the terminal rows of the status lines, including rows from line wrapping. */
   #rows(): number {
     const columns = Math.max(1, this.#terminal.columns);
     const rowsOf = (line: string): number =>
@@ -46,7 +46,7 @@ export class LiveScreen {
 export interface LiveNode {
   readonly name: string;
   readonly clientAddress: string;
-  /** null while the process is down. */
+  /** The node's process ID, or null while the process is down. */
   readonly pid: number | null;
   readonly isReady: boolean;
   readonly isLeader: boolean;
@@ -58,7 +58,7 @@ export interface LiveStatusParts {
   /** Where the balancer serves etcd's API, `host:port`. */
   readonly etcdAddress: string;
   readonly dataDir: string;
-  /** What a shell needs before `kv` finds the cluster. */
+  /** Shell commands that the user must run before `kv` can find the cluster. */
   readonly preparation: readonly string[];
 }
 
@@ -100,17 +100,17 @@ export interface ScreenParts {
   readonly balancer: string;
   /** Where the balancer serves etcd's API, `host:port`. */
   readonly etcdAddress: string;
-  /** Signs a browser in, once. */
+  /** A one-time link that signs a browser in to the console. */
   readonly consoleLink: string;
   readonly token: string;
   readonly tokenFile: string;
-  /** null: plain HTTP. */
+  /** Path of the CA file for clients, or null for plain HTTP. */
   readonly caFile: string | null;
   readonly dataDir: string;
   readonly cwd: string;
 }
 
-/** The path relative to `cwd` if it's below it, or else unchanged. */
+/** Returns the path relative to `cwd` if it's below `cwd`, and unchanged otherwise. */
 export function displayPath(cwd: string, path: string): string {
   const below = relative(cwd, path);
   return below.startsWith("..") ? path : below || ".";
@@ -118,12 +118,12 @@ export function displayPath(cwd: string, path: string): string {
 
 export type Found = Omit<ScreenParts, "token" | "nodes">;
 
-/** `kv` finds a cluster with the default settings by itself. */
+/** Reports whether `kv` finds the cluster by itself, as it does with the default settings. */
 function isFound({ balancer, tokenFile, cwd }: Found): boolean {
   return balancer.endsWith("://127.0.0.1:6500") && displayPath(cwd, tokenFile) === ".data/token";
 }
 
-/** The line that lets `kv` find the cluster in a shell; none with the default settings. */
+/** Returns the shell line that lets `kv` find the cluster, or none with the default settings. */
 export function exportLine(parts: Found): readonly string[] {
   if (isFound(parts)) return [];
   const { balancer, caFile, tokenFile, cwd } = parts;

@@ -1,9 +1,9 @@
-/** What a standby can claim, given the points that its shards have reached. */
+/** Describes how current a standby is, given the restore points that its shards have reached. */
 import { readFileSync } from "node:fs";
 import { describePoint, type RestorePoint } from "@kvcluster/protocol";
 import { systemCodeOf } from "./launch-error.ts";
 
-/** An idle primary archives an entry every minute, and its longest upload interval is five. */
+/** Lag at which a standby warns. An idle primary writes each minute and uploads within five. */
 const SILENCE_MS_MAX = 420_000;
 
 interface StandbyReport {

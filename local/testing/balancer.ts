@@ -1,5 +1,5 @@
 /**
- * A balancer with short intervals before backends of the test kit; closed when the test is over.
+ * Starts a balancer with short intervals in front of test backends, and closes it after the test.
  */
 import assert from "node:assert/strict";
 import { after } from "node:test";

@@ -1,5 +1,5 @@
 /**
- * The entry of the operator's process: settings, log, signals and exit codes. Everything else is in
+ * The operator's entry point: settings, logging, signals and exit codes. Everything else is in
  * `operator.ts`.
  */
 import { destination, type Logger, pino } from "pino";
@@ -12,7 +12,7 @@ const exitCodes = {
   stopped: 0,
   /** A bug, or the API server rejects a request that the operator needs. See the log. */
   crashed: 1,
-  /** Settings, kubeconfig or CRD are rejected: a restart will not help. */
+  /** The settings, the kubeconfig or the CRD are invalid, so a restart won't help. */
   configuration: 2,
   /** The Lease was lost: another process acts now. */
   leaseLost: 3,
@@ -28,15 +28,15 @@ function readOwnSettings(): OperatorSettings {
   }
 }
 
-/** Written synchronously: the last line before an end is the one that matters. */
+/** Creates a synchronous logger, so that the last line before an exit isn't lost. */
 function createLog({ logLevel, podName }: OperatorSettings): Logger {
   return pino({ level: logLevel, base: { pod: podName } }, destination({ dest: 1, sync: true }));
 }
 
-/** One signal that reaches us twice (as a process and as one of its group) is not a second one. */
+/** Signals within this time count as one: a process may get one both directly and via its group. */
 const SAME_SIGNAL_MS = 1_000;
 
-/** The first signal stops in order, the second at once. */
+/** Handles signals: the first starts a graceful shutdown, and the second exits at once. */
 function stopAtSignal(log: Logger): AbortSignal {
   const stop = new AbortController();
   let signaledAtMs = 0;

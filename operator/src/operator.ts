@@ -34,28 +34,30 @@ import { whileLeading } from "./while-leading.ts";
 export interface OperatorParts {
   readonly settings: OperatorSettings;
   readonly log: Logger;
-  /** Made with `onResponse` leading to `metrics`, which therefore is made before it. */
+  /** The API server connection. It reports responses to `metrics`, so that is created first. */
   readonly connection: KubeConnection;
   readonly metrics: OperatorMetrics;
   readonly view: OperatorView;
 }
 
-/** What metrics and probes read. Filled in as the parts are created. */
+/** The operator state that metrics and probes read. It's filled in as the parts are created. */
 export class OperatorView {
   caches: Caches | null = null;
-  /** While this process leads. */
+  /** The work queue. Null unless this process is the leader. */
   queue: WorkQueue | null = null;
 }
 
-/** Why the operator ended, when nothing threw. */
+/** Why the operator stopped, if no exception was thrown. */
 export type OperatorEnd =
   | { readonly type: "stopped" }
-  /** Another process may act now. */
+  /** The Lease was lost, so another process may be reconciling now. */
   | { readonly type: "leaseLost" }
   | { readonly type: "crdRejected"; readonly error: CrdError };
 
 const CRD_RETRY_MS = 2_000;
-/** A pass takes seconds; one that takes this long hangs, and only a restart heals it. */
+/**
+ * A pass normally takes seconds. One that takes this long is hung, and the operator must restart.
+ */
 const STUCK_AFTER_MS = 600_000;
 
 export function createMetrics(view: OperatorView): OperatorMetrics {
@@ -65,7 +67,7 @@ export function createMetrics(view: OperatorView): OperatorMetrics {
   });
 }
 
-/** Runs until `signal` aborts or it cannot go on. @throws when a part has a defect */
+/** Runs the operator until `signal` aborts or it can't continue. @throws if a part has a bug */
 export async function runOperator(parts: OperatorParts, signal: AbortSignal): Promise<OperatorEnd> {
   const { settings, log, metrics, view } = parts;
   const health = createHealth(parts);
@@ -89,7 +91,7 @@ export async function runOperator(parts: OperatorParts, signal: AbortSignal): Pr
   }
 }
 
-/** Null once the CRD is there and right, or when `signal` aborts; waits for the API server. */
+/** Checks the CRD once the API server responds. Returns null if it's valid or `signal` aborts. */
 async function untilCrdIsKnown(
   { connection, log }: OperatorParts,
   signal: AbortSignal,
@@ -106,13 +108,13 @@ async function untilCrdIsKnown(
   return null;
 }
 
-/** The time for which this process may act. */
+/** The period during which this process is the leader and may reconcile. */
 interface Term {
   /** Aborts when the Lease is lost or the process shuts down. */
   readonly leading: AbortSignal;
-  /** Aborts only in the latter case: then passes under way may end in order. */
-  readonly reported: AbortSignal;
-  /** Aborts only when the Lease is lost: then nothing may be on its way any more. */
+  /** Aborts only when the process shuts down. Running passes may then finish. */
+  readonly shutdown: AbortSignal;
+  /** Aborts only when the Lease is lost. Requests in flight must then be canceled. */
   readonly held: AbortSignal;
   readonly isLeader: () => boolean;
 }
@@ -145,7 +147,7 @@ class Work {
     });
   }
 
-  /** Waits for caches and Lease, then works until `signal` aborts or the Lease is lost. */
+  /** Waits for the caches and the Lease, then reconciles until `signal` aborts or it's lost. */
   async lead(signal: AbortSignal): Promise<OperatorEnd> {
     const { connection, settings, log } = this.#parts;
     await this.caches.waitForSync(signal);
@@ -153,7 +155,7 @@ class Work {
     log.info({}, "caches are synced");
     if (!settings.leaderElection) {
       const held = new AbortController().signal;
-      await this.#work({ leading: signal, reported: signal, held, isLeader: () => true });
+      await this.#work({ leading: signal, shutdown: signal, held, isLeader: () => true });
       return { type: "stopped" };
     }
     const elector = new LeaseElector({
@@ -166,12 +168,12 @@ class Work {
     });
     const isLeader = (): boolean => elector.isLeader;
     const end = await elector.run(signal, (leading, held) =>
-      this.#work({ leading, reported: signal, held, isLeader }),
+      this.#work({ leading, shutdown: signal, held, isLeader }),
     );
     return { type: end === "lost" ? "leaseLost" : "stopped" };
   }
 
-  async #work({ leading, reported, held, isLeader }: Term): Promise<void> {
+  async #work({ leading, shutdown, held, isLeader }: Term): Promise<void> {
     const { settings, log, metrics, view } = this.#parts;
     const queue = new WorkQueue({ clock: systemClock, random: Math.random });
     await using members = new StoreMembers();
@@ -192,14 +194,14 @@ class Work {
     log.info({ identity: this.#identity }, "acquired the Lease");
     const ended = controller.run(leading);
     this.caches.enqueueAll();
-    await Promise.race([ended, this.#overdue(leading, reported)]);
-    // Whatever still runs must not write after the Lease was given back, nor be on its way.
+    await Promise.race([ended, this.#overdue(leading, shutdown)]);
+    // Cancel the remaining passes and their requests, so that none writes after the Lease ends.
     over.abort();
     this.#controller = null;
     view.queue = null;
   }
 
-  /** @param signal ends every request to the API server that a pass has made */
+  /** Creates the ports of a pass. @param signal cancels all of its API server requests */
   #passParts(signal: AbortSignal): Omit<ReconcileParts, "members"> {
     const { settings, log } = this.#parts;
     const connection = this.#parts.connection.within(signal);
@@ -226,14 +228,14 @@ class Work {
     };
   }
 
-  /** Resolves when passes under way may not be waited for any longer: at once without the Lease. */
-  async #overdue(leading: AbortSignal, reported: AbortSignal): Promise<void> {
+  /** Resolves when running passes must be abandoned: after a timeout, or when the Lease is lost. */
+  async #overdue(leading: AbortSignal, shutdown: AbortSignal): Promise<void> {
     await new Promise<void>((resolve) => {
       if (leading.aborted) resolve();
       leading.addEventListener("abort", () => resolve(), { once: true });
     });
     const { settings, log } = this.#parts;
-    if (!reported.aborted) return;
+    if (!shutdown.aborted) return;
     await pause(settings.stopSeconds * 1_000, null);
     log.warn({ seconds: settings.stopSeconds }, "abandoning running reconciliations");
   }
@@ -279,7 +281,7 @@ function warn(log: Logger, error: KubeError, message: string): void {
   log.warn({ code: error.code, reason: error.message }, message);
 }
 
-/** Ends early when `signal` aborts. Does not keep the process alive. */
+/** Sleeps for `ms`, or until `signal` aborts. The timer doesn't keep the process alive. */
 function pause(ms: number, signal: AbortSignal | null): Promise<void> {
   if (signal?.aborted === true) return Promise.resolve();
   return new Promise((resolve) => {

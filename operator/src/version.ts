@@ -11,5 +11,5 @@ function versionOf(value: unknown): string {
   throw new TypeError("package.json has no version");
 }
 
-/** For example `0.1.0`. */
+/** The version of KVCluster, for example `0.1.0`. */
 export const version: string = versionOf(manifest);

@@ -6,7 +6,7 @@ class LeaseLostError extends Error {
   readonly code = "aborted";
 }
 
-/** @param mayWrite asked right before each write */
+/** Wraps the ports to reject writes without the Lease. @param mayWrite called before each write */
 export function whileLeading(
   { kube, members }: Pick<ReconcileParts, "kube" | "members">,
   mayWrite: () => boolean,

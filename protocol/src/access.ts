@@ -64,7 +64,7 @@ const limitFields = {
   watches: limit("Open watches"),
   leases: limit("Leases created through this node, including one for each write with `ttl`"),
 };
-/** For responses. It allows unknown limits, which a newer node may have. */
+/** JSON schema of the limits in responses. It allows unknown ones, which a newer node may have. */
 export const clientLimitsSchema: JsonSchema<ClientLimits> = schemaOf<ClientLimits>()(
   Type.Object(limitFields, { description: "How much of each node one client may use" }),
 );
@@ -72,7 +72,7 @@ const limitsResponse = Type.Optional(clientLimitsSchema);
 
 /** Grants verbs to tokens whose claims match, and limits what each of their subjects may use. */
 export interface Policy {
-  /** For logs and error messages; unique in its file. */
+  /** The policy's name, for logs and error messages. It's unique in its file. */
   readonly name: string;
   /**
    * Claim → accepted values. Every listed claim must match; a claim that is a list matches if one
@@ -82,7 +82,7 @@ export interface Policy {
    */
   readonly match: { readonly [claim: string]: string | readonly string[] };
   readonly grants: readonly Grant[];
-  /** Applies to each identity separately. If several policies match, the highest limit wins. */
+  /** The limits for each matching client. If several policies match, the highest limit wins. */
   readonly limits?: ClientLimits;
 }
 
@@ -146,7 +146,7 @@ export const policyFileSchema: JsonSchema<PolicyFile> = schemaOf<PolicyFile>()(
 
 /** Response to `GET /v1/access`: what the token of the request may do. */
 export interface AccessResponse {
-  /** `sub` of the token; empty when it has none. */
+  /** The token's `sub` claim, or empty if it has none. */
   readonly subject: string;
   readonly issuer: string;
   /** When the token expires (RFC 3339). */
@@ -175,13 +175,13 @@ export const accessResponseSchema: JsonSchema<AccessResponse> = schemaOf<AccessR
 
 /** An OpenID Connect provider at which users can sign in to the console. */
 export interface SignInIssuer {
-  /** Display name. */
+  /** The provider's display name. */
   readonly name: string;
-  /** Its URL: the `iss` of its tokens. */
+  /** The provider's URL, which is the `iss` claim of its tokens. */
   readonly issuer: string;
   /** The console's OAuth client ID at this provider. */
   readonly clientId: string;
-  /** The scopes to ask for. Left out: the default ones of `signInScopes`. */
+  /** The OAuth scopes to request. If omitted, `signInScopes` picks the defaults. */
   readonly scopes?: readonly string[];
 }
 
@@ -208,9 +208,9 @@ export interface KeyInForce {
   readonly algorithm: string;
   readonly issuer: string;
   readonly audiences: readonly string[];
-  /** `trusted`: its tokens may grant themselves anything. `policies`: only policies grant. */
+  /** Whether this key's tokens may grant themselves anything (`trusted`), or only policies do. */
   readonly grants: "trusted" | "policies";
-  /** The same on nodes that have the same key. Reveals nothing about a secret. */
+  /** The key's fingerprint, for comparing nodes. It reveals nothing about a secret. */
   readonly fingerprint: string;
 }
 

@@ -4,7 +4,7 @@ import { formatTarget, parseTarget } from "./archive-text.ts";
 
 const nowMs = Date.parse("2026-03-01T12:00:00Z");
 
-test("a point is a revision, a time with an offset, an age, or the latest one", () => {
+test("a restore target can be a revision, a time with an offset, an age, or latest", () => {
   const pinned = {
     latest: "latest",
     "1041": "1041",

@@ -1,4 +1,7 @@
-/** Points and timelines as text. It has no schemas, so `kv` starts without their library. */
+/**
+ * Parses and formats restore points and timelines. It avoids the schema library, so `kv` starts
+ * fast.
+ */
 import type { RestorePoint, RestoreTarget, StoreName } from "./archive.ts";
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1e3, m: 6e4, h: 3.6e6, d: 8.64e7 };
@@ -25,18 +28,18 @@ export function parseTarget(text: string, nowMs: number): RestoreTarget | null {
   }
   const [, day] = TIME.exec(text) ?? [];
   const timeMs = new Date(text).getTime();
-  // Date accepts February 30.
+  // `Date` accepts invalid days such as February 30, so check the day by formatting it again.
   const isValid = day !== undefined && timeMs >= 0 && new Date(day).toISOString().startsWith(day);
   return isValid ? { type: "time", timeMs } : null;
 }
 
-/** The text that {@link parseTarget} reads as this target at any time. */
+/** Formats a target as text that {@link parseTarget} reads back the same at any time. */
 export function formatTarget(target: RestoreTarget): string {
   if (target.type === "latest") return target.type;
   return target.type === "time" ? new Date(target.timeMs).toISOString() : String(target.revision);
 }
 
-/** A point as text for people. */
+/** Formats a restore point as human-readable text. */
 export function describePoint({ revision, timeMs }: RestorePoint): string {
   return `revision ${revision} (${new Date(timeMs).toISOString()})`;
 }
@@ -44,7 +47,7 @@ export function describePoint({ revision, timeMs }: RestorePoint): string {
 /** A timeline without a new object for this long has no running cluster, not even an idle one. */
 export const TIMELINE_ACTIVE_MS = 180_000;
 
-/** A timeline as text for people: its ID, and its store if that is known. */
+/** Formats a timeline as human-readable text: its ID, and its store if that is known. */
 export function describeTimeline({
   id,
   name,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ARRIVAL_BEAT_MS, ArrivalClock } from "./arrival-clock.ts";
 
-/** A server's event loop, turn by turn. */
+/** Simulates a server's event loop, one turn at a time. */
 class Loop {
   readonly clock: ArrivalClock = new ArrivalClock();
   #deferred: (() => void)[] = [];
@@ -28,7 +28,7 @@ class Loop {
   }
 }
 
-test("a request has not waited while the process runs", () => {
+test("a request's estimated wait is 0 while the process runs normally", () => {
   assert.equal(new ArrivalClock().waitedMs(5_000), 0, "no beat yet");
   const { clock, isIdle } = new Loop(1_000);
   assert.equal(clock.waitedMs(1_000), 0);
@@ -36,7 +36,7 @@ test("a request has not waited while the process runs", () => {
   assert.equal(isIdle, true);
 });
 
-test("after a stop, requests may have waited since before it", () => {
+test("after a process stall, a request's estimated wait reaches back to before the stall", () => {
   const loop = new Loop(1_000);
   const { clock } = loop;
   assert.ok(clock.waitedMs(9_000) >= 8_000, "read before any timer fired");
@@ -50,7 +50,7 @@ test("after a stop, requests may have waited since before it", () => {
   assert.equal(loop.isIdle, true);
 });
 
-test("connections that wait to be accepted are accepted one in each turn", () => {
+test("a stall counts toward the wait until the backlog of connections has been accepted", () => {
   const loop = new Loop(1_000);
   for (let nowMs = 9_000; nowMs <= 12_000; nowMs += ARRIVAL_BEAT_MS) {
     loop.beat(nowMs);
@@ -64,7 +64,7 @@ test("connections that wait to be accepted are accepted one in each turn", () =>
   assert.equal(loop.isIdle, true);
 });
 
-test("a steady stream of new connections doesn't prolong a stop", () => {
+test("a steady stream of new connections doesn't prolong a stall", () => {
   const loop = new Loop(1_000);
   for (let nowMs = 9_000; nowMs <= 9_300; nowMs += ARRIVAL_BEAT_MS) loop.beat(nowMs);
   for (let turn = 0; turn < 512; turn += 1) {

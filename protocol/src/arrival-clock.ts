@@ -1,7 +1,7 @@
 /**
- * Limits how long bytes may have waited before a server reads them. While a process is stopped or
- * too busy, requests wait in its socket buffers, and their deadlines pass unnoticed. A timer that
- * should have fired meanwhile shows it. Pure: the owner passes the time of its monotonic clock.
+ * Estimates how long bytes may have waited before a server read them. While a process is stopped or
+ * too busy, requests wait in its socket buffers, and their deadlines pass unnoticed. A late timer
+ * reveals such a stall. Pure: the caller passes the time of its monotonic clock.
  */
 
 /** How often `beat` must be called. */
@@ -13,20 +13,20 @@ export const ARRIVAL_BEAT_MS = 100;
  */
 export const QUEUED_MS_MAX = 1_000;
 
-/** Waits up to this are not reported: they are part of the margin that the API documents. */
+/** Waits up to this long aren't reported, because the API's documented margin covers them. */
 const UNNOTICED_MS_MAX = 500;
 
 /**
- * Bytes are read in the turn of the event loop after the one that accepted their connection, and a
- * timer may fire in between. So what is read now can be older than the last two beats, but not
- * older than the one before them.
+ * How many timer ticks are remembered. Bytes are read one event loop turn after their connection is
+ * accepted, and the timer may fire in between. So they can be older than the last two ticks, but
+ * not older than the third.
  */
 const BEATS_KEPT = 3;
 
-/** Turns without a new connection after which everything that waited has been read. */
+/** After this many event loop turns without a new connection, the backlog has been read. */
 const QUIET_TURNS = 3;
 
-/** Connections that can wait to be accepted: the backlog with which Node listens. */
+/** Maximum number of connections that wait to be accepted: Node's default listen backlog. */
 const BACKLOG_MAX = 511;
 
 /** Estimates how long a request waited in socket buffers, from the delays of a periodic timer. */
@@ -37,7 +37,7 @@ export class ArrivalClock {
   #quietTurns = 0;
   #accepted = 0;
 
-  /** @param defer runs a task at the end of this turn of the event loop, as `setImmediate` does */
+  /** Records a timer tick. @param defer runs a task after this turn, as `setImmediate` does */
   beat(nowMs: number, defer: (task: () => void) => void): void {
     const last = this.#beats.at(-1) ?? nowMs;
     if (nowMs - last > UNNOTICED_MS_MAX) {
@@ -50,14 +50,14 @@ export class ArrivalClock {
     if (this.#beats.length > BEATS_KEPT) this.#beats.shift();
   }
 
-  /** A connection was accepted. libuv accepts one in each turn, however many wait. */
+  /** Records an accepted connection. libuv accepts only one per event loop turn. */
   accept(): void {
     this.#accepted += 1;
     this.#quietTurns = -1;
   }
 
   /**
-   * The longest time that a request read at `nowMs` may have waited; 0 when it isn't worth it.
+   * Returns the longest time that a request read at `nowMs` may have waited, or 0 if negligible.
    * @param connectedMs when its connection was accepted. Only a new one was in the backlog.
    */
   waitedMs(nowMs: number, connectedMs: number = nowMs): number {
@@ -66,7 +66,7 @@ export class ArrivalClock {
     return waitedMs > UNNOTICED_MS_MAX ? waitedMs : 0;
   }
 
-  /** Ends the stall once nothing from it can still wait. */
+  /** Ends the stall once all connections that arrived during it have been read. */
   #followTurns(defer: (task: () => void) => void): void {
     defer(() => {
       this.#quietTurns += 1;

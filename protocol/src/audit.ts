@@ -17,8 +17,8 @@ export function auditFullName(name: string, number: number): string {
 }
 
 /**
- * Entries that aren't changes. Each kind has a limited part of a log's file, and continues in an
- * overflow log. `rejections` include logins and writes that changed nothing.
+ * The kinds of audit entries that aren't changes. Each has a limited share of a log file, and
+ * continues in an overflow log. `rejections` include logins and writes that changed nothing.
  */
 export const auditExtras = ["reads", "rejections"] as const;
 export type AuditExtra = (typeof auditExtras)[number];
@@ -45,7 +45,7 @@ export function auditFullNames(name: string, files: readonly string[]): readonly
 /** The position up to which a log is sealed. */
 export interface AuditPosition {
   readonly lines: number;
-  /** Hexadecimal; empty at the very beginning. */
+  /** The hash of the seal, in hexadecimal. Empty at the start of the log. */
   readonly hash: string;
 }
 
@@ -88,8 +88,8 @@ export function auditPositionOf(line: string): AuditPosition | null {
 }
 
 /**
- * The position of a seal; null if the line isn't one. No hash covers a seal, so it must be exactly
- * what a node writes: with more fields, it could pass for an entry.
+ * Returns the position of a seal, or null if the line isn't one. No hash covers a seal, so it must
+ * be exactly what a node writes: with more fields, it could pass for an entry.
  * @param line without its line break
  */
 export function auditSealOf(line: string): AuditPosition | null {

@@ -39,7 +39,7 @@ export function encodeBackupEnd({ bytes, crc }: BackupTotals): Uint8Array<ArrayB
   return end;
 }
 
-/** True when `end` is the end of a file with these totals. */
+/** Reports whether `end` is the end record of a backup file with these totals. */
 export function isBackupEnd(end: Uint8Array, totals: BackupTotals): boolean {
   const expected = encodeBackupEnd(totals);
   return end.length === expected.length && expected.every((byte, at) => byte === end[at]);

@@ -49,15 +49,17 @@ const plainMemberFields = {
 /** A member in the cluster's configuration. */
 export interface MemberInfo {
   readonly id: number;
-  /** Peers accept no other incarnation of this member: a node that lost its data has a new one. */
+  /**
+   * The member's incarnation. Peers reject any other, such as that of a node that lost its data.
+   */
   readonly incarnation: string;
   readonly name: string;
   readonly role: MemberRole;
   /** A learner that an administrator demoted. It isn't promoted automatically. */
   readonly demoted?: true;
-  /** `host:port` */
+  /** The address for Raft peers, as `host:port`. */
   readonly peerAddress: string;
-  /** `http://host:port` */
+  /** The address for clients, as `http://host:port`. */
   readonly clientAddress: string;
 }
 
@@ -81,7 +83,7 @@ const clusterMemberFields = {
 /** Response to `GET /v1/cluster`: how this node sees the cluster. */
 export interface ClusterStatus {
   readonly clusterId: string;
-  /** The shard that this describes. Omitted unless the store has several. */
+  /** The shard that this status describes. Omitted unless the store has several. */
   readonly shard?: number;
   readonly node: {
     readonly id: number;
@@ -183,9 +185,11 @@ export const joinBodySchema: JsonSchema<JoinBody> = schemaOf<JoinBody>()(
 
 /** Body of `POST /v1/cluster/members`: adds a node as a learner. */
 export interface AddMemberBody {
-  /** As the blank node reports it in `GET /v1/status`. */
+  /** The incarnation that the blank node reports in `GET /v1/status`. */
   readonly incarnation: string;
-  /** Also from `GET /v1/status`. The cluster rejects a node that is too old for its data. */
+  /**
+   * The node's highest feature version, from `GET /v1/status`. A node that's too old is rejected.
+   */
   readonly featureVersionSupported: number;
   readonly name: string;
   readonly peerAddress: string;

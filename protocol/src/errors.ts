@@ -11,8 +11,8 @@ export interface ErrorInfo {
   /** A short summary that is the same for every occurrence (RFC 9457 `title`). */
   readonly title: string;
   /**
-   * The identical request had no effect and may succeed when it is sent again, perhaps to another
-   * node. Never true for a write that may have taken effect.
+   * Whether the request had no effect and may succeed if it is sent again, perhaps to another node.
+   * Never true for a write that may have taken effect.
    */
   readonly retryable: boolean;
   /** When the error occurs. */
@@ -554,7 +554,7 @@ type ServerErrorCode = keyof typeof serverErrors;
 
 type BalancerErrorCode = "NO_NODE" | "NODE_LOST";
 
-/** Returned by a balancer in front of the nodes, never by a node. */
+/** The errors that a load balancer in front of the nodes returns. A node never does. */
 const balancerErrors: Readonly<Record<BalancerErrorCode, ErrorInfo>> = {
   NO_NODE: {
     status: 503,
@@ -581,7 +581,7 @@ export type ErrorCode =
   | ServerErrorCode
   | BalancerErrorCode;
 
-/** Every code with its row. */
+/** Maps every error code to its row of the error table. */
 export const errorTable: Readonly<Record<ErrorCode, ErrorInfo>> = {
   ...requestErrors,
   ...accessErrors,
@@ -591,7 +591,7 @@ export const errorTable: Readonly<Record<ErrorCode, ErrorInfo>> = {
   ...balancerErrors,
 };
 
-/** The sections of the reference, in order. */
+/** The sections of the error reference, in order. */
 export const errorGroups: readonly {
   readonly title: string;
   readonly codes: readonly string[];
@@ -604,7 +604,7 @@ export const errorGroups: readonly {
   { title: "The balancer", codes: Object.keys(balancerErrors) },
 ];
 
-/** True for a code of the table: a newer server may return others. */
+/** Reports whether a code is in the error table. A newer server may return others. */
 export function isErrorCode(code: unknown): code is ErrorCode {
   return typeof code === "string" && Object.hasOwn(errorTable, code);
 }
@@ -632,7 +632,7 @@ export function concernsNode(code: string): boolean {
   return nodeCodes.has(code);
 }
 
-/** The row of a code. */
+/** Returns the error table's row for a code. */
 export function errorInfo(code: ErrorCode): ErrorInfo {
   return errorTable[code];
 }

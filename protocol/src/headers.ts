@@ -1,36 +1,36 @@
-/** Names of the headers of the HTTP API, in lower case as Node gives them, and the ETag's form. */
+/** The header names of the HTTP API, in lowercase as Node provides them, and the ETag format. */
 
 /** The headers that are specific to this API. */
 export const headers = {
-  /** Response: the store's revision that the response reflects. */
+  /** Response header: the store's revision that the response reflects. */
   revision: "x-kv-revision",
-  /** Response: revision at which the key was created. */
+  /** Response header: the revision at which the key was created. */
   createRevision: "x-kv-create-revision",
-  /** Response: changes of the key since it was created, from 1. */
+  /** Response header: the number of writes since the key was created, starting at 1. */
   version: "x-kv-version",
-  /** Response: the lease of a key that was read, or that a write with `?ttl=` made for its key. */
+  /** Response header: the lease of the key that was read, or that a `?ttl=` write created. */
   lease: "x-kv-lease",
-  /** Response: name of the node that responded. */
+  /** Response header: the name of the node that responded. */
   node: "x-kv-node",
-  /** Response to a stale read: at most so many milliseconds behind the leader; 0 on the leader. */
+  /** Response header of a stale read: the maximum lag behind the leader in ms. 0 on the leader. */
   staleness: "x-kv-staleness",
-  /** Request: deadline of this request in milliseconds; `?timeout=` means the same. */
+  /** Request header: the request's timeout in milliseconds. Equivalent to `?timeout=`. */
   timeoutMs: "x-kv-timeout-ms",
-  /** Request, set by proxies: milliseconds that it has spent on its way. Reduces its deadline. */
+  /** Request header, set by proxies: the ms already spent in transit. It shortens the deadline. */
   elapsedMs: "x-kv-elapsed-ms",
-  /** Both ways: id of the request in logs and problem documents. */
+  /** Request and response header: the request's ID in logs and problem documents. */
   requestId: "x-request-id",
-  /** Response to a snapshot: log index, term, revision and cluster it was taken at. */
+  /** Response headers of a snapshot: its log index, term, revision and cluster ID. */
   snapshotIndex: "x-kv-snapshot-index",
   snapshotTerm: "x-kv-snapshot-term",
-  /** Also in responses to lists and watches: revisions of different clusters are unrelated. */
+  /** The cluster ID. Lists and watches send it too, because revisions are specific to a cluster. */
   clusterId: "x-kv-cluster-id",
 } as const;
 
 /**
- * The ETag of a key: the first 8 digits of the cluster's ID and the key's modRevision. A cluster
+ * Formats a key's ETag: the first 8 digits of the cluster ID, and the key's modRevision. A cluster
  * that replaces another one may have the same revision with another value.
- * @param clusterId null for a condition that means the revision of whichever cluster responds
+ * @param clusterId null for a condition that applies to whichever cluster responds
  */
 export function formatEtag(clusterId: string | null, modRevision: number): string {
   return clusterId === null ? `"${modRevision}"` : `"${clusterId.slice(0, 8)}-${modRevision}"`;

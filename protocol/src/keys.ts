@@ -15,7 +15,7 @@ export interface JsonKey {
 }
 
 const HEX_DIGITS = "0123456789ABCDEF";
-/** RFC 3986 `unreserved`, and what a path segment may hold raw without ambiguity. */
+/** The characters that a URL path needn't escape: RFC 3986 `unreserved` and other safe ones. */
 const RAW_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~:@!$*,=";
 const SLASH = 0x2f;
 
@@ -32,7 +32,7 @@ function encodeBytes(key: Uint8Array, rawSlash: boolean): string {
   return text;
 }
 
-/** A segment that is `.` or `..`, which URL parsers remove even when its dots are encoded. */
+/** Reports whether a path has a `.` or `..` segment, which URL parsers remove even if encoded. */
 function hasDotSegment(path: string): boolean {
   return /(^|\/)\.\.?(\/|$)/.test(path);
 }
@@ -47,19 +47,19 @@ export function encodeKeyPath(key: Uint8Array): string {
   return hasDotSegment(readable) ? encodeBytes(key, false) : readable;
 }
 
-/** The key, or a bound of a range, encoded for a query parameter. */
+/** Encodes a key, or a bound of a range, for a query parameter. */
 export function encodeKeyQuery(key: Uint8Array): string {
   return encodeBytes(key, false);
 }
 
 /**
- * The smallest key after every key that starts with `prefix`: the exclusive end of the prefix's
- * range. Empty (to the last key) when there is none: an empty prefix, or one of 0xff only.
+ * Returns the exclusive end of a prefix's range: the smallest key after all keys with `prefix`. The
+ * result is empty (unbounded) if the prefix is empty or has only 0xff bytes.
  */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length -= 1;
-  // Not `slice`: that of a Buffer is a view, and the prefix itself would change.
+  // Don't use `slice`: on a Buffer it returns a view, so the prefix itself would change.
   const end = Uint8Array.from(prefix.subarray(0, length));
   if (length > 0) end[length - 1] = (prefix[length - 1] ?? 0) + 1;
   return end;

@@ -15,7 +15,7 @@ const base64Field = Type.String({ description: "The value in base64" });
 export interface PutResponse {
   /** Revision of this change; also the key's new modRevision. */
   readonly revision: number;
-  /** The key did not exist before. */
+  /** Whether the put created the key. */
   readonly created: boolean;
 }
 
@@ -33,7 +33,7 @@ export const putResponseSchema: JsonSchema<PutResponse> = schemaOf<PutResponse>(
 /** Response to `DELETE /v1/kv/{key}` and to `DELETE /v1/kv?prefix=`. */
 export interface DeleteResponse {
   readonly revision: number;
-  /** Keys deleted. */
+  /** The number of deleted keys. */
   readonly deleted: number;
 }
 
@@ -50,15 +50,15 @@ export const deleteResponseSchema: JsonSchema<DeleteResponse> = schemaOf<DeleteR
 
 /** One key of a list page. */
 export interface ListItem extends JsonKey {
-  /** Base64; absent with `keysOnly`. */
+  /** The value in base64. Absent with `keysOnly`. */
   readonly value?: string;
   /** Revision of the last change. */
   readonly modRevision: number;
   /** Revision at which the key was created. */
   readonly createRevision: number;
-  /** Number of writes since it was created, from 1. */
+  /** The number of writes since the key was created, starting at 1. */
   readonly version: number;
-  /** ID of its lease; absent if it has none. */
+  /** The ID of the key's lease. Absent if the key has none. */
   readonly lease?: string;
 }
 
@@ -79,15 +79,15 @@ export const listItemSchema: JsonSchema<ListItem> = schemaOf<ListItem>()(
 
 /** Response to `GET /v1/kv?prefix=` or `?start=&end=`: one page at one revision, in key order. */
 export interface ListPage {
-  /** Every page of one list has the same revision. */
+  /** The revision that was read. Every page of one list has the same revision. */
   readonly revision: number;
   readonly items: readonly ListItem[];
   /**
-   * With `delimiter`: what other keys begin with, up to the next delimiter, in order. Each counts
-   * as one item of the page.
+   * With `delimiter`: the common prefixes of the other keys, up to the next delimiter, in order.
+   * Each counts as one item of the page.
    */
   readonly prefixes?: readonly JsonKey[];
-  /** Send it back as `continue` for the next page; absent on the last. */
+  /** The token to send as `continue` for the next page. Absent on the last page. */
   readonly continue?: string;
   /** With `count=true`: keys in the range, from the start of this page on. */
   readonly count?: number;
@@ -161,7 +161,7 @@ export const batchRequestSchema: JsonSchema<BatchRequest> = schemaOf<BatchReques
 export interface BatchResponse {
   readonly revision: number;
   readonly puts: number;
-  /** Deletes that found their key. */
+  /** The number of deletes whose key existed. */
   readonly deletes: number;
 }
 

@@ -30,7 +30,7 @@ const remainingField = Type.Integer({
 export interface LeaseRequest {
   /** Time to live in milliseconds, from {@link LEASE_TTL_MS_MIN} to {@link LEASE_TTL_MS_MAX}. */
   readonly ttlMs: number;
-  /** From 1 to 2^64 - 1. By default, the node picks one. */
+  /** The lease ID, from 1 to 2^64 - 1. By default, the node picks one. */
   readonly id?: string;
 }
 
@@ -55,9 +55,9 @@ export const leaseSummarySchema: JsonSchema<LeaseSummary> = schemaOf<LeaseSummar
 
 /** Response to `GET /v1/leases`. */
 export interface LeaseList {
-  /** Sorted by ID. */
+  /** The leases, sorted by ID. */
   readonly leases: readonly LeaseSummary[];
-  /** Send it back as `from` for the next page; absent on the last. */
+  /** The value to send as `from` for the next page. Absent on the last page. */
   readonly next?: string;
 }
 
@@ -84,7 +84,7 @@ export const leaseRenewalSchema: JsonSchema<LeaseRenewal> = schemaOf<LeaseRenewa
 export interface LeaseDetails extends LeaseSummary {
   readonly remainingMs: number;
   readonly keys: readonly JsonKey[];
-  /** The subject and address of the client that created it. Only for administrators. */
+  /** The subject and address of the client that created the lease. Only for administrators. */
   readonly creator?: string;
 }
 const leasedKeySchema: JsonSchema<JsonKey> = schemaOf<JsonKey>()(

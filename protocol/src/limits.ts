@@ -2,27 +2,27 @@
 
 /** The limits of a node with the default configuration. Sizes are in bytes. */
 export const defaultLimits = {
-  /** Bytes of a key after decoding. */
+  /** Maximum size of a key after decoding, in bytes. */
   keyBytesMax: 4096,
-  /** Bytes of a value: 1.5 MiB, which Kubernetes expects of etcd. */
+  /** Maximum size of a value: 1.5 MiB, which Kubernetes expects of etcd. */
   valueBytesMax: 1_572_864,
-  /** Puts and deletes in one batch. */
+  /** Maximum number of puts and deletes in one batch. */
   batchOperationsMax: 128,
-  /** Bytes of a JSON body; a batch's values are base64 in it. */
+  /** Maximum size of a JSON body, in which a batch's values are base64. */
   bodyBytesMax: 4_194_304,
-  /** Items of one list page. */
+  /** Maximum number of items in one list page. */
   pageItemsMax: 1000,
-  /** Items of one list page without `limit`. */
+  /** Default number of items in one list page, if the request has no `limit`. */
   pageItemsDefault: 100,
-  /** Bytes of keys and values of one list page; a page has at least one item. */
+  /** Maximum size of the keys and values of one list page. A page has at least one item. */
   pageBytesMax: 4_194_304,
-  /** Keys counted beyond the page by `count=true`. */
+  /** Maximum number of keys that `count=true` counts beyond the page. */
   countMax: 1_000_000,
-  /** Keys that one range delete may delete. */
+  /** Maximum number of keys that one range delete may delete. */
   rangeDeleteKeysMax: 1_000_000,
-  /** Leases of the whole cluster. */
+  /** Maximum number of leases in the whole cluster. */
   leasesMax: 100_000,
-  /** Bytes of request line and headers. Holds a fully percent-encoded key and a token. */
+  /** Maximum size of the request line and headers. A percent-encoded key and a token fit. */
   headerBytesMax: 32_768,
   /** Default and maximum request deadline. */
   requestDeadlineDefaultMs: 5000,

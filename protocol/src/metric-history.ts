@@ -23,7 +23,7 @@ export type MetricName = (typeof metricNames)[number];
 /** The sampling intervals, which are kept for an hour, a day and two weeks. */
 export const spanLengthsMs = [5_000, 120_000, 1_800_000] as const;
 
-/** Samples at one interval, oldest first. */
+/** The metric samples of one sampling interval, oldest first. */
 export interface MetricSeries {
   /** Length of each interval, in milliseconds. */
   readonly everyMs: number;
@@ -35,7 +35,7 @@ export interface MetricSeries {
 
 /** A change of leader, as one member saw it. */
 export interface LeaderChange {
-  /** Unix time in milliseconds. */
+  /** When the leader changed, as Unix time in milliseconds. */
   readonly at: number;
   readonly term: number;
   /** Name of the new leader; null if there was none. */

@@ -11,17 +11,17 @@ export interface Problem {
   readonly type: string;
   readonly title: string;
   readonly status: number;
-  /** What was attempted, with its values; never a stored value or a secret. */
+  /** What was attempted, with its parameters. It never includes a stored value or a secret. */
   readonly detail: string;
-  /** A code of the error table (`ErrorCode`); a newer server may know more. */
+  /** A code from the error table (`ErrorCode`). A newer server may return other codes. */
   readonly code: string;
-  /** The identical request had no effect and may be sent again. */
+  /** Whether the request had no effect and may be sent again unchanged. */
   readonly retryable: boolean;
   /** Present when a write may or may not have taken effect. */
   readonly outcome?: "unknown";
   /** CHANGE_REJECTED: the leader's reason, for example `changePending`. */
   readonly reason?: string;
-  /** CONDITION_FAILED: the key's modRevision now, 0 when absent. Revision errors: the limit. */
+  /** For CONDITION_FAILED, the key's modRevision (0 if absent). For revision errors, the limit. */
   readonly revision?: number;
   /** The request's id, also in the X-Request-Id header and in the node's log. */
   readonly requestId: string;

@@ -1,6 +1,6 @@
-/** Closes a connection whose client still sends a request that already has its response. */
+/** Closes a connection whose client is still uploading a request that already has a response. */
 
-/** What is used of a request of `node:http`. */
+/** The parts of a `node:http` request that this file uses. */
 interface IncomingUpload {
   /** True when the whole body has arrived. */
   readonly complete: boolean;
@@ -10,9 +10,9 @@ interface IncomingUpload {
 }
 
 /**
- * Call before the response ends. From then on, the rest of the body is read and discarded, until
- * the server's time limit for a whole request. Closing at once would reset the connection, and a
- * client that reads only after its upload would never see the response (RFC 9112, 9.6).
+ * Discards the rest of a request's body, up to the server's request timeout, and then closes. Call
+ * it before the response ends. Closing at once would reset the connection, and a client that reads
+ * only after its upload would never see the response (RFC 9112, 9.6).
  */
 export function closeAfterUpload(request: IncomingUpload): void {
   const { socket } = request;
@@ -37,12 +37,12 @@ interface Connection {
 }
 
 /**
- * Call after responding to a request that has timed out. The parser of node:http keeps running
- * then, so the rest of the rejected request could still arrive and take effect. Closing at once
- * could reset the connection before the client has read the response.
+ * Closes a timed-out request's connection as soon as more input arrives. Otherwise node:http would
+ * parse the rest of the rejected request, which could take effect. Closing at once could reset the
+ * connection before the client has read the response.
  */
 export function closeOnInput(socket: Connection): void {
   socket.removeAllListeners("data");
-  // This also detaches the parser, which otherwise reads from the socket's handle.
+  // A data listener also detaches the HTTP parser, which otherwise reads from the socket's handle.
   socket.on("data", () => socket.destroy());
 }

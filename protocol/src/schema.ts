@@ -7,7 +7,7 @@ import Type, { type Static, type TSchema, type TUnsafe } from "typebox";
 /** A JSON schema whose valid documents are `T`. (An interface of its own keeps errors short.) */
 export interface JsonSchema<T> extends TUnsafe<T> {}
 
-/** `unknown` when a document of schema `S` is a `T` with no key more or less. */
+/** Resolves to `unknown` if the documents of schema `S` have exactly the keys of `T`. */
 type Describes<T, S extends TSchema> =
   Static<S> extends T
     ? T extends readonly unknown[]
@@ -19,7 +19,7 @@ type Describes<T, S extends TSchema> =
         : { readonly "schema lacks keys": Exclude<keyof T, keyof Static<S>> }
     : { readonly "a document of the schema is not of the type": Static<S> };
 
-/** `schemaOf<T>()(schema)`: the schema, typed; does not compile when it does not describe `T`. */
+/** Types a schema: `schemaOf<T>()(schema)`. It doesn't compile unless the schema describes `T`. */
 export function schemaOf<T>(): <S extends TSchema>(schema: S & Describes<T, S>) => JsonSchema<T> {
   return (schema) => Type.Unsafe(schema);
 }

@@ -1,6 +1,6 @@
 /** The OAuth scopes that `kv login` and the console ask an identity provider for. */
 
-/** OpenID Connect Core §5.4 defines these, so every provider knows or ignores them. */
+/** The scopes that OpenID Connect Core §5.4 defines, so every provider knows or ignores them. */
 const standardScopes: readonly string[] = ["profile", "email"];
 
 /**

@@ -13,21 +13,21 @@ export interface CertificateInUse {
   /** Start and end of the validity period (RFC 3339). */
   readonly notBefore: string;
   readonly notAfter: string;
-  /** How often it was replaced since the node started. */
+  /** How many times the certificate was replaced since the node started. */
   readonly renewals: number;
-  /** Its files have changed, but can't be used. */
+  /** Whether the certificate's files have changed, but the new ones can't be used. */
   readonly isStale: boolean;
 }
 
-/** The audit log of a node. Counts are since its start. */
+/** The state of a node's audit log. The counters start when the node starts. */
 export interface AuditInUse {
   readonly entries: number;
   /** Entries that were dropped because the queue was full. */
   readonly lost: number;
   readonly isFailing: boolean;
-  /** The last seal; null if this process hasn't written one. */
+  /** The audit log's last seal. Null if this process hasn't written one. */
   readonly sealed: {
-    /** RFC 3339. */
+    /** When the seal was written (RFC 3339). */
     readonly at: string;
     readonly lines: number;
     readonly hash: string;
@@ -44,20 +44,20 @@ export interface LimitedClient {
   readonly watches: number;
   /** Leases created through this node. Some may have expired. */
   readonly leases: number;
-  /** This and the next two count from when the node first saw the client. */
+  /** Requests served. Like the next two counters, it starts when the node first sees the client. */
   readonly requestsServed: number;
   readonly bytesServed: number;
   readonly rejected: number;
 }
 
-/** What a member reports about itself. */
+/** The security status that a member reports about itself. */
 export interface MemberSecurity {
   readonly name: string;
   /** The member's clock (RFC 3339). */
   readonly time: string;
-  /** Empty without TLS. */
+  /** The certificates that the member presents. Empty without TLS. */
   readonly certificates: readonly CertificateInUse[];
-  /** null if the audit log is disabled. */
+  /** The state of the audit log. Null if the audit log is disabled. */
   readonly audit: AuditInUse | null;
   readonly values: ValueEncryption;
   readonly clients: readonly LimitedClient[];

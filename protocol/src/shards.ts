@@ -24,19 +24,19 @@ const address = {
 
 /** How to reach a shard. `GET /v1/cluster` on one of its nodes has these fields. */
 export interface ShardAddress {
-  /** Each shard is a cluster with an ID of its own. That of shard 0 identifies the store. */
+  /** The shard's cluster ID. The ID of shard 0 also identifies the store. */
   readonly clusterId: string;
-  /** Later changes of the membership are followed automatically. */
+  /** The shard's current members. Later membership changes are followed automatically. */
   readonly members: readonly { readonly name: string; readonly peerAddress: string }[];
 }
 
 /** Body of `PUT /v1/shards`. */
 export interface ShardingRequest {
-  /** Each directory or key directly below one of these is a partition. `""` or ending in `/`. */
+  /** The prefixes whose direct children are partitions. Each is empty or ends in `/`. */
   readonly prefixes: readonly string[];
-  /** Shards 1, 2 and so on. A new one must be empty. Higher shards are drained and removed. */
+  /** The shards from 1 on. A new shard must be empty. Unlisted ones are drained and removed. */
   readonly shards: readonly ShardAddress[];
-  /** Default true. If false, ranges move only on request, or to drain a shard. */
+  /** Enables the balancer (default). If false, ranges move only on request or to drain a shard. */
   readonly balance?: boolean;
   /** How long a drained shard still serves its history. See {@link SHARD_RETAIN_MS_DEFAULT}. */
   readonly retainMs?: number;
@@ -60,7 +60,7 @@ export const shardingRequestSchema: JsonSchema<ShardingRequest> = schemaOf<Shard
 
 /** Body of `POST /v1/shards/recover`. */
 export interface RecoverShardsRequest {
-  /** All shards, from shard 0 on. Each is the map's cluster, or one that was salvaged from it. */
+  /** All shards, from 0 on. Each is the cluster in the shard map, or one salvaged from it. */
   readonly shards: readonly ShardAddress[];
 }
 
@@ -75,9 +75,9 @@ export const recoverShardsRequestSchema: JsonSchema<RecoverShardsRequest> =
 
 /** Body of `POST /v1/shards/move`. */
 export interface MoveRequest {
-  /** All keys with this prefix move. It must not cut a partition. */
+  /** The prefix of the keys to move. It must not split a partition. */
   readonly prefix: string;
-  /** The number of the target. */
+  /** The number of the target shard. */
   readonly shard: number;
 }
 
@@ -88,69 +88,69 @@ export const moveRequestSchema: JsonSchema<MoveRequest> = schemaOf<MoveRequest>(
 
 /** A range of keys. */
 export interface KeyBounds {
-  /** Inclusive. */
+  /** The first key of the range, inclusive. */
   readonly start: JsonKey;
-  /** Exclusive. null: to the last key. */
+  /** The end of the range, exclusive. Null means no upper bound. */
   readonly end: JsonKey | null;
 }
 
-/** Estimates from a background scan and from samples. They're 0 while the shard is down. */
+/** Usage estimates from a background scan and from samples. They're 0 while the shard is down. */
 export interface ShardUsage {
   /** The number of keys. */
   readonly keys: number;
-  /** Of the keys and their encrypted values, without the history. */
+  /** The size of the keys and their encrypted values, without the history. */
   readonly bytes: number;
-  /** Averaged over about ten seconds. */
+  /** The request rate, averaged over about ten seconds. */
   readonly requestsPerSecond: number;
 }
 
 /** One shard, as the responding node sees it. */
 export interface ShardStatus extends ShardAddress, ShardUsage {
-  /** From 0 to 15. */
+  /** The shard's number, from 0 to 15. */
   readonly number: number;
-  /** `filling`: it's new, and gets its share. `draining`: it's about to be removed. */
+  /** A `filling` shard is new and receives its share of keys. A `draining` one will be removed. */
   readonly phase: "filling" | "active" | "draining";
-  /** False if requests for its keys fail with SHARD_UNAVAILABLE. */
+  /** False if requests for the shard's keys fail with SHARD_UNAVAILABLE. */
   readonly available: boolean;
-  /** The name of its leader, if one is known. */
+  /** The name of the shard's leader, if one is known. */
   readonly leader: string | null;
-  /** Its latest known revision. */
+  /** The shard's latest known revision. */
   readonly revision: number;
-  /** Disk space beyond the reserve, on the member with the least. */
+  /** The free disk space beyond the reserve, on the shard's member that has the least. */
   readonly freeBytes: number;
 }
 
-/** A range and its owner. */
+/** A key range and the shard that owns it. */
 export interface ShardRange extends KeyBounds, ShardUsage {
-  /** The number of the owner. */
+  /** The number of the shard that owns the range. */
   readonly shard: number;
 }
 
-/** The transfer of one range. */
+/** The status of moving one key range between shards. */
 export interface MoveStatus extends KeyBounds {
-  /** Higher than that of every earlier move. */
+  /** The move's ID, which is higher than that of every earlier move. */
   readonly id: number;
-  /** The number of the source. */
+  /** The number of the source shard. */
   readonly from: number;
-  /** The number of the target. */
+  /** The number of the target shard. */
   readonly to: number;
-  /** `gather`: its prefix is being removed. `bytes` and `requests`: the balancer chose it. */
+  /** Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`: balancing. */
   readonly reason: "manual" | "fill" | "drain" | "gather" | "bytes" | "requests";
-  /** Writes to the range wait while it's `switching`. */
+  /** The move's phase. Writes to the range wait during `switching`. */
   readonly phase: "copying" | "switching" | "purging" | "canceling" | "finished" | "canceled";
-  /** Of the keys and values that the target has. */
+  /** The size of the keys and values that the target shard has received. */
   readonly copiedBytes: number;
-  /** An estimate, which is never below `copiedBytes`. */
+  /** The estimated size of the range. It's never below `copiedBytes`. */
   readonly totalBytes: number;
-  /** RFC 3339. */
+  /** When the move started (RFC 3339). */
   readonly startedAt: string;
-  /** Empty unless it's `canceling` or `canceled`. */
+  /** Why the move was canceled. Empty unless its phase is `canceling` or `canceled`. */
   readonly cancelReason: string;
 }
 
 /** Response of `GET /v1/shards`, and of the requests that change shards. */
 export interface ShardsResponse {
-  /** Grows with each request and move. A node that can't reach shard 0 may report an older one. */
+  /** The shard map's version. A node that can't reach shard 0 may report an older one. */
   readonly version: number;
   /** Whether shard 0 has confirmed, with a linearizable read, that this version is the latest. */
   readonly confirmed: boolean;
@@ -164,24 +164,26 @@ export interface ShardsResponse {
     readonly subject: string;
     readonly issuer: string;
     readonly requests: number;
-    /** Two partitions of the latest request, in words. */
+    /** A description of two partitions that the client's latest request spanned. */
     readonly partitions: string;
-    /** RFC 3339. */
+    /** When the client last sent such a request (RFC 3339). */
     readonly lastSeen: string;
   }[];
   /** The declared prefixes in force. */
   readonly prefixes: readonly string[];
-  /** Those that replace them once the partitions of removed ones are on shard 0, or null. */
+  /** The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none. */
   readonly pendingPrefixes: readonly string[] | null;
   /** Whether the balancer is on. */
   readonly balance: boolean;
   /** True if no shard is filling or draining, and no move is running or requested. */
   readonly settled: boolean;
-  /** By number. An unsharded store has one. */
+  /** The shards, indexed by number. An unsharded store has one. */
   readonly shards: readonly ShardStatus[];
-  /** In key order. One that is switching, or whose shard was never reached, may be missing. */
+  /**
+   * The ranges in key order. One may be missing if it's switching or its shard was never reached.
+   */
   readonly ranges: readonly ShardRange[];
-  /** What an administrator has asked for. It takes one move for each present owner. */
+  /** The move that an administrator requested. It takes one move per shard that has its keys. */
   readonly requested: (KeyBounds & { readonly shard: number }) | null;
   /** The running move. */
   readonly move: MoveStatus | null;
@@ -259,9 +261,9 @@ export const shardsResponseSchema: JsonSchema<ShardsResponse> = schemaOf<ShardsR
 
 /** Response of `GET /v1/shards/locate`. */
 export interface KeyLocation {
-  /** The directory or key that names its partition. null: it's outside all declared prefixes. */
+  /** The directory or key that names the key's partition. Null outside all declared prefixes. */
   readonly partition: JsonKey | null;
-  /** The number of the shard that owns it. */
+  /** The number of the shard that owns the key. */
   readonly shard: number;
 }
 

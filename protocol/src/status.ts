@@ -12,7 +12,7 @@ export type NodePhase =
   | "draining"
   | "removed"
   | "corrupt"
-  /** A newer version wrote its data. The data is intact. */
+  /** A newer version wrote the node's data, which is intact. */
   | "incompatible";
 
 const phaseField = Type.Union([
@@ -25,13 +25,13 @@ const phaseField = Type.Union([
   Type.Literal("incompatible"),
 ]);
 
-/** A change for the whole cluster that waits for members. */
+/** A cluster-wide change that is waiting for some members. */
 export interface PendingChange {
   /** An upgrade, or the rotation of the encryption key. */
   readonly change: "featureVersion" | "sealingKey";
   /** The feature version, or the id of the key. */
   readonly to: string;
-  /** Names of the members that can't follow yet, or that are unreachable. */
+  /** The names of the members that don't support the change yet, or that are unreachable. */
   readonly awaited: readonly string[];
 }
 const pendingChangeField = Type.Object({
@@ -43,13 +43,13 @@ const pendingChangeField = Type.Object({
 /** A key that values are encrypted with, and the members that need it. */
 export interface EncryptionKey {
   readonly id: string;
-  /** Names of the members that may need it, or that are unreachable. Empty: it can be deleted. */
+  /** The members that may need the key or are unreachable. If empty, the key can be deleted. */
   readonly neededBy: readonly string[];
 }
 
-/** A value that can't be encrypted again, so that older keys stay in use. */
+/** A value that can't be re-encrypted, which keeps older encryption keys in use. */
 export interface UnreadableValue extends JsonKey {
-  /** Why it can't be decrypted. */
+  /** Why the value can't be decrypted. */
   readonly reason: string;
 }
 
@@ -58,7 +58,7 @@ export interface EncryptionStatus {
   readonly keys: readonly EncryptionKey[];
   /** Keys whose values use the current encryption key. null: re-encryption hasn't begun. */
   readonly reencryptedKeys: number | null;
-  /** Current values are done. The history before this revision still needs older keys. */
+  /** Set once current values are re-encrypted. History before this revision needs older keys. */
   readonly historyRevision: number | null;
   /** Set while a value blocks a key rotation. */
   readonly unreadable?: UnreadableValue;
@@ -119,7 +119,7 @@ export interface Alarm {
     | "IMPORT_IN_PROGRESS"
     | "DEMOTED"
     | "WRITES_FAILING";
-  /** The effect and the remedy. Doesn't change while the alarm lasts. */
+  /** The alarm's effect and remedy. The text doesn't change while the alarm lasts. */
   readonly message: string;
 }
 const alarmsField = Type.Array(
@@ -143,7 +143,7 @@ export interface NodeStatus {
   readonly version: string;
   readonly phase: NodePhase;
   readonly uptimeSeconds: number;
-  /** null while blank. */
+  /** The cluster's ID. Null while the node is blank. */
   readonly clusterId: string | null;
   /** The setting `sharding.shard`, if the node has it. Sizes and revisions are this shard's. */
   readonly shard?: number;
@@ -162,15 +162,15 @@ export interface NodeStatus {
   readonly featureVersionSupported: number;
   /** ID of the key that the cluster encrypts new values with; null while it isn't known. */
   readonly sealingKey: string | null;
-  /** On only in the leader's response; else empty. */
+  /** The pending cluster-wide changes. Empty unless this node is the leader. */
   readonly pendingChanges: readonly PendingChange[];
-  /** On only in the leader's response. */
+  /** The state of the encryption keys. Present only in the leader's response. */
   readonly encryption?: EncryptionStatus;
   /** When the first of the node's certificates expires, RFC 3339. Omitted without TLS. */
   readonly certificateNotAfter?: string;
   /** Why writes fail on this node. Omitted if there is no alarm. */
   readonly alarms?: readonly Alarm[];
-  /** Setting path → value, as the configuration reference names them. */
+  /** The value of each setting, by its path in the configuration reference. */
   readonly config: { readonly [setting: string]: unknown };
 }
 
@@ -275,7 +275,7 @@ const healthChecksField = Type.Array(
 export interface Health {
   readonly ok: boolean;
   readonly node: string;
-  /** With `?verbose`. */
+  /** The individual health checks. Present only with `?verbose`. */
   readonly checks?: readonly HealthCheck[];
 }
 
@@ -292,15 +292,15 @@ export interface Readiness {
   readonly ready: boolean;
   /** Name of the node that responds. */
   readonly node: string;
-  /** null while it has no identity. */
+  /** The node's Raft role. Null while the node has no identity. */
   readonly role: NodeRole | null;
   readonly phase: NodePhase;
   readonly leader: { readonly name: string; readonly clientAddress: string } | null;
   /** Set if the node works, and isn't ready only because its shard isn't part of a store. */
   readonly detached?: boolean;
-  /** Why it is not ready; empty when it is. */
+  /** Why the node isn't ready. Empty if it is. */
   readonly reasons: readonly string[];
-  /** With `?verbose`. */
+  /** The individual readiness checks. Present only with `?verbose`. */
   readonly checks?: readonly HealthCheck[];
 }
 

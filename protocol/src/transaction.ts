@@ -10,7 +10,7 @@ export interface JsonRange extends JsonKey {
   /** Exclusive end of the range. Empty means no upper bound. */
   readonly end?: string;
   readonly endBase64?: string;
-  /** All keys that start with the key. */
+  /** If true, the range covers all keys that start with the given key. */
   readonly prefix?: boolean;
 }
 
@@ -29,13 +29,13 @@ export type TransactionComparison = JsonRange &
     | {
         readonly target: "lease";
         readonly operator: ComparisonOperator;
-        /** A decimal string can hold all 64 bits of an ID. */
+        /** The number to compare with. A decimal string can hold all 64 bits of a lease ID. */
         readonly operand: number | string;
       }
     | {
         readonly target: "value";
         readonly operator: ComparisonOperator;
-        /** Base64. */
+        /** The value to compare with, in base64. */
         readonly operand: string;
       }
   );
@@ -59,11 +59,11 @@ export type TransactionStep =
  * branch may not change a key twice.
  */
 export interface TransactionRequest {
-  /** Evaluated before anything changes. */
+  /** The comparisons, which are evaluated before anything changes. */
   readonly compare?: readonly TransactionComparison[];
-  /** Executed when all comparisons hold. */
+  /** The operations that are executed if all comparisons hold. */
   readonly success?: readonly TransactionStep[];
-  /** Executed when a comparison fails. */
+  /** The operations that are executed if a comparison fails. */
   readonly failure?: readonly TransactionStep[];
 }
 
@@ -71,15 +71,15 @@ export interface TransactionRequest {
 export type TransactionStepResult =
   | { readonly type: "put"; readonly previous?: ListItem }
   | { readonly type: "delete"; readonly deleted: number; readonly previous?: readonly ListItem[] }
-  /** `more`: the limit cut the result short. */
+  /** The result of a read. `more` is set if the limit truncated it. */
   | { readonly type: "get"; readonly items: readonly ListItem[]; readonly more?: true }
   | ({ readonly type: "txn" } & TransactionOutcome);
 
 /** The result of a transaction, which may be nested in another one. */
 export interface TransactionOutcome {
-  /** All comparisons held. */
+  /** Whether all comparisons held. */
   readonly succeeded: boolean;
-  /** One for each operation of the branch that was executed. */
+  /** One result for each operation of the branch that was executed. */
   readonly results: readonly TransactionStepResult[];
 }
 

@@ -5,10 +5,10 @@ import { type JsonSchema, schemaOf } from "./schema.ts";
 /** The `iss` that policies see for a user. `sub` is the user's name. */
 export const USER_ISSUER = "kvcluster-users";
 
-/** A name has no colon, because etcdctl splits `NAME:PASSWORD` there, and no `*`. */
+/** Valid user names. They have no `*`, and no colon, because etcdctl splits `NAME:PASSWORD`. */
 export const USER_NAME_PATTERN: RegExp = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/;
 
-/** A user has a second password during a rotation. */
+/** Maximum number of passwords per user. The second one is for a rotation. */
 export const USER_PASSWORDS_MAX = 2;
 
 /**
@@ -16,7 +16,7 @@ export const USER_PASSWORDS_MAX = 2;
  * fixed, so the duration of a failed login is the same for every name.
  */
 export const passwordHashFormat = {
-  /** `SALT$KEY` follows, both in base64 without padding. */
+  /** The start of a hash. `SALT$KEY` follows, both in base64 without padding. */
   prefix: "$scrypt$ln=14,r=8,p=1$",
   cost: { N: 2 ** 14, r: 8, p: 1 },
   saltBytes: 16,
@@ -32,7 +32,7 @@ export const PASSWORD_HASH_PATTERN: RegExp =
 /** A user in the policies file. Policies grant its permissions. */
 export interface User {
   readonly name: string;
-  /** One hash, or two during a rotation, the newer one first. */
+  /** The user's password hash, or two hashes during a rotation, the newer one first. */
   readonly passwordHashes: readonly string[];
 }
 

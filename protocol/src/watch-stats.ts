@@ -10,7 +10,7 @@ export const WATCH_GROUPS_MAX = 100;
 export interface WatchGroup {
   readonly subject: string;
   readonly issuer: string;
-  /** The key `start`, all keys that begin with it, or those from `start` to before `end`. */
+  /** What is watched: the key `start`, the keys with that prefix, or the range [`start`, `end`). */
   readonly keys: "key" | "prefix" | "range";
   readonly start: JsonKey;
   /** Exclusive end of a range. Empty means no upper bound. */

@@ -6,7 +6,7 @@ import { type JsonSchema, schemaOf } from "./schema.ts";
 /** One change of one key. A deleted key has neither value nor revisions. */
 export interface WatchedChange extends Partial<ListItem> {
   readonly type: "put" | "delete";
-  /** The key didn't exist before. */
+  /** Whether the change created the key. */
   readonly created?: boolean;
   /** The key before the change, if `previous=true` was requested and it isn't compacted. */
   readonly previous?: ListItem;

@@ -1,4 +1,4 @@
-/** What `helm test` runs, against servers that response as operator and API server do. */
+/** Tests the script that `helm test` runs, against fakes of the operator and the API server. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -33,7 +33,7 @@ after(() => {
   rmSync(directory, { recursive: true });
 });
 
-/** Runs it as the pod does; one attempt, for there is nothing to wait for here. */
+/** Runs the check script as its pod does, but with only one attempt. */
 async function check(watchNamespaces: string): Promise<{ code: number; said: string }> {
   const { port }: AddressInfo = server.address() as AddressInfo;
   const child = spawn(process.execPath, ["--input-type=module-typescript", "--eval", program], {
@@ -58,7 +58,7 @@ async function check(watchNamespaces: string): Promise<{ code: number; said: str
   return { code, said };
 }
 
-test("it passes when the operator is ready and KVClusters are served to its account", async () => {
+test("the check passes if the operator is ready and its account can list KVClusters", async () => {
   asked.length = 0;
   const { code, said } = await check("");
   assert.equal(code, 0, said);
@@ -68,7 +68,7 @@ test("it passes when the operator is ready and KVClusters are served to its acco
   ]);
 });
 
-test("with watched namespaces it asks in each of them and names the one that rejects", async () => {
+test("the check queries each watched namespace, and names the one that denies access", async () => {
   asked.length = 0;
   const { code, said } = await check("shop,forbidden");
   assert.equal(code, 1, said);

@@ -1,7 +1,7 @@
 /**
- * The CustomResourceDefinition as a template of the operator's chart: made on request
- * (`crds.create`), upgraded with the release, and kept when the release is uninstalled, because
- * deleting a definition deletes every resource of its kind.
+ * Turns the CustomResourceDefinition into a template of the operator's chart. It's created if
+ * `crds.create` is set, upgraded with the release, and kept after an uninstall, because deleting a
+ * CRD deletes every resource of its kind.
  */
 import { parse, stringify } from "yaml";
 
@@ -14,7 +14,7 @@ export interface Definition {
   readonly [field: string]: unknown;
 }
 
-/** One line of a label map, replaced by the chart's own labels once the rest is text. */
+/** A placeholder label, which is replaced by the chart's labels after YAML serialization. */
 const LABELS = "CHART_LABELS";
 
 export function parseDefinition(text: string): Definition {
@@ -25,7 +25,7 @@ export function parseDefinition(text: string): Definition {
   return definition;
 }
 
-/** @param text the definition as YAML */
+/** Converts a CRD into a Helm template. @param text the CRD as YAML */
 export function definitionTemplate(text: string): string {
   const { metadata, ...rest } = parseDefinition(text);
   const { apiVersion, kind, ...body } = rest;

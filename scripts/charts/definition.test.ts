@@ -1,4 +1,4 @@
-/** What the charts make of the resource's definition. */
+/** Tests the Helm template and the values schema that are generated from the CRD. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { definitionTemplate } from "./definition-template.ts";
@@ -25,7 +25,7 @@ spec:
                 name: { type: string }
 `;
 
-test("the definition is made on request, kept for good, and never taken for a template", () => {
+test("the CRD template is optional, survives an uninstall, and escapes template syntax", () => {
   const text = definitionTemplate(DEFINITION);
   assert.match(text, /\{\{- if \.Values\.crds\.create \}\}\napiVersion: /);
   assert.match(text, /version: "3"\n {4}helm\.sh\/resource-policy: keep\n/);
@@ -37,7 +37,7 @@ test("the definition is made on request, kept for good, and never taken for a te
   assert.ok(text.endsWith("{{- end }}\n"));
 });
 
-test("values are the resource's spec, closed, and need nothing that has a default", () => {
+test("the values schema mirrors the spec, rejects unknown fields, and requires no defaulted ones", () => {
   const { properties, additionalProperties } = JSON.parse(valuesSchema(DEFINITION));
   assert.equal(additionalProperties, false);
   assert.deepEqual(properties.spec.required, ["name"]);
@@ -45,7 +45,7 @@ test("values are the resource's spec, closed, and need nothing that has a defaul
   assert.equal("default" in properties.spec, false);
 });
 
-test("quantities, maps and free objects of a definition stay what they are", () => {
+test("the values schema preserves the CRD's quantities, maps and free-form objects", () => {
   assert.deepEqual(toJsonSchema({ "x-kubernetes-int-or-string": true, anyOf: [] }), {
     type: ["integer", "string"],
   });
@@ -55,7 +55,7 @@ test("quantities, maps and free objects of a definition stay what they are", () 
   assert.deepEqual(toJsonSchema(free), { type: "object" });
 });
 
-test("a definition without a schema of spec is rejected", () => {
+test("a CRD without a schema for spec is rejected", () => {
   const bare = "metadata: { name: things.example.test }\nspec: { versions: [] }\n";
   assert.throws(() => valuesSchema(bare), /no schema of spec/);
   assert.throws(() => definitionTemplate("spec: {}"), /no metadata\.name/);

@@ -1,7 +1,7 @@
 /**
- * Manifests for `kubectl apply`, rendered from the operator's chart by Helm where there is one.
- * Where there is none, the hash of the chart in a manifest's head shows whether it was rendered
- * from the chart as it is: the check is never skipped.
+ * Renders the manifests for `kubectl apply` from the operator's chart. If Helm isn't installed, the
+ * chart's hash in each manifest's header shows whether it is up to date, so the check is never
+ * skipped.
  */
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -24,10 +24,12 @@ const root = join(import.meta.dirname, "../..");
 const CHART = "charts/kvcluster-operator";
 const INSTALL_NAMESPACE = "kvcluster-system";
 const RELEASE = "kvcluster-operator";
-/** Counts as an input: raised when the way of rendering changes. */
+/**
+ * The version of the rendering code, which is part of the hash. Raise it when rendering changes.
+ */
 const RENDERING = 1;
 
-/** A Kubernetes object, as far as it is edited here. */
+/** The fields of a Kubernetes object that this file edits. */
 interface Rendered {
   readonly apiVersion: string;
   readonly kind: string;
@@ -39,7 +41,7 @@ interface Rendered {
   readonly [field: string]: unknown;
 }
 
-/** A copy of the chart with the files that are being generated; `use` sees its directory. */
+/** Calls `use` with a temporary copy of the chart that includes the newly generated files. */
 function withChart<T>(generated: readonly GeneratedFile[], use: (directory: string) => T): T {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-chart-"));
   try {
@@ -67,7 +69,7 @@ function hashOf(directory: string): string {
   return hash.digest("hex").slice(0, 32);
 }
 
-/** Helm's path, or null: on the PATH, else the lab's. */
+/** Returns the path of Helm, from PATH or else from the test lab. Null if it isn't found. */
 export function findHelm(env: Readonly<NodeJS.ProcessEnv> = process.env): string | null {
   const directories = [
     ...(env["PATH"] ?? "").split(":"),
@@ -76,7 +78,7 @@ export function findHelm(env: Readonly<NodeJS.ProcessEnv> = process.env): string
   return directories.map((f) => join(f, "helm")).find((path) => existsSync(path)) ?? null;
 }
 
-/** Without what only a Helm release has. */
+/** Removes the metadata that only a Helm release should have from an object. */
 function withoutHelm(object: Rendered): Rendered {
   const drop = (map: Readonly<Record<string, string>> = {}): Record<string, string> =>
     Object.fromEntries(
@@ -96,7 +98,7 @@ function withoutHelm(object: Rendered): Rendered {
   };
 }
 
-/** The same for labels of a pod template, which are the operator's own. */
+/** Removes Helm's metadata from an object and from its pod template. */
 function cleaned(object: Rendered): Rendered {
   const made = withoutHelm(object);
   const { spec } = made;
@@ -120,7 +122,7 @@ const namespace: Rendered = {
   },
 };
 
-/** As `make images` names them: nobody else's image can be there. */
+/** Use the local image names of `make images`, so that no third party's image can match. */
 const images = ["image", "nodeImage"].map(
   (value) => `${value}.repository=localhost/kvcluster/${value === "image" ? "operator" : "node"}`,
 );
@@ -180,12 +182,12 @@ export function hashIn(manifest: string): string | null {
   return /^# chart ([0-9a-f]{32})$/m.exec(manifest)?.[1] ?? null;
 }
 
-/** The hash of the chart on disk with what is being generated for it. */
+/** Hashes the chart on disk together with its newly generated files. */
 export function chartHash(generated: readonly GeneratedFile[]): string {
   return withChart(generated, hashOf);
 }
 
-/** @throws Error without Helm when a manifest was rendered from another chart */
+/** Renders the manifests. @throws Error if Helm is missing and a manifest is outdated */
 export function chartManifests(generated: readonly GeneratedFile[]): readonly GeneratedFile[] {
   return withChart(generated, (directory) => {
     const hash = hashOf(directory);

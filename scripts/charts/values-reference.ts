@@ -1,4 +1,4 @@
-/** docs/reference/chart-operator.md: every value of the operator's chart, from its schema. */
+/** Generates docs/reference/chart-operator.md from the values schema of the operator's chart. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse } from "yaml";
@@ -18,7 +18,7 @@ interface ValueSchema {
 export interface Value {
   readonly path: string;
   readonly schema: ValueSchema;
-  /** undefined: values.yaml does not have it. */
+  /** The default from values.yaml. Undefined if that file has none. */
   readonly fallback: unknown;
 }
 
@@ -40,7 +40,7 @@ function within(values: unknown, name: string): unknown {
     : undefined;
 }
 
-/** The values that can be set, the innermost that have a name of their own. */
+/** Yields the chart's settable values, which are the innermost named fields of the schema. */
 export function* valuesOf(schema: ValueSchema, defaults: unknown, prefix = ""): Iterable<Value> {
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
     const path = `${prefix}${name}`;

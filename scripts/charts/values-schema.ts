@@ -1,7 +1,7 @@
 /**
- * The schema of the values of charts/kvcluster: `spec` is the resource's own, so that a misspelt
- * or illegal field fails in Helm already. Owns the way from OpenAPI as in a definition to JSON
- * Schema draft 7 as Helm reads it.
+ * Generates the values schema of charts/kvcluster. Its `spec` is the CRD's, so Helm already rejects
+ * a misspelled or invalid field. It converts the CRD's OpenAPI schema to JSON Schema draft 7, which
+ * Helm reads.
  */
 import { parseDefinition } from "./definition-template.ts";
 
@@ -15,14 +15,14 @@ interface Schema {
   readonly [keyword: string]: unknown;
 }
 
-/** Keywords that mean the same in both; the rest is the API server's business (CEL above all). */
+/** Keywords that OpenAPI and JSON Schema share. The API server checks the others, such as CEL. */
 const shared = [
   ...["description", "type", "format", "enum", "pattern", "default"],
   ...["minimum", "maximum", "minLength", "maxLength", "minItems", "maxItems", "minProperties"],
   ...["maxProperties", "uniqueItems"],
 ];
 
-/** What a field has that the API server fills in need not be given. */
+/** Returns a schema's required fields, except those that the API server fills with defaults. */
 function requiredOf({ required = [], properties = {} }: Schema): readonly string[] {
   return required.filter((name) => properties[name]?.default === undefined);
 }
@@ -72,7 +72,7 @@ function specOf(definition: string): Schema {
 
 const strings: Schema = { type: "object", additionalProperties: { type: "string" } };
 
-/** @param definition the CustomResourceDefinition as YAML @returns JSON */
+/** Builds the values schema. @param definition the CRD as YAML @returns JSON */
 export function valuesSchema(definition: string): string {
   const { default: _, ...spec } = toJsonSchema(specOf(definition));
   const schema = {

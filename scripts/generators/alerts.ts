@@ -1,4 +1,4 @@
-/** Makes docs/reference/alerts.md from the alerts that the operator and its chart hand out. */
+/** Generates docs/reference/alerts.md from the alerts of the operator and its chart. */
 import {
   type Alert,
   clusterAlerts,
@@ -9,7 +9,7 @@ import {
 } from "../../operator/src/model/index.ts";
 import type { Generator } from "../generator.ts";
 
-/** With every default; its name and namespace stand for yours. */
+/** Returns an example KVCluster with all defaults, and a placeholder name and namespace. */
 function example(): KVCluster {
   const decoded = decodeKVCluster({
     metadata: {

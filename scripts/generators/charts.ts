@@ -1,5 +1,5 @@
 /**
- * Makes what the charts take from the resource's schema, the reference of the operator chart's
+ * Generates the charts' files that derive from the CRD, the reference of the operator chart's
  * values, its alerts, and the manifests that are rendered from it.
  */
 import { stringify } from "yaml";

@@ -1,4 +1,4 @@
-/** Makes docs/reference/configuration.md. */
+/** Generates docs/reference/configuration.md. */
 import { renderConfigReference } from "../../node/src/config/index.ts";
 import type { Generator } from "../generator.ts";
 

@@ -1,4 +1,4 @@
-/** Makes the files in crds/ from the schemas of the resources. */
+/** Generates the files in crds/ from the schemas of the resources. */
 import { stringify } from "yaml";
 import { type JsonObject, kvClusterCrd, kvRestoreCrd } from "../../operator/src/model/index.ts";
 import type { Generator } from "../generator.ts";

@@ -1,4 +1,4 @@
-/** Makes docs/reference/errors.md from the error table. */
+/** Generates docs/reference/errors.md from the error table. */
 import { errorGroups, errorInfo, isErrorCode } from "../../protocol/src/index.ts";
 import type { Generator } from "../generator.ts";
 

@@ -1,4 +1,4 @@
-/** Makes the references of KVCluster and KVRestore: every field, from their schemas. */
+/** Generates the field references of KVCluster and KVRestore from their schemas. */
 import {
   fillDefaults,
   isJsonObject,

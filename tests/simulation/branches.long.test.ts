@@ -1,4 +1,4 @@
-/** The tests of the consensus core take nearly all of its branches, as Node counts them. */
+/** Checks that the tests cover nearly all branches of the Raft core, as Node measures it. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { globSync } from "node:fs";
@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 const root = join(import.meta.dirname, "../..");
-/** The others exist for the compiler, or are messages of invariants that always hold. */
+/** The uncovered branches only satisfy the compiler, or build messages for invariants. */
 const PERCENT_MIN = 96;
 
-test(`tests take ${PERCENT_MIN} % of the branches of the core`, () => {
+test(`tests cover ${PERCENT_MIN} % of the branches of the Raft core`, () => {
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const options = [
     ...["--test", "--test-isolation=none", "--experimental-test-coverage"],
@@ -20,7 +20,7 @@ test(`tests take ${PERCENT_MIN} % of the branches of the core`, () => {
     ...globSync("node/src/raft/**/*.test.ts", { cwd: root }),
     "tests/simulation/golden/golden.test.ts",
   ];
-  // Cached code has no counters for its blocks.
+  // Disables the compile cache, because cached code has no block coverage counters.
   const run = spawnSync(process.execPath, [...options, ...files], {
     cwd: root,
     env: { ...env, NODE_DISABLE_COMPILE_CACHE: "1" },

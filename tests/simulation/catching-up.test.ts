@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { startTrio } from "./three-nodes.test-kit.ts";
 
 const LIMITS = { logEntriesKept: 10, logEntriesKeptMax: 50, logTrimEntries: 10 };
-/** So many writes, then a pause: about a thousand of them while a snapshot is sent. */
+/** The writes between two pauses. About a thousand writes happen during a snapshot transfer. */
 const BURST = 10;
 const PAUSE_US = 10_000;
 

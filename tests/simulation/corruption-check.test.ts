@@ -1,4 +1,4 @@
-/** A state hash that is wrong on one replica, whichever it is: the majority decides. */
+/** Tests that the majority identifies a replica with a wrong state hash, even the leader. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
@@ -6,14 +6,14 @@ import { decodeStats, encodeStats, STATS_KEY } from "../../node/src/mvcc/meta.ts
 import { toNodeId } from "../../node/src/raft/index.ts";
 import { startTrio, WITHIN_US } from "./three-nodes.test-kit.ts";
 
-/** More than lie between two checkpoints. */
+/** More entries than there are between two hash checkpoints. */
 const ENTRIES = 1100;
 
 function corruptOnes(trio: VirtualCluster): readonly number[] {
   return trio.living.filter((at) => trio.replica(at).status().corrupt);
 }
 
-/** The process ends, and one bit of its state's hash is another when it starts again. */
+/** Stops a node, flips one bit of its state hash, and restarts it. */
 function flipHash(trio: VirtualCluster, at: number): void {
   trio.kill(at, true).states.open("state-1", (engine) => {
     const [row] = engine.getMany([STATS_KEY]);
@@ -34,7 +34,7 @@ async function lead(trio: VirtualCluster, at: number): Promise<void> {
   await trio.time.runUntil(() => trio.leader() === at, WITHIN_US);
 }
 
-test("a leader with a wrong hash is found, stops leading, and stays barred", async () => {
+test("a leader with a wrong state hash is detected, steps down, and can't lead again", async () => {
   const trio = await startTrio();
   await trio.write(10);
   const wrong = 1;
@@ -53,7 +53,7 @@ test("a leader with a wrong hash is found, stops leading, and stays barred", asy
   assert.ok(trio.replica(wrong).status().corrupt, "the verdict outlives the process");
   await assert.rejects(trio.replica(wrong).readBarrier(100), { code: "CORRUPT" });
   trio.kill(trio.leader() === 0 ? 0 : 2, true).crash();
-  // The last healthy voter leads, with the barred one's vote.
+  // The last healthy voter becomes the leader, with the corrupt node's vote.
   await trio.time.runUntil(() => {
     assert.notEqual(trio.leader(), wrong);
     return trio.leader() !== null;
@@ -61,7 +61,7 @@ test("a leader with a wrong hash is found, stops leading, and stays barred", asy
   await trio.write(1);
 });
 
-test("a follower with a wrong hash is found, and the leader goes on", async () => {
+test("a follower with a wrong state hash is detected, and the leader continues", async () => {
   const trio = await startTrio();
   await trio.write(10);
   const leader = trio.leader();

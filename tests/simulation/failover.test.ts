@@ -6,7 +6,7 @@ import { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import { SIMULATED_STORAGE } from "../../node/testing/storage/simulated.ts";
 import { WITHIN_US } from "./three-nodes.test-kit.ts";
 
-/** Fixed, because a split vote can exceed any limit. */
+/** The seeds are fixed, because a split vote can exceed any time limit. */
 const SEEDS = [1, 2, 3, 4, 5];
 const FAILOVER_MS_MAX = 2_000;
 

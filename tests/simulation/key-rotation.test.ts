@@ -14,7 +14,7 @@ function keyOf(id: string): SealingKey {
   return { id, fingerprint: id };
 }
 
-/** A key ring and the note of the keys in use: both outlive the process. Encrypts nothing. */
+/** A fake key ring that encrypts nothing. It and its list of keys in use survive restarts. */
 class Ring implements SealingKeys {
   ids: readonly string[] = ["k1"];
   activeId = "k1";
@@ -73,7 +73,7 @@ class Cluster {
     this.rings = rings;
   }
 
-  /** Puts through each node in turn. Those without a response are sent again. */
+  /** Puts keys through each node in turn, and retries the puts that get no response. */
   async write(keys: readonly number[]): Promise<void> {
     let left = keys.length;
     const put = (number: number): void => {
@@ -108,7 +108,7 @@ class Cluster {
     return this.trio.replica(leader).status().state.settings.reencryption?.keysDone ?? 0;
   }
 
-  /** Every node has every value, and needs no key but this one. */
+  /** Checks that every node has every value, and needs no encryption key but the given one. */
   async check(id: string): Promise<void> {
     await this.trio.elect();
     const hashes = this.trio.living.map((at) => this.trio.replica(at).status().state.hash);
@@ -124,7 +124,7 @@ class Cluster {
   }
 }
 
-test("a rotation ends although its leaders die, and no node needs the former key", async () => {
+test("a key rotation completes although leaders die, and no node needs the old key", async () => {
   const rings = [new Ring(), new Ring(), new Ring()];
   const trio = await startTrio(
     { requestMaxMs: KEY_WITHIN_MS, oldKeyRetentionMs: KEEP_MS },

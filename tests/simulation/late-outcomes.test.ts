@@ -15,12 +15,12 @@ const plain: Command = { ...put, condition: { type: "none" } };
 interface Writes {
   readonly at: number;
   readonly commands: readonly Command[];
-  /** Called before they can have reached another node. */
+  /** Called before the commands can have reached another node. */
   readonly onSent?: () => void;
   readonly onTimedOut?: () => void;
 }
 
-/** Proposes commands that must all time out, and returns two entries for each. */
+/** Proposes commands that must all time out, and returns two audit entries for each. */
 async function auditOf(
   trio: VirtualCluster,
   { at, commands, onSent, onTimedOut }: Writes,

@@ -24,7 +24,7 @@ class Owner {
     return this.#trio.time.nowUs / 1000;
   }
 
-  /** What a promise of the simulated cluster came to. */
+  /** Runs the simulation until a promise settles, and returns its value or error. */
   async wait<T>(promise: Promise<T>): Promise<T | Error> {
     let end: { readonly value: T | Error } | null = null;
     promise.then(
@@ -46,7 +46,7 @@ class Owner {
     return result;
   }
 
-  /** Renews through each node in turn. */
+  /** Keeps renewing the lease for the given time, through each node in turn. */
   async renew(forMs: number): Promise<void> {
     const endMs = this.nowMs + forMs;
     for (let round = 0; this.nowMs < endMs; round += 1) {
@@ -84,7 +84,7 @@ async function startWithLease(): Promise<{ readonly trio: VirtualCluster; readon
   return { trio, owner };
 }
 
-test("a lease that is renewed outlives its leaders, and ends in time after that", async () => {
+test("a renewed lease survives leader changes, and expires on time once renewals stop", async () => {
   const { trio, owner } = await startWithLease();
   for (let death = 0; death < 5; death += 1) {
     await owner.renew(3 * TTL_MS);
@@ -95,7 +95,7 @@ test("a lease that is renewed outlives its leaders, and ends in time after that"
     trio.restart(leader);
   }
   const leader = await trio.elect();
-  // The next one doesn't know of the last renewal, and gives the lease its whole time.
+  // The next leader doesn't know of the last renewal, and gives the lease its full TTL.
   trio.kill(leader, true);
   await trio.time.runUntil(() => !owner.hasKey(), WITHIN_US);
   const lastedMs = owner.nowMs - owner.renewedAtMs;
@@ -127,7 +127,7 @@ for (const [what, change] of Object.entries(changes)) {
     const TERM_MS = TTL_MS / 5;
     for (let term = 0; term < 20; term += 1) {
       await change(trio, owner);
-      // Some leaders never hear of the lease.
+      // The lease is renewed only in some terms, so some leaders never see a renewal.
       if (term % 3 === 1) await owner.renew(TERM_MS);
       else await trio.time.pass(1000 * TERM_MS);
     }

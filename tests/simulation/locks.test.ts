@@ -1,8 +1,8 @@
 /**
- * Rivals for one lock while nodes die or are cut off, in simulated time. Each has a key with its
- * lease in the queue, and the oldest key has the lock. Some put it as the client library does,
- * others with the transaction of etcd's Mutex. No two may hold the lock at once, and each holder
- * must have a larger fencing token than all before.
+ * Clients compete for one lock while nodes die or are cut off, in simulated time. Each puts a key
+ * with its lease into the queue, as the client library or etcd's Mutex does, and the oldest key
+ * holds the lock. No two may hold it at once, and each holder must have a larger fencing token than
+ * all before.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ const DEATHS = 18;
 interface Waiter {
   readonly lease: bigint;
   readonly key: Uint8Array;
-  /** Until then, the owner may rely on its lease. */
+  /** The time until which the client may rely on its lease. */
   endsAtMs: number;
 }
 
@@ -79,7 +79,7 @@ class Contest {
     await done;
   }
 
-  /** Takes the lock again and again. Every third time, it dies with it. */
+  /** Takes the lock repeatedly. Every third time, the client dies while holding it. */
   async compete(rival: number): Promise<void> {
     for (let round = 1; !this.#isOver; round += 1) {
       const waiter = await this.#queue(BigInt(rival * 1_000_000 + round));
@@ -89,7 +89,7 @@ class Contest {
       this.#take({ token, waiter });
       await this.#keep(waiter, this.#nowMs + 3 * RENEWAL_MS);
       if (round % 3 === 0) continue;
-      // It stops working before it asks for the end of its lease.
+      // The client stops using the lock before it revokes its lease.
       waiter.endsAtMs = Math.min(waiter.endsAtMs, this.#nowMs);
       await this.#ask((replica) =>
         replica.propose({ type: "revokeLease", lease: waiter.lease }, DEADLINE_MS),
@@ -124,7 +124,7 @@ class Contest {
     return written === null || written.type === "failed" ? null : waiter;
   }
 
-  /** @returns the fencing token; null: the lease has ended */
+  /** Waits for the lock. @returns the fencing token, or null if the lease has ended */
   async #waitForLock(waiter: Waiter): Promise<number | null> {
     while (this.#nowMs < waiter.endsAtMs) {
       const queue = await this.#ask(async (replica) => {
@@ -155,7 +155,7 @@ class Contest {
     }
   }
 
-  /** Asks any living node. @returns null when it rejects, or dies before it responds */
+  /** Sends a request to any live node. @returns null if the node rejects it or dies first */
   async #ask<T>(request: (replica: Replica) => Promise<T>): Promise<T | null> {
     const { living, random } = this.#trio;
     const at = living[Math.floor(random() * living.length)] ?? 0;

@@ -25,7 +25,7 @@ interface Arguments {
   readonly isArchived: boolean;
   readonly isBranching: boolean;
   readonly keepGoing: boolean;
-  /** One line for each seed. */
+  /** Whether to print one line for each seed. */
   readonly verbose: boolean;
 }
 

@@ -1,6 +1,7 @@
 /**
- * The only chance in a simulation: xoshiro128** (Blackman & Vigna 2018), seeded by splitmix32.
- * Streams are forked by label, so that a new question put to one does not change the others.
+ * The simulation's only source of randomness: xoshiro128** (Blackman & Vigna 2018), seeded by
+ * splitmix32. Streams are forked by label, so that an extra draw from one doesn't affect the
+ * others.
  */
 
 function splitmix(seed: number): () => number {
@@ -36,7 +37,7 @@ export class Random {
     for (let at = 0; at < 4; at += 1) this.#state[at] = mix();
   }
 
-  /** A stream of its own, the same for the same label, whatever was drawn before. */
+  /** Returns an independent random stream that depends on the label, but not on earlier draws. */
   fork(label: string): Random {
     return new Random((hashText(label) ^ Math.imul(this.#seed, 0x85ebca6b)) >>> 0);
   }
@@ -65,7 +66,7 @@ export class Random {
     return min + this.next() * (max - min);
   }
 
-  /** Mostly small, seldom large: exponential with this mean. */
+  /** Draws from an exponential distribution with the given mean. */
   exponential(mean: number): number {
     return -Math.log(1 - this.next()) * mean;
   }

@@ -3,7 +3,7 @@ import { Coverage } from "./checks/coverage.test-kit.ts";
 import type { Scenario } from "./simulator/scenario.test-kit.ts";
 import type { Outcome } from "./simulator/simulation.test-kit.ts";
 
-/** What a failed seed says: the promise, the last events, and the one command that replays it. */
+/** How many of the trace's last events the report of a failed seed shows. */
 const EVENTS_SHOWN = 120;
 
 export function replayCommand(
@@ -16,7 +16,7 @@ export function replayCommand(
   return `node tests/simulation/main.ts --seed ${seed}${flags}`;
 }
 
-/** Text for people; `events` of the trace at its end. */
+/** Describes a failed seed: the violation, the last `events` events, and how to replay it. */
 export function describeFailure(outcome: Outcome, events: number = EVENTS_SHOWN): string {
   const { seed, violation, trace, steps, simulatedUs, scenario } = outcome;
   if (violation === null) return `seed ${seed} passed`;
@@ -47,9 +47,9 @@ export interface Stats {
   readonly seeds: number;
   readonly steps: number;
   readonly faults: number;
-  /** Simulated, event by event. */
+  /** The seconds that were simulated event by event. */
   readonly playedS: number;
-  /** Of a cluster at rest, leapt over. */
+  /** The simulated days that were skipped while the cluster was idle. */
   readonly leaptDays: number;
   readonly years: number;
   readonly realS: number;

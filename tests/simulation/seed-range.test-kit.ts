@@ -1,14 +1,14 @@
-/** A range of seeds that must all pass, and what they must have reached together. */
+/** Runs a range of seeds that must all pass, and checks their combined coverage. */
 import assert from "node:assert/strict";
 import { Coverage } from "./checks/coverage.test-kit.ts";
 import { describeFailure, inYears } from "./report.test-kit.ts";
 import { type Outcome, Simulation } from "./simulator/simulation.test-kit.ts";
 import { loadSystem, type System, shippedSource } from "./system.test-kit.ts";
 
-/** Requests completed in one run; one that did less proved nothing. */
+/** The minimum number of completed requests for a run to be meaningful. */
 const RESPONSES_MIN = 50;
 
-/** What thirty seeds must have reached, and fewer in proportion; far below what they do reach. */
+/** The minimum coverage counts for thirty seeds, scaled for fewer. Real counts are far higher. */
 const REACHED_MIN: Readonly<Record<string, number>> = {
   "admin addLearner done": 50,
   "admin demote done": 1,
@@ -48,7 +48,7 @@ const REACHED_MIN: Readonly<Record<string, number>> = {
   "states checked after a start": 100,
   "votes rejected": 10,
 };
-/** Each kind is rare, because a cluster may lose a minority for ever and nothing more. */
+/** The kinds of disk damage. Each is rare, because only a minority may be lost for good. */
 const DAMAGES = ["flipBit", "misdirect", "loseVolume", "corruptState"] as const;
 const DAMAGES_MIN = 6;
 const YEARS_MIN = 0.5;
@@ -77,7 +77,7 @@ export class SeedRange {
     return new SeedRange(await loadSystem(shippedSource), first, count);
   }
 
-  /** `[first, last]` of portions of `size` seeds. */
+  /** Splits the seeds into `[first, last]` ranges of the given size. */
   portions(size: number): readonly (readonly [number, number])[] {
     return Array.from({ length: Math.ceil(this.#count / size) }, (_, at) => {
       const first = this.#first + at * size;
@@ -104,12 +104,12 @@ export class SeedRange {
     return outcome;
   }
 
-  /** Plays a seed again that `play` has played. */
+  /** Reruns a seed that `play` has run, and asserts that the trace is the same. */
   async assertRepeatable(seed: number): Promise<void> {
     assert.equal(traceOf(await this.playOne(seed)), this.#traces.get(seed), `seed ${seed}`);
   }
 
-  /** The runs did what they are for. */
+  /** Asserts that the runs together have reached the minimum coverage counts. */
   assertReached(): void {
     const reached = this.#reached;
     const part = this.#count / 30;

@@ -1,4 +1,4 @@
-/** The same seeds each time, then every seed that ever failed. See also new-seeds.long.test.ts. */
+/** Runs fixed seeds, then every seed that ever failed. See also new-seeds.long.test.ts. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
@@ -12,9 +12,10 @@ for (const [first, last] of range.portions(10)) {
     range.play(first, last));
 }
 
-test("the runs reached what they are for", () => range.assertReached());
+test("the simulations covered all the situations that they are meant to test", () =>
+  range.assertReached());
 
-test("the same seed gives the same trace", async () => {
+test("the simulation is deterministic: the same seed gives the same trace", async () => {
   for (const seed of [1, 2, 3]) await range.assertRepeatable(seed);
 });
 
@@ -23,7 +24,7 @@ const regressions = JSON.parse(
 ) as { readonly seeds: readonly { readonly seed: number; readonly found: string }[] };
 
 for (const { seed, found } of regressions.seeds) {
-  test(`seed ${seed} stays fixed: ${found}`, async () => {
+  test(`seed ${seed} passes, although it once found this bug: ${found}`, async () => {
     await range.playOne(seed);
   });
 }

@@ -13,7 +13,7 @@ function readArguments(): { readonly commands: number; readonly seed: number } {
   return { commands: Number(values.commands), seed: Number(values.seed ?? fresh) };
 }
 
-/** Most runs are short. Some are longer than hashes are remembered, and some use real files. */
+/** Picks a run's size. Most are short, some outlast the hash history, and some use RocksDB. */
 function optionsOf(seed: number): ModelOptions {
   if (seed % 20 === 0) return { seed, engine: "memory", entries: 100_000 };
   if (seed % 20 === 10) return { seed, engine: "rocksdb", entries: 5_000 };

@@ -1,4 +1,4 @@
-/** Three replicas that are near each other, for tests that bring the only fault. */
+/** A simulated cluster of three replicas on a fast network, for tests with scripted faults. */
 
 import { optionsWith } from "../../bench/scale/timeouts.ts";
 import { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
@@ -6,10 +6,10 @@ import type { NodeId } from "../../node/src/raft/index.ts";
 import type { ReplicaOptions, SealingKeys } from "../../node/src/replica/index.ts";
 import { SIMULATED_STORAGE } from "../../node/testing/storage/simulated.ts";
 
-/** Nothing here takes longer. */
+/** The simulated time limit for any wait in these tests. */
 export const WITHIN_US = 30_000_000;
 
-/** @param keys of each node; by default, none encrypts anything */
+/** Starts three replicas. @param keys each node's key ring. By default, nothing is encrypted. */
 export async function startTrio(
   options: Partial<ReplicaOptions> = {},
   keys?: (id: NodeId) => SealingKeys,

@@ -1,6 +1,6 @@
 /**
- * The charts by their text alone: one version with the packages, a schema that knows every value
- * and no other, and rights that name what the operator uses and nothing else.
+ * Static checks of the charts: their version matches the packages', the schema lists exactly the
+ * values that exist, and the RBAC rules cover exactly what the operator uses.
  */
 
 import assert from "node:assert/strict";
@@ -21,14 +21,14 @@ interface Chart {
 const { version }: { version: string } = JSON.parse(readText("package.json"));
 const charts = listFiles("charts/*/Chart.yaml").map((path): Chart => parse(readText(path)));
 
-test("charts have the packages' version", () => {
+test("the charts have the same version as the packages", () => {
   assert.deepEqual(charts.map(({ name }) => name).sort(), ["kvcluster", "kvcluster-operator"]);
   for (const chart of charts) {
     assert.deepEqual([chart.version, chart.appVersion], [version, version], chart.name);
   }
 });
 
-/** Places in a JSON schema where a misspelt name would pass. */
+/** Finds the objects in a JSON schema that would accept a misspelled property. */
 function findOpen(schema: unknown, path: string): string[] {
   if (typeof schema !== "object" || schema === null) return [];
   const { properties, additionalProperties }: Readonly<Record<string, unknown>> = { ...schema };
@@ -39,7 +39,7 @@ function findOpen(schema: unknown, path: string): string[] {
   ];
 }
 
-test("the schemas of the charts' values leave no object open", () => {
+test("the schemas of the charts' values reject unknown properties everywhere", () => {
   const paths = listFiles("charts/*/values.schema.json");
   assert.equal(paths.length, 2);
   assertNone(paths.flatMap((path) => findOpen(JSON.parse(readText(path)), path)));
@@ -86,14 +86,14 @@ const rules = objects
   .filter((object) => !isForPeople(object))
   .flatMap((object) => object.rules ?? []);
 
-test("the manifests were rendered from the chart as it is", () => {
+test("the committed manifests match what the current chart renders", () => {
   assert.equal(manifestPaths.length, 2);
   for (const path of manifestPaths) {
     assert.equal(hashIn(readText(path)), chartHash([]), `${path}: run \`make generate\` with helm`);
   }
 });
 
-test("the operator's rules name one kind each, no wildcard, and no Secrets in bulk", () => {
+test("each of the operator's RBAC rules names one kind, with no wildcard or bulk Secret access", () => {
   assert.ok(rules.length > 10);
   for (const rule of rules) {
     const words = [...rule.apiGroups, ...rule.resources, ...rule.verbs];
@@ -104,7 +104,7 @@ test("the operator's rules name one kind each, no wildcard, and no Secrets in bu
   assert.deepEqual([...verbs].sort(), ["create", "get", "patch"]);
 });
 
-test("the operator's rules name the kinds that it reads and writes, and no others", () => {
+test("the operator's RBAC rules name the kinds that it reads and writes, and no others", () => {
   const used = Object.values(resources).map(
     ({ apiVersion, plural }) => `${apiVersion.replace(/\/?[^/]*$/, "")}/${plural}`,
   );
@@ -127,7 +127,7 @@ interface Deployment extends Rendered {
   };
 }
 
-test("the Deployment sets what the operator must be given, and nothing it does not know", () => {
+test("the operator's Deployment sets all required settings, and no unknown ones", () => {
   const isDeployment = (object: Rendered): object is Deployment => object.kind === "Deployment";
   const { containers, terminationGracePeriodSeconds } =
     objects.find(isDeployment)?.spec.template.spec ?? assert.fail("no Deployment");

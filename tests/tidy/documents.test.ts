@@ -1,6 +1,6 @@
 /**
- * What the documents point at exists: relative links with their headings, and every path of this
- * repository that stands in backticks, above all the concept → file map of the architecture.
+ * Tests that everything the documents refer to exists: relative links with their headings, and
+ * every repository path in backticks, especially those in the code map.
  */
 
 import assert from "node:assert/strict";
@@ -77,7 +77,7 @@ function findDeadLinks(path: string, tree: Tree): string[] {
   });
 }
 
-/** A path in backticks names a file or directory, unless it is a pattern or a placeholder. */
+/** Finds paths in backticks that don't exist, ignoring patterns and placeholders. */
 function findLostPaths(path: string, tree: Tree): string[] {
   return proseLines(tree.read(path)).flatMap(({ number, text }) =>
     [...text.matchAll(/`([^`\s]+)`/g)].flatMap(([, quoted = ""]) => {
@@ -94,7 +94,7 @@ function memoryTree(files: Readonly<Record<string, string>>): Tree {
 
 const documents = listFiles("*.md");
 
-test("links in documents lead somewhere", () => {
+test("links in documents point to existing files and headings", () => {
   assert.ok(documents.includes("README.md"));
   assertNone(documents.flatMap((path) => findDeadLinks(path, repository)));
 });
@@ -113,7 +113,7 @@ test("make targets named in documents exist", () => {
   assertNone(unknown);
 });
 
-test("dead links are found, in every form", () => {
+test("the link check detects every form of dead link", () => {
   const text = [
     "# One & Two",
     "[a](docs/a.md) [b](docs/none.md) [c](#one--two) [d](#three) [e](https://x.test/none)",
@@ -134,7 +134,7 @@ test("dead links are found, in every form", () => {
   assert.deepEqual(findDeadLinks("docs/a.md", tree), []);
 });
 
-test("lost files are found, patterns and other words are left alone", () => {
+test("the path check detects missing files, and ignores patterns and other words", () => {
   const text = [
     "| the commit rule | `node/src/raft/replication/leader.ts` |",
     "| gone | `node/src/raft/gone.ts` and `node/src/raft/gone.ts:12` |",

@@ -1,6 +1,6 @@
 /**
- * No way around the compiler, the linter or a test (style.md habits 10, 16, 17): no `any`, `!` or
- * `as` outside decoders and tests, no suppressing comments, no tests switched off, and no clock or
+ * Forbids ways around the compiler, the linter or a test (style.md habits 10, 16, 17): `any`, `!`
+ * or `as` outside decoders and tests, suppression comments, disabled tests, and clocks or
  * randomness in a pure layer.
  */
 
@@ -21,7 +21,7 @@ import {
 const DECODER = /(^|[/-])(codec|decode|decoder|decoding|types)([./-])/;
 const PURE = /^(protocol|node\/src\/(codec|raft|kv|replica|shards|archive))\//;
 
-/** Decoders turn bytes into branded types, and tests build what decoders would reject. */
+/** Allows casts in decoders, which make branded types, and in tests, which build invalid data. */
 function mayCast(path: string): boolean {
   return isTestCode(path) || DECODER.test(path);
 }
@@ -77,7 +77,7 @@ const commentsHideNothing: Rule = (file) =>
 const SWITCHES: ReadonlySet<string> = new Set(["skip", "only", "todo"]);
 const RUNNERS: ReadonlySet<string> = new Set(["test", "it", "describe", "suite"]);
 
-/** `t.skip("why")` at run time stays possible: it shows in the totals with its reason. */
+/** Flags disabled tests. `t.skip("why")` is allowed, because the totals show its reason. */
 function judgeSwitches(node: Node): string | undefined {
   if (node.type !== "CallExpression") return undefined;
   const { callee } = node;
@@ -107,7 +107,7 @@ function judgePurity(node: Node): string | undefined {
     if (node.object.name === "Date") return "Date in a pure layer";
   }
   if (node.type !== "NewExpression" || node.callee.type !== "Identifier") return undefined;
-  // With an argument, it reads no clock.
+  // `new Date` with an argument doesn't read the clock.
   return node.callee.name === "Date" && node.arguments.length === 0
     ? "Date in a pure layer"
     : undefined;
@@ -116,7 +116,7 @@ function judgePurity(node: Node): string | undefined {
 const pureLayersArePure: Rule = (file) =>
   PURE.test(file.path) && !isTestCode(file.path) ? findNodes(file, judgePurity) : [];
 
-/** The same commit must run the same tests. Passing `Math.random` to the product is fine. */
+/** Flags unseeded randomness in tests. Passing `Math.random` to the product is fine. */
 function judgeRandomness(node: Node): string | undefined {
   if (node.type !== "CallExpression") return undefined;
   const { callee } = node;
@@ -143,7 +143,7 @@ test("no `any`, no `!`, and `as` only in decoders and tests", () => {
   assertNone(repository.flatMap(typesAreHonest));
 });
 
-test("each way around the types is found", () => {
+test("the check detects each way to bypass the type system", () => {
   assert.equal(count(typesAreHonest, "let a: any;"), 1);
   assert.equal(count(typesAreHonest, "a!.b;"), 1);
   assert.equal(count(typesAreHonest, "let a!: number;"), 1);
@@ -153,7 +153,7 @@ test("each way around the types is found", () => {
   assert.equal(count(typesAreHonest, "const a = b as unknown as Term;"), 2);
 });
 
-test("what only looks like a cast is allowed", () => {
+test("the cast check allows code that only looks like a cast", () => {
   assert.equal(count(typesAreHonest, "const a = [1] as const;"), 0);
   assert.equal(count(typesAreHonest, "const a = { b: 1 } satisfies C;"), 0);
   assert.equal(count(typesAreHonest, 'import * as a from "a"; import { b as c } from "b";'), 0);
@@ -189,7 +189,7 @@ test("no test is switched off", () => {
   assert.equal(count(testsAreOn, 'test("a", { timeout: 1 }, () => {}); cursor.skip(3);'), 0);
 });
 
-test("pure layers see neither clock nor randomness", () => {
+test("pure layers use neither a clock nor randomness", () => {
   assertNone(repository.flatMap(pureLayersArePure));
   for (const bad of ["Math.random();", "Date.now();", "new Date();"]) {
     assert.equal(count(pureLayersArePure, bad), 1, bad);

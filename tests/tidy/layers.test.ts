@@ -1,6 +1,6 @@
 /**
- * Arrows point down (the design's §3; style.md habits 8, 9): what each layer may import, through
- * whose entry point, and that the compiler's project references say the same.
+ * Tests that imports only point to lower layers (the design's §3; style.md habits 8, 9), go through
+ * entry points, and match the compiler's project references.
  */
 
 import assert from "node:assert/strict";
@@ -26,7 +26,7 @@ const below = {
   l2: ["protocol", "node/codec", "node/raft", "node/kv", "node/replica"],
 };
 
-/** Every layer and the layers it may import. Siblings in L2 do not see each other. */
+/** Every layer and the layers that it may import. Layers at level 2 can't import each other. */
 const layers: Readonly<Record<string, readonly string[]>> = {
   protocol: [],
   "node/codec": ["protocol"],
@@ -44,7 +44,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/config": below.l2,
   "node/service": [...below.l2, "node/config", "node/shards", "node/archive"],
   "node/auth": ["protocol", "node/tls", "node/config", "node/service"],
-  // No node and no encryption: an API can't get around the service.
+  // APIs can't import the replica or encryption, so they can't bypass the service.
   "node/api/http": ["protocol", "node/codec", "node/tls", "node/kv", "node/config", "node/service"],
   "node/api/rpc": ["protocol", "node/config", "node/service"],
   "node/api/etcd": ["protocol", "node/kv", "node/config", "node/service", "node/api/rpc"],
@@ -82,7 +82,7 @@ const PURE: ReadonlySet<string> = new Set([
   ...["node/codec", "node/raft", "node/kv", "node/replica", "node/shards", "node/archive"],
   ...["operator/model", "operator/reconcile"],
 ]);
-/** The schema of the resource is made with it; it reads nothing of the world. */
+/** Packages that pure layers may import. typebox defines the CRD's schema and does no I/O. */
 const PURE_PACKAGES: ReadonlySet<string> = new Set(["typebox", "typebox/value"]);
 
 /** Packages that shape the architecture, and the only directories that may import them. */
@@ -97,9 +97,7 @@ const homes: Readonly<Record<string, RegExp>> = {
   "@kubernetes/client-node": /^operator\/src\/kube\//,
 };
 
-/**
- * The layer of a path: its directory under src/, or the workspace for what lies above the layers.
- */
+/** Returns a path's layer: its directory under src/, or else its workspace. */
 function layerOf(path: string): string | undefined {
   const [, workspace = "", directory] = /^(\w+)\/src\/(?:((?:api\/)?[^/]+)\/)?/.exec(path) ?? [];
   const inDirectory = directory === undefined ? workspace : `${workspace}/${directory}`;
@@ -166,7 +164,7 @@ const arrowsPointDown: Rule = (file) => {
   });
 };
 
-/** Test kits may serve tests of other layers, but product code never leans on test code. */
+/** Test kits may serve tests of other layers, but product code must never import test code. */
 const productNeedsNoTests: Rule = (file) =>
   isTestCode(file.path) || file.path.startsWith("bench/")
     ? []
@@ -201,13 +199,13 @@ function referencesOf(layer: string): string[] {
 
 const repository = parseRepository();
 
-test("imports point down, through entry points", () => {
+test("imports only go to lower layers, through their entry points", () => {
   assertNone(repository.flatMap(arrowsPointDown));
   assertNone(repository.flatMap(productNeedsNoTests));
   assertNone(repository.flatMap(packagesHaveHomes));
 });
 
-test("the compiler's projects see exactly the layers listed here", () => {
+test("the TypeScript project references match the allowed layer imports", () => {
   for (const [layer, allowed] of Object.entries(layers)) {
     assert.deepEqual(referencesOf(layer).sort(), [...allowed].sort(), layer);
   }
@@ -222,7 +220,7 @@ test("each layer has one entry point", () => {
   }
 });
 
-test("an import that breaks the layers is found", () => {
+test("the layer check detects an import that violates the layering", () => {
   const count = (path: string, text: string): number => arrowsPointDown(parse(path, text)).length;
   const bad: readonly (readonly [string, string])[] = [
     ["node/src/raft/a.ts", 'import { b } from "../kv/index.ts";'],
@@ -243,7 +241,7 @@ test("an import that breaks the layers is found", () => {
   for (const [path, text] of bad) assert.equal(count(path, text), 1, `${path}: ${text}`);
 });
 
-test("an import that keeps to the layers is not", () => {
+test("the layer check accepts an import that respects the layering", () => {
   const good: readonly (readonly [string, string])[] = [
     ["node/src/raft/a.ts", 'import { b } from "../codec/index.ts"; import "./c.ts";'],
     ["node/src/raft/tracker/a.ts", 'import { b } from "../types.ts";'],
@@ -258,7 +256,7 @@ test("an import that keeps to the layers is not", () => {
   }
 });
 
-test("product code that imports test code is found", () => {
+test("the layer check detects product code that imports test code", () => {
   for (const path of ["./clock.test.ts", "../testing/clock.ts", "../../tests/clock.ts"]) {
     assert.equal(productNeedsNoTests(parse("node/src/a.ts", `import "${path}";`)).length, 1, path);
   }
@@ -269,7 +267,7 @@ test("test kits are in a workspace's testing/ directory, not in src/", () => {
   assertNone(kits);
 });
 
-test("a package that is imported outside of its home is found", () => {
+test("the layer check detects a package that is imported outside of its allowed directories", () => {
   const count = (path: string, name: string): number =>
     packagesHaveHomes(parse(path, `import * as it from "${name}";`)).length;
   for (const name of Object.keys(homes)) assert.equal(count("node/src/a.ts", name), 1, name);

@@ -1,4 +1,4 @@
-/** Mutants edit the source by its text: a changed line must not leave one of them behind. */
+/** Mutants edit the source by text search, so this checks that each one still matches. */
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { mutants } from "../simulation/mutants/mutants.test-kit.ts";
 import { shippedSource } from "../simulation/system.test-kit.ts";
 import { listFiles, readText } from "./source-files.test-kit.ts";
 
-test("every edit of a mutant fits its source file exactly once", async () => {
+test("the search text of every mutant occurs exactly once in its source file", async () => {
   const misfits: string[] = [];
   for (const { bug, edits } of mutants) {
     for (const { file, find } of edits) {

@@ -24,7 +24,7 @@ test("every block of commands in docs/operations is run, or is skipped for a sta
   assert.ok(actions.filter(({ type }) => type === "skip").length <= SKIPPED_BLOCKS_MAX);
 });
 
-test("the pages use exactly the steps that exist", () => {
+test("the docs pages use exactly the test steps that exist", () => {
   const used = new Set(actions.flatMap((action) => (action.type === "step" ? action.name : [])));
   assert.deepEqual([...used].sort(), Object.keys(steps).sort());
 });
@@ -41,13 +41,13 @@ test("no documented command selects a store's objects by a label that others sha
   );
 });
 
-test("a block is split where bash ends a command", () => {
+test("a docs code block is split into commands where bash would split it", () => {
   const texts = ["A=1 # one", "a \\\n  b &&\nc", "for i in 1; do\n  d\ndone", "e <<X\n# f\nX"];
   const [block] = parsePage(`Text\n${sh(`# comment\n${texts.join("\n\n")}`)}`).actions;
   assert.deepEqual(block?.type === "shell" && block.commands, texts);
 });
 
-test("a block in a list is found, and each variant gets the common actions", () => {
+test("the page parser finds blocks inside lists, and gives each variant the common actions", () => {
   const indented = "1. Item\n\n   ```sh\n   a\n   ```\n";
   const page = `${indented}<!-- test: only x -->\n${sh("b")}<!-- test: only y -->\n${sh("c")}`;
   const lines = [...variantsOf(parsePage(page))].map(([name, own]) => [

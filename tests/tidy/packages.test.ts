@@ -1,4 +1,4 @@
-/** One version for everything, every dependency exact, a lock file that names no host. */
+/** Tests that all packages share one version, pin their dependencies, and name no registry host. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -42,7 +42,7 @@ function findVersionProblems(manifests: readonly Manifest[]): string[] {
   ]);
 }
 
-/** Two workspaces that ask for different versions of one package get two copies of it. */
+/** Finds packages that workspaces require in different versions, which would install two copies. */
 function findSplitVersions(manifests: readonly Manifest[]): string[] {
   const versions = new Map<string, Set<string>>();
   for (const [name, wanted] of manifests.flatMap(dependenciesOf)) {
@@ -82,13 +82,13 @@ test("make generate copies the version to all places, and changes nothing else",
   assertNone(findVersionProblems(next));
 });
 
-test("the lock file names no host", () => {
+test("the npm lock file names no registry host", () => {
   assertNone(findHosts(readText("package-lock.json")));
   assert.equal(findHosts('{ "resolved": "https://host.test/a.tgz" }').length, 1);
   assert.deepEqual(findHosts('{ "resolved": "client", "link": true }'), []);
 });
 
-test("the lock file names the builds for every platform", () => {
+test("the npm lock file lists the native builds for every platform", () => {
   const { added } = completeLock(JSON.parse(readText("package-lock.json")));
   assertNone(added.map((name) => `${name}: run node scripts/lock-platforms.ts`));
   const asks = { optionalDependencies: { "@a/b-linux-x64-musl": "1.0.0", fast: "1.0.0" } };
@@ -106,7 +106,7 @@ test("all packages require the same Node, and none of them installs one", () => 
   assert.doesNotMatch(readText("package-lock.json"), /"node": "bin\/node"/);
 });
 
-test("loose, differing and forgotten versions are found", () => {
+test("the version check detects unpinned, mismatched and outdated versions", () => {
   const main = { path: "package.json", name: "kvcluster", version: "1.0.0" };
   const node = { path: "node/package.json", name: "@kvcluster/node", version: "1.0.0" };
   const problems = (extra: Partial<Manifest>): number =>

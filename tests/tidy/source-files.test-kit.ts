@@ -1,6 +1,6 @@
 /**
- * The repository's files as the tidy rules see them: TypeScript parsed once, with positions turned
- * into lines. Rules are functions from files to violations, so each is also tried on bad input.
+ * Lists and parses the repository's files for the tidy rules. A rule is a function from files to
+ * violations, so that each can also be tested on bad input.
  */
 
 import assert from "node:assert/strict";
@@ -12,16 +12,16 @@ import { type Comment, type Node, parseSync } from "oxc-parser";
 export const root: string = join(import.meta.dirname, "../..");
 
 export interface SourceFile {
-  /** From the repository's root, with forward slashes. */
+  /** The file's path from the repository's root, with forward slashes. */
   readonly path: string;
   readonly text: string;
   readonly program: Node;
   readonly comments: readonly Comment[];
-  /** Line of an offset, from 1. */
+  /** Returns the line number of an offset, starting at 1. */
   lineAt(offset: number): number;
 }
 
-/** `path:line what is wrong`, ready to click. */
+/** A rule violation in the clickable form `path:line message`. */
 export type Violation = string;
 
 export type Rule = (file: SourceFile) => readonly Violation[];
@@ -59,7 +59,7 @@ export function parseRepository(): readonly SourceFile[] {
   return parsed;
 }
 
-/** The node and all below it, parents first. */
+/** Yields a syntax node and all of its descendants, parents first. */
 export function* walk(node: Node): Generator<Node> {
   yield node;
   for (const value of Object.values(node)) {
@@ -73,7 +73,7 @@ function isNode(value: unknown): value is Node {
   return typeof value === "object" && value !== null && "type" in value && "start" in value;
 }
 
-/** Passes when there is none; else fails with all of them, one a line. */
+/** Asserts that there are no violations, and otherwise lists all of them, one per line. */
 export function assertNone(violations: readonly Violation[]): void {
   if (violations.length > 0) assert.fail(`\n${violations.join("\n")}\n`);
 }
@@ -82,7 +82,7 @@ export function violation(file: SourceFile, offset: number, what: string): Viola
   return `${file.path}:${file.lineAt(offset)} ${what}`;
 }
 
-/** Tests and what serves them only. */
+/** Reports whether a file is a test or is only used by tests. */
 export function isTestCode(path: string): boolean {
   return /\.test(-kit)?\.ts$|^tests\/|^\w+\/testing\//.test(path);
 }

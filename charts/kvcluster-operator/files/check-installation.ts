@@ -1,6 +1,6 @@
 /**
- * What `helm test` runs in the operator's image: the operator is ready, and the API server serves
- * KVClusters to the operator's account in every namespace it watches. Ends with 0 or 1.
+ * The check that `helm test` runs in the operator's image. It exits with 0 if the operator is ready
+ * and its account can read KVClusters in every watched namespace, and otherwise with 1.
  */
 import { readFileSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
@@ -42,7 +42,7 @@ function checks(): Check[] {
   ];
 }
 
-/** Null when it is as it should be, else why not. */
+/** Runs a check. Returns why it failed, or null if it passed. */
 async function problemOf({ url, headers }: Check): Promise<string | null> {
   try {
     const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);

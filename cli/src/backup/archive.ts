@@ -97,7 +97,7 @@ export async function list(session: Session, words: Words): Promise<void> {
       await printTimeline(session, timeline);
     }
   }
-  // Each has archived since the other began, and so recently that it may still be running.
+  // Warns about timelines that overlap in time and whose clusters may both still be running.
   const recent = result.timelines.filter(
     ({ endMs, isDemoted }) => !isDemoted && Date.now() - endMs < TIMELINE_ACTIVE_MS,
   );

@@ -20,7 +20,7 @@ const healthy: ShardBackupStatus = {
 
 const store = { timeline: "c", parent: null, otherTimelines: [], periods: [] };
 
-/** @param responses the shards of each response; the last one is repeated */
+/** Runs `kv`. @param responses the shards in each status response; the last one is repeated */
 async function run(command: string, responses: readonly Partial<ShardBackupStatus>[][]) {
   const node = await startBackend("a");
   const methods: unknown[] = [];
@@ -40,7 +40,7 @@ test("kv backup status shows which shard fails, with the server's error", async 
   assert.match(out, /shard 1: archiving the log fails with AccessDenied: no/);
 });
 
-test("kv demote waits for the demotion's entry, and for shards with a lower revision", async () => {
+test("kv demote waits until the demotion is archived, also on shards with a lower revision", async () => {
   const first = { demotedAt: 9 };
   const { code, methods } = await run("demote", [
     [first, { demotedAt: 4, lagMs: 1 }],
@@ -50,7 +50,7 @@ test("kv demote waits for the demotion's entry, and for shards with a lower revi
   assert.deepEqual([code, methods], [0, "POST GET GET POST"]);
 });
 
-test("kv backup now asks again if a new leader doesn't know of the request", async () => {
+test("kv backup now repeats its request if a new leader doesn't know of it", async () => {
   const running = [{ runningFull: { bytes: 0, totalBytes: 1 } }];
   const done = [{ fullBackups: [{ revision: 9, timeMs: 1, bytes: 2_048 }] }];
   const { out, methods } = await run("backup now", [running, [{}], running, done]);
@@ -60,12 +60,12 @@ test("kv backup now asks again if a new leader doesn't know of the request", asy
   );
 });
 
-test("kv backup status says archiving only of a shard that is listed and keeps up", async () => {
+test("kv backup status shows a shard as archiving only if its archive is listed and doesn't lag", async () => {
   const { out } = await run("backup status", [[{}, { isListed: false }, { lagMs: 400_000 }]]);
   assert.match(out, /^0 +archiving .*\n1 +starting +9 +9 +- .*\n2 +LAGGING /m);
 });
 
-test("kv demote says that all writes are archived only after a new listing has them", async () => {
+test("kv demote reports all writes as archived only after a new listing of the archive shows them", async () => {
   const demoted = { demotedAt: 9 };
   const problems = [{ task: "list", code: "AccessDenied", message: "no" }] as const;
   const doubts = [{ isFlushing: true }, { isRestorable: false }, { problems }];

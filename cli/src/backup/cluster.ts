@@ -1,4 +1,4 @@
-/** `kv backup status`, `kv backup now` and `kv demote`, which ask the running cluster. */
+/** `kv backup status`, `kv backup now` and `kv demote`, which call the running cluster. */
 import type { BackupStatus, ClusterAdmin, ShardBackupStatus } from "@kvcluster/client";
 import {
   archivingProblemOf,
@@ -27,9 +27,9 @@ import { withSignal } from "./tool.ts";
 const POLL_MS = 250;
 /** How long a command keeps waiting while the cluster or its archive fails. */
 const OUTAGE_MS_MAX = 60_000;
-/** A new leader doesn't know of a request for a full backup, so it's repeated. */
+/** Maximum number of requests for one full backup. A new leader needs the request again. */
 const FULL_REQUESTS_MAX = 4;
-/** As in the alerts. */
+/** Archive lag above which a shard counts as lagging. The alerts use the same threshold. */
 const LAG_MS_MAX = 300_000;
 const PROMOTED = "the store was promoted again meanwhile";
 const DISABLED = "continuous backups are off: see docs/operations/archive.md";
@@ -114,9 +114,9 @@ function warningsOf({
 
 interface Wait {
   readonly start: (admin: ClusterAdmin) => Promise<BackupStatus>;
-  /** Returns null when the wait is over. */
+  /** Returns the progress to display, or null when the wait is over. */
   readonly progressOf: (status: BackupStatus) => BackupProgress | null;
-  /** What remains true if the command stops waiting. */
+  /** A message for the user about the state of the cluster if the command stops waiting. */
   readonly otherwise: string;
 }
 
@@ -264,7 +264,7 @@ export async function demote(
   await session.print(result, "the store is read-only, and all its writes are archived");
 }
 
-/** Waits for a slow archive, but not for one that fails. */
+/** Ends a demotion and waits until that's archived. Fails if the archive reports errors. */
 export function endDemotion(session: Session, force: boolean): Promise<BackupStatus> {
   const isPending = ({ demotion }: ShardBackupStatus): boolean => demotion === "canceling";
   return startAndWait(session, {

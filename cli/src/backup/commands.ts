@@ -1,4 +1,4 @@
-/** Declares `kv backup`, `kv demote` and `kv promote`. Their code is loaded when they run. */
+/** Declares `kv backup`, `kv demote` and `kv promote`, whose code is loaded on demand. */
 import { type Command, Option } from "commander";
 import { lazily } from "../commands/lazy.ts";
 import { actionOf, type Task } from "../session.ts";

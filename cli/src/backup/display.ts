@@ -11,10 +11,10 @@ import { cut } from "../output/table.ts";
 import type { Session } from "../session.ts";
 
 const REDRAW_MS = 200;
-/** Time between two lines of progress without a terminal. */
+/** Time between two progress lines when the output isn't a terminal. */
 const LINE_MS = 5_000;
 
-/** With milliseconds, so that the text is exact as an argument of `--to`. */
+/** Formats a time with milliseconds, so that it can be passed to `--to` without rounding. */
 export function formatTime(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }
@@ -52,7 +52,7 @@ const ORIGINS: Readonly<Record<TimelineOrigin, string>> = {
   branch: "branched from",
 };
 
-/** A timeline's parent and their last common revision, as a name and a value. */
+/** Returns a table row with a timeline's parent and their last common revision. */
 export function originRow(parent: {
   readonly origin: TimelineOrigin;
   readonly timeline: string;
@@ -80,7 +80,7 @@ export function printPeriods(
   return session.printTable([["RESTORABLE FROM", "TO", "REVISIONS"], ...rows]);
 }
 
-/** Shows stages: as a bar on a terminal, and otherwise as a line every few seconds. */
+/** Shows progress as a bar on a terminal, and otherwise as a line every few seconds. */
 export class StageProgress {
   readonly #session: Session;
   #stage = "";
@@ -118,7 +118,7 @@ export function waitingFor(what: string): BackupProgress {
   return { stage: `waiting for ${what}`, unit: "entries", done: 0, total: 0 };
 }
 
-/** Writes to standard error, as a document if the command prints documents. */
+/** Writes a warning to standard error, as JSON if the command's output is JSON. */
 export function warn(session: Session, text: string): Promise<void> {
   const line = `warning: ${text}`;
   return session.note(session.wantsDocuments ? JSON.stringify({ warning: line }) : line);

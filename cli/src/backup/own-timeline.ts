@@ -1,6 +1,6 @@
 /**
- * Points a reader at the timeline of the cluster that `kv` is meant for. If that cluster runs, it
- * first archives everything up to the requested point.
+ * Selects the archive timeline of the cluster that `kv` is configured for. If that cluster is
+ * running, it's first made to archive everything up to the requested point.
  */
 import type { BackupStatus, ClusterAdmin } from "@kvcluster/client";
 import { archivingProblemOf, revisionOf } from "@kvcluster/client/health";
@@ -23,16 +23,16 @@ import {
 } from "./source.ts";
 import { withSignal } from "./tool.ts";
 
-/** The archive must stay readable while its cluster is down. */
+/** Time limit for the cluster's status. The archive must be readable if the cluster is down. */
 const STATUS_MS_MAX = 2_000;
 const FLUSH_MS_MAX = 20_000;
 const POLL_MS = 100;
-/** A leader whose clock is behind has to archive another entry. */
+/** Polls after which the flush is repeated, in case the leader's clock is behind. */
 const POLLS_PER_FLUSH = 20;
 
 /**
- * Like `readerFlags`, but without `--timeline` it selects the cluster's own timeline.
- * @param isForRestore if the cluster is stopped, a later timeline may have replaced its own
+ * Returns the backup tool's read flags. Without `--timeline`, it selects the cluster's timeline.
+ * @param isForRestore if true, a later timeline may replace that of a stopped cluster
  */
 export async function ownReaderFlags(
   session: Session,
@@ -44,7 +44,7 @@ export async function ownReaderFlags(
   const given = readerFlags(session, flags);
   if (record.standby?.url === url)
     return { ...given, timeline: flags.timeline ?? (record.standby.timeline || undefined) };
-  // A named archive may have outlived the cluster in the default directory.
+  // An explicitly named archive may be older than the cluster in the default directory.
   const isNamed = (words[0] ?? env["KV_ARCHIVE"]) !== undefined;
   const isLocal = record.archive?.url === url && (!isNamed || env["KV_DATA"] !== undefined);
   const isLocalRunning = isRunning(dataDir(env));
@@ -55,7 +55,7 @@ export async function ownReaderFlags(
     (flags.timeline ?? timeline) === timeline &&
     (!isLocal || home.clusterId === record.clusterId);
   const target = targetOf(String(given["to"] ?? "latest"), "--to");
-  const running = mayRun ? await askCluster(session, isMeant, target) : null;
+  const running = mayRun ? await queryTimeline(session, isMeant, target) : null;
   if (!isLocal || isForRestore) return { ...given, "optional-own-timeline": running ?? undefined };
   const isStopped = !isLocalRunning && flags.timeline === undefined;
   return { ...given, "own-timeline": running ?? recordedTimeline(record), "no-wait": isStopped };
@@ -65,8 +65,8 @@ function recordedTimeline({ timeline, clusterId }: LocalRecord): string | undefi
   return timeline ?? clusterId ?? undefined;
 }
 
-/** @returns its timeline; null if it doesn't respond, denies the request, or isn't the one meant */
-function askCluster(
+/** Returns the cluster's timeline, or null if it's down, denies access or is another one. */
+function queryTimeline(
   session: Session,
   isMeant: (status: BackupStatus) => boolean,
   target: RestoreTarget,
@@ -108,7 +108,7 @@ function reaches({ periods }: BackupStatus, goal: Goal): boolean {
   );
 }
 
-/** @returns the last status, which may not reach the goal */
+/** Makes the cluster archive up to a goal. @returns the last status, even if it falls short */
 async function flush(
   admin: ClusterAdmin,
   { status, goal, signal }: { status: BackupStatus; goal: Goal; signal: AbortSignal },

@@ -7,16 +7,16 @@ import { type FileHandle, open, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { deserialize, serialize } from "node:v8";
 
-/** A batch fits into one transaction with the nodes' default limits. */
+/** Maximum writes per batch, so that it fits in one transaction with default node limits. */
 const BATCH_WRITES_MAX = 128;
 const BATCH_BYTES_MAX = 1_048_576;
 const CIPHER = "aes-256-gcm";
 
 export interface PlannedWrite {
   readonly key: Uint8Array;
-  /** null deletes the key. */
+  /** The value to write, or null to delete the key. */
   readonly value: Uint8Array | null;
-  /** Of the live key when the plan was made; 0 if it didn't exist. */
+  /** The live key's `modRevision` when the plan was made, or 0 if it didn't exist. */
   readonly modRevision: number;
 }
 

@@ -10,7 +10,7 @@ import { type Mode, planPrefix } from "./prefix-plan.ts";
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 const text = (data: Uint8Array): string => Buffer.from(data).toString("latin1");
 
-/** Rows are like `key=value`. The value "leased" has a lease. */
+/** Builds a dump from `key=value` rows. A key with the value "leased" gets a lease. */
 function dumpOf(rows: string): string[] {
   const lines = rows.split(" ").map((row) => {
     const [keyBase64, valueBase64] = row.split("=").map(btoa);
@@ -44,7 +44,7 @@ async function writesOf(
   return writes.join(" ");
 }
 
-test("each mode writes only its own differences, guarded by the live revision", async () => {
+test("each restore mode writes only the differences that it covers, guarded by the live revision", async () => {
   const plan = (mode: Mode) =>
     writesOf(dumpOf("p/b= p/c=1 p/\xfe=1"), "p/a=2 p/c=1 p/\xfe=2 p/\xff=2", { mode });
   assert.equal(await plan("add"), "p/b=@0");
@@ -59,11 +59,11 @@ test("keys that had or have a lease are never written or deleted", async () => {
   );
 });
 
-test("with another prefix, keys are compared under their new names", async () => {
+test("a restore into another prefix compares keys under their new names", async () => {
   assert.equal(await writesOf(dumpOf("p/a=1 p/b=1"), "old/a=1", { into: "old/" }), "old/b=1@0");
 });
 
-test("a dump that is cut anywhere, lacks a line or is out of order gives no plan", async () => {
+test("planning fails if the dump is truncated, lacks a line or is out of order", async () => {
   const dump = dumpOf("p/a=1 p/b=1");
   const whole = dump.join("\n");
   const cuts = Array.from(whole, (_, at) => whole.slice(0, at).split("\n"));
@@ -76,7 +76,7 @@ test("a dump that is cut anywhere, lacks a line or is out of order gives no plan
   }
 });
 
-test("the plan's file has no name, and returns the writes in bounded batches", async (t) => {
+test("the plan file is unlinked, and returns its writes in bounded batches", async (t) => {
   const directory = makeDirectory();
   const file = await PlanFile.create(directory);
   t.after(() => file.close());

@@ -21,7 +21,7 @@ export type Action =
 
 const EXAMPLES_MAX = 10;
 
-/** A number of keys, and the first few of them. */
+/** Counts keys, and keeps the first few as examples. */
 export class Tally {
   count = 0;
   readonly examples: string[] = [];
@@ -33,7 +33,7 @@ export class Tally {
 }
 
 export interface PrefixPlan {
-  /** Of the archived state. */
+  /** The revision of the archived state. */
   readonly revision: number;
   readonly keys: Readonly<Record<Action, Tally>>;
 }
@@ -44,7 +44,7 @@ export interface PlanParts {
   readonly mode: Mode;
   /** The output of the backup tool's `dump`. */
   readonly dump: AsyncIterable<string>;
-  /** The keys with the prefix `into`, in order. */
+  /** The live keys under the destination prefix (`into`), in key order. */
   readonly live: AsyncIterator<Entry, void>;
   readonly onWrite: (write: PlannedWrite) => Promise<void>;
 }
@@ -63,7 +63,7 @@ function chooseAction(mode: Mode, archived: ArchivedKey | null, live: Entry | nu
   return mode === "add" ? "keepChanged" : "overwrite";
 }
 
-/** If this throws, the writes that it has reported must be discarded. */
+/** Plans a prefix restore. If it throws, discard the writes that it has already reported. */
 export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
   const keys = {
     add: new Tally(),
@@ -84,7 +84,7 @@ export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
       modRevision: live?.modRevision ?? 0,
     });
   };
-  // The first page is read when the dump begins, which may be minutes after the tool's start.
+  // Live keys are read only once the dump begins, which may be minutes after the tool starts.
   let next: IteratorResult<Entry, void> | undefined;
   /** Records the live keys before `key`, or all if it's null. Returns the entry of `key`. */
   const advanceTo = async (key: Buffer | null): Promise<Entry | null> => {
@@ -114,7 +114,7 @@ async function readDump(
   let count = 0;
   let end: { readonly revision: number; readonly keys: number } | null = null;
   for await (const line of parts.dump) {
-    // A line that was cut off isn't counted. The parser's error would quote a value.
+    // Skips a truncated line without counting it, because the parser's error would quote a value.
     if (!line.endsWith("}")) continue;
     const row = JSON.parse(line);
     if (row.end === true) {
@@ -137,7 +137,7 @@ async function readDump(
   throw new Error("the list of archived keys is incomplete. Nothing was changed");
 }
 
-/** Continues at a newer revision after a compaction: each write has its own guard anyway. */
+/** Yields the live keys. Moves to a newer revision after a compaction, as writes are guarded. */
 export async function* liveEntries(
   client: KVStoreClient,
   prefix: string,

@@ -1,6 +1,6 @@
 /**
  * Applies the plan of a prefix restore in transactions. Each write is guarded by the revision that
- * the plan has seen, so a later write of somebody else is never overwritten.
+ * the plan saw, so it never overwrites a later write by another client.
  */
 import type { KVStoreClient, Transaction } from "@kvcluster/client";
 import { KVClientError } from "@kvcluster/client/internal";
@@ -8,13 +8,13 @@ import type { Batch } from "./plan-file.ts";
 import { Tally } from "./prefix-plan.ts";
 
 const BATCHES_IN_MEMORY_MAX = 4;
-/** Only reached by the pieces of batches that had to be split. */
+/** Maximum number of concurrent transactions. Only batches that were split reach it. */
 const TRANSACTIONS_IN_FLIGHT_MAX = 64;
 const SLASH = 0x2f;
 
 export class PrefixWriter {
   written = 0;
-  /** Keys that have changed since the plan. */
+  /** Keys that have changed since the plan was made. */
   readonly conflicts: Tally = new Tally();
   readonly #client: KVStoreClient;
 
@@ -22,7 +22,7 @@ export class PrefixWriter {
     this.#client = client;
   }
 
-  /** @param onProgress is called while no transaction is in flight, and may throw to stop */
+  /** Writes the batches. @param onProgress called between transactions; may throw to stop */
   async apply(batches: AsyncIterable<Batch>, onProgress: () => Promise<void>): Promise<void> {
     const queue: Batch[] = [];
     const drain = async (): Promise<void> => {
@@ -40,7 +40,7 @@ export class PrefixWriter {
     await drain();
   }
 
-  /** @returns smaller batches to send instead, if this one had no effect */
+  /** Sends a batch. @returns smaller batches to send instead, if the batch had no effect */
   async #send(batch: Batch): Promise<readonly Batch[]> {
     try {
       const { succeeded } = await this.#client.txn(toTransaction(batch));
@@ -72,8 +72,8 @@ function halve(batch: Batch): readonly Batch[] {
 }
 
 /**
- * Splits at the first path segment in which the keys differ. Partitions are directories, so this
- * finds them without the shard map, which only administrators can read and which may change.
+ * Splits a batch at the first path segment in which its keys differ. Partitions are directories, so
+ * this finds them without the shard map, which needs admin rights and may change.
  */
 function splitByDirectory(batch: Batch): readonly Batch[] {
   const [first, last] = [batch[0]?.key ?? [], batch.at(-1)?.key ?? []];

@@ -1,6 +1,6 @@
 /**
- * `kv promote`. A standby has no nodes to ask, so this hands a restore plan to `make run` through
- * its data directory (local/src/archive-restore.ts). Any other cluster is asked through the API.
+ * `kv promote`. A standby has no running nodes, so this passes a restore plan to `make run` through
+ * its data directory (local/src/archive-restore.ts). Other clusters are promoted through the API.
  */
 import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
@@ -31,7 +31,7 @@ export async function promote(
   const { standby } = localRecord(session);
   if (!standby) return await undoDemotion(session, flags);
   const directory = dataDir(session.streams.env);
-  // Planning fences the primary, which must not happen unless something takes over.
+  // Planning fences the primary, so `make run` must be running to start the promoted standby.
   assertRunning(directory);
   const file = join(directory, "promotion.json");
   if (!existsSync(file)) {
@@ -61,7 +61,7 @@ export async function promote(
     await warn(session, "the new primary runs without backups: start it again with ARCHIVE");
 }
 
-/** It's kept, so that a repeated promotion doesn't take its own fence for another standby's. */
+/** Returns the standby's ID. It's stored so that a repeated promotion knows its own fence. */
 function standbyId(directory: string): string {
   const file = join(directory, "standby-id");
   if (!existsSync(file)) writeFileSync(file, randomUUID(), { mode: 0o600, flush: true });

@@ -1,7 +1,7 @@
 /**
- * Replaces a leaked recovery key. That key opens the archived encryption keys, so the encryption
- * key is replaced too. One edit of the key ring does both: a node that has the new encryption key
- * also knows that it must not archive it for the leaked key, whatever its settings say.
+ * Replaces a leaked recovery key, and also the encryption key, because the leaked key decrypts the
+ * archived encryption keys. One edit of the key ring does both, so a node that has the new
+ * encryption key never archives it for the leaked key, whatever its settings say.
  */
 import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, realpathSync, renameSync, writeFileSync } from "node:fs";
@@ -16,7 +16,7 @@ import { localRecord } from "./source.ts";
 import { runTool } from "./tool.ts";
 
 const PUBLIC_KEY = /^age1[0-9a-z]{50,}$/;
-/** As in the node, which rejects a larger ring. */
+/** Maximum number of keys in a key ring. Nodes reject a larger ring. */
 const KEYS_MAX = 256;
 
 export interface KeyRingDocument {
@@ -28,12 +28,12 @@ export interface KeyRingDocument {
 export interface Replacement {
   /** The public keys in the nodes' settings; null if they are unknown. */
   readonly configured: readonly string[] | null;
-  /** null: the only one in use. */
+  /** The leaked public key. If null, the only key in use is replaced. */
   readonly leaked: string | null;
   readonly recipient: string;
 }
 
-/** Errors never quote the ring. */
+/** Parses a key ring. Errors never quote its contents. */
 export function readRing(text: string): KeyRingDocument {
   const document = parseDocument(text, { schema: "failsafe", prettyErrors: false });
   const ring = Object(document.errors.length === 0 ? document.toJS() : null);
@@ -42,12 +42,12 @@ export function readRing(text: string): KeyRingDocument {
   return { ...ring, version: 1 };
 }
 
-/** The public keys that nodes with these settings use. */
+/** Returns the recovery public keys that nodes with these settings use. */
 export function keysInEffect(ring: KeyRingDocument, configured: readonly string[]): string[] {
   return [...new Set(configured.map((key) => ring.replacedRecoveryKeys?.[key] ?? key))];
 }
 
-/** @returns the same object if the ring has this replacement already */
+/** Replaces a recovery key in a key ring. @returns the same ring if it's already replaced */
 export function replaceInRing(ring: KeyRingDocument, change: Replacement): KeyRingDocument {
   const { configured, recipient } = change;
   const replaced = ring.replacedRecoveryKeys ?? {};
@@ -81,7 +81,7 @@ export function replaceInRing(ring: KeyRingDocument, change: Replacement): KeyRi
   };
 }
 
-/** @param key a public key, or a file with a private one */
+/** Returns a public key. @param key the public key itself, or a file with the private key */
 async function publicKeyOf(session: Session, key: string, command: "keygen" | "recipient") {
   if (key.startsWith("AGE-SECRET-KEY"))
     throw new UsageError("pass a private key's file, or its public key");
@@ -95,7 +95,7 @@ async function publicKeyOf(session: Session, key: string, command: "keygen" | "r
   }
 }
 
-/** Creates the new key's file if it doesn't exist. */
+/** Reads the leaked and the new public key. Creates the new key's file if it doesn't exist. */
 export async function readKeys(
   session: Session,
   key: string,
@@ -109,7 +109,7 @@ export async function readKeys(
   };
 }
 
-/** Waits until new objects are protected, and takes a full backup. @returns what to report */
+/** Waits until the new key is in use, and takes a full backup. @returns the report to print */
 export async function finishReplacement(
   session: Session,
   ring: KeyRingDocument,
@@ -134,14 +134,14 @@ export async function finishReplacement(
   }
 }
 
-/** A crash must not cost the only copy of the keys. */
+/** Replaces a key file atomically, so that a crash can't destroy the only copy of the keys. */
 function replacePrivateFile(path: string, text: string): void {
   const target = realpathSync(path);
   writeFileSync(`${target}.partial`, text, { mode: 0o600, flush: true });
   renameSync(`${target}.partial`, target);
 }
 
-/** `kv backup replace-key` */
+/** Runs `kv backup replace-key`. */
 export async function replaceKey(
   session: Session,
   [key = ""]: readonly string[],
@@ -159,7 +159,7 @@ export async function replaceKey(
   if (ring !== before) replacePrivateFile(file, `${JSON.stringify(ring, null, 2)}\n`);
   if (flags.keyRing) await session.note(`Copy ${file} to every node that doesn't read this file.`);
   const generated = join(secrets, "recovery-key.txt");
-  // The guide tells users to copy this file. Older timelines still need the old key in it.
+  // Users are told to back up this file. It keeps the old key, which older timelines need.
   if (archive && !recoveryKeyFile && existsSync(key) && existsSync(generated)) {
     const [added, old] = [readFileSync(key, "utf8"), readFileSync(generated, "utf8")];
     if (!old.includes(added)) replacePrivateFile(generated, `${added}\n${old}`);

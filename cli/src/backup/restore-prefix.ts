@@ -1,4 +1,4 @@
-/** `kv backup restore-prefix`: makes a plan, shows it, asks, and applies exactly that plan. */
+/** `kv backup restore-prefix`: shows a plan, asks for confirmation, and applies that plan. */
 import { tmpdir } from "node:os";
 import type { KVStoreClient } from "@kvcluster/client";
 import { ConditionFailedError, UsageError } from "../exit-codes.ts";

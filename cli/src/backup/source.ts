@@ -25,7 +25,7 @@ export interface LocalRecord {
   readonly standby?: { readonly url: string; readonly timeline: string } | null;
 }
 
-/** Empty if there is no local cluster, or if the command is meant for another one. */
+/** Reads the local cluster's record. It's empty if there is none or another cluster is used. */
 export function localRecord({ flags, streams: { env } }: Session): LocalRecord {
   const isChosen = env["KV_DATA"] !== undefined && (flags.context ?? flags.endpoints) === undefined;
   const file = join(dataDir(env), "cluster.json");
@@ -33,7 +33,7 @@ export function localRecord({ flags, streams: { env } }: Session): LocalRecord {
   return isLocal && existsSync(file) ? JSON.parse(readFileSync(file, "utf8")) : {};
 }
 
-/** @throws UsageError if there is none */
+/** Returns the archive's URL. @throws UsageError if no archive is configured */
 export function archiveUrl(session: Session, [given]: readonly string[]): string {
   const { standby, archive } = localRecord(session);
   const url = given ?? session.streams.env["KV_ARCHIVE"] ?? (standby ?? archive)?.url;
@@ -46,7 +46,7 @@ export function archiveUrl(session: Session, [given]: readonly string[]): string
 /** Flags of the backup tool, by their names without dashes. */
 export type ToolFlags = Readonly<Record<string, string | boolean | undefined>>;
 
-/** The flags that select a moment of the archive and decrypt it. */
+/** Returns the backup tool's flags that select a point in the archive and decrypt it. */
 export function readerFlags(session: Session, flags: SourceFlags): ToolFlags {
   const { env } = session.streams;
   const keys = {
@@ -54,7 +54,7 @@ export function readerFlags(session: Session, flags: SourceFlags): ToolFlags {
     "recovery-key": flags.recoveryKey ?? env["KV_RECOVERY_KEY_FILE"],
     "key-service": flags.keyService,
   };
-  // Local keys are never added to given ones: a test of a recovery key must use only that key.
+  // If the user gives keys, local keys aren't added, so a test of a recovery key uses only it.
   const isGiven = Object.values(keys).some((key) => key !== undefined);
   const { timeline, scratch } = flags;
   return {
@@ -75,7 +75,7 @@ export function localKeys(session: Session): ToolFlags {
   };
 }
 
-/** @throws UsageError naming the flag */
+/** Parses a restore target. @throws UsageError that names the flag */
 export function targetOf(text: string, name: string): RestoreTarget {
   assertNamed(name, text);
   const target = parseTarget(text, Date.now());
@@ -83,7 +83,7 @@ export function targetOf(text: string, name: string): RestoreTarget {
   throw new UsageError(`${name} must be ${TARGET_FORMS}, got ${JSON.stringify(text)}`);
 }
 
-/** Checks a point, and turns an age into a time. */
+/** Validates a restore point, and converts a relative age to a timestamp. */
 export function parsePoint(text: string | undefined, name: string): string | undefined {
   return text === undefined ? text : formatTarget(targetOf(text, name));
 }

@@ -17,7 +17,7 @@ import type { ToolFlags } from "./source.ts";
 const ERROR_CHARS_MAX = 16_384;
 
 export interface ToolCall {
-  /** The command and its argument. */
+  /** The backup tool's subcommand and its argument. */
   readonly words: readonly string[];
   readonly flags: ToolFlags;
 }
@@ -35,7 +35,7 @@ export function withSignal<T>(
   return withStops(({ isAsked }) => task(AbortSignal.any([isAsked.signal, ...signals])));
 }
 
-/** @returns the document that the tool prints */
+/** Runs the backup tool. @returns the JSON document that it prints */
 export function runTool<T>(
   session: Session,
   words: readonly string[],
@@ -57,7 +57,7 @@ export async function* toolOutput(
   const { scratch: parent = tmpdir(), ...others } = flags;
   assertNamed("--scratch", String(parent));
   const args = [...toolCommand("backup-tool"), ...words, ...toArguments(others), "--progress"];
-  // The directory is ours, so that it's also removed after the tool was killed.
+  // `kv` creates the scratch directory, so that it can remove it even if the tool is killed.
   const scratch =
     "scratch" in flags ? await mkdtemp(join(String(parent), "kv-backup-")) : undefined;
   const child = spawn(process.execPath, [...args, ...toArguments({ scratch })], {
@@ -94,7 +94,7 @@ function toArguments(flags: ToolFlags): readonly string[] {
   });
 }
 
-/** Shows the lines that report progress, and returns the others. */
+/** Reads the tool's standard error. Shows the progress lines, and returns the other lines. */
 async function readErrors(session: Session, stderr: Readable): Promise<string> {
   const progress = new StageProgress(session);
   let text = "";

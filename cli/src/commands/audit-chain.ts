@@ -15,8 +15,8 @@ export interface AuditChainOptions {
   /** The last position that the node made durable, or null if it's unknown. */
   readonly head: AuditPosition | null;
   /**
-   * The chain restarts with each start of the node, as on standard output. The first lines may be
-   * missing, because log collectors delete the oldest ones.
+   * Whether the chain restarts with each start of the node, as on standard output. The first lines
+   * may then be missing, because log collectors delete the oldest ones.
    */
   readonly beginsAnew: boolean;
 }
@@ -31,9 +31,9 @@ function beginHash({ hash }: AuditPosition): Hash {
 
 export class AuditChain {
   readonly problems: string[] = [];
-  /** Recorded requests, including rejected ones. */
+  /** The number of recorded requests, including rejected ones. */
   entries = 0;
-  /** Further requests that entries only count. */
+  /** Requests that were only counted, without an entry of their own. */
   suppressed = 0;
   /** The time of the oldest line, in RFC 3339; null if there is none. */
   beginsAt: string | null = null;
@@ -41,12 +41,12 @@ export class AuditChain {
   lost = 0;
   /** Lines at the beginning and at the end that no seal covers. */
   unsealed = 0;
-  /** Lines before the first one that is here. The node deletes the oldest files. */
+  /** The number of lines in older files that the node has already deleted. */
   deleted = 0;
   readonly #options: AuditChainOptions;
   #file = "";
   #lineOfFile = 0;
-  /** null: before the first line. */
+  /** The last sealed position in the log, or null before the first line. */
   #sealed: AuditPosition | null = null;
   #hash: Hash = createHash("sha256");
   #unsealed = 0;
@@ -66,7 +66,7 @@ export class AuditChain {
     this.#lineOfFile = 0;
   }
 
-  /** @param line with its line break, if it has one */
+  /** Checks the next line. @param line including its line break, if it has one */
   take(line: Buffer): void {
     this.#lineOfFile += 1;
     const text = line.toString("utf8").replace(/\n$/, "");
@@ -76,7 +76,7 @@ export class AuditChain {
       this.#checkSeal(seal);
       return;
     }
-    // A file's first entries are a moment older than its start line.
+    // Uses the earliest time, because a file's first entries can be older than its start line.
     const time = TIME_FORM.exec(text)?.[1];
     if (time !== undefined && (this.beginsAt === null || time < this.beginsAt))
       this.beginsAt = time;
@@ -102,11 +102,11 @@ export class AuditChain {
     this.#unsealed += 1;
   }
 
-  /** After the last line. */
+  /** Completes the check. Call it after the last line. */
   finish(): void {
     const { head } = this.#options;
     if (this.#hasHead || head === null) {
-      // The node may be writing them right now.
+      // Unsealed last lines aren't an error, because the node may still be writing them.
       this.unsealed += this.#unsealed;
       return;
     }

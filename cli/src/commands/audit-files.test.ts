@@ -6,7 +6,7 @@ import { kv } from "../../testing/cli.ts";
 
 const small = { fileBytesMax: 300, filesMax: 2 };
 
-test("verify says when the log begins, and isn't silent about a rotated beginning", async () => {
+test("audit verification reports when the log begins, and that older files were rotated out", async () => {
   using audit = makeAudit();
   const writeOn = async (day: number): Promise<void> => {
     const log = await audit.open(small, { nowMs: () => Date.UTC(2026, 0, day) });
@@ -25,7 +25,7 @@ test("verify says when the log begins, and isn't silent about a rotated beginnin
   assert.match(piped.out, /its beginning was rotated away/);
 });
 
-test("verify checks the overflow logs, too", async () => {
+test("audit verification also checks the overflow logs", async () => {
   using audit = makeAudit();
   const log = await audit.open(small);
   log.reject(actor, rejected);

@@ -18,7 +18,7 @@ const SHOWN_MAX = 20;
 
 const LINE_BREAK = 0x0a;
 
-/** Lines with their breaks, byte by byte as they are. */
+/** Yields the lines of a stream unchanged, including their line breaks. */
 async function* linesOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
   let parts: Uint8Array[] = [];
   for await (const chunk of chunks) {
@@ -39,8 +39,8 @@ interface LogFile {
 }
 
 /**
- * The rotated files, and then the current one. The current one is opened first, so that it isn't
- * missed if the node rotates it in the meantime.
+ * Yields a log's rotated files, and then the current file. That one is opened first, so that it
+ * isn't missed if the node rotates it in the meantime.
  */
 export async function* filesOf(path: string): AsyncGenerator<LogFile> {
   await using last = await open(path);
@@ -55,16 +55,16 @@ export async function* filesOf(path: string): AsyncGenerator<LogFile> {
   yield { name: path, file: last };
 }
 
-/** @throws Error if the head file is missing: without it, a truncated log would go unnoticed */
+/** Reads the head file, which reveals a truncated log. @throws Error if it's missing */
 async function readHead(path: string): Promise<AuditPosition> {
   const head = auditPositionOf((await readFile(`${path}.head`, "utf8")).trimEnd());
   if (head === null) throw new Error(`${path}.head doesn't say where the log ends`);
   return head;
 }
 
-/** Reads a log from its oldest file on. */
+/** Verifies an audit log, starting with its oldest file. */
 export async function checkAuditFiles(path: string): Promise<AuditChain> {
-  // Before the log, which may grow meanwhile.
+  // Reads the head file before the log, because the log may grow in the meantime.
   const head = await readHead(path);
   const chain = new AuditChain({ head, beginsAnew: false });
   for await (const { name, file } of filesOf(path)) {
@@ -83,7 +83,7 @@ async function checkInput({ streams }: Session): Promise<AuditChain> {
   return chain;
 }
 
-/** Checks the overflow logs of which any file exists. */
+/** Verifies each overflow log that has at least one file. */
 async function checkOverflows(path: string): Promise<readonly [string, AuditChain][]> {
   const files = await readdir(dirname(path));
   const found: [string, AuditChain][] = [];

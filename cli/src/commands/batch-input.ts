@@ -1,12 +1,12 @@
-/** The operations of `kv batch`, from words or from JSON lines. Pure. */
+/** Parses the operations of `kv batch` from arguments or JSON lines. Pure. */
 
 import type { BatchItem } from "@kvcluster/client";
 import { fromBase64, textOf, toBase64 } from "@kvcluster/client/internal";
 import { UsageError } from "../exit-codes.ts";
 
 /**
- * `put KEY VALUE` and `delete KEY`, one after the other.
- * @param prefix of all keys
+ * Parses a sequence of `put KEY VALUE` and `delete KEY` arguments.
+ * @param prefix prepended to all keys
  */
 export function parseBatchWords(words: readonly string[], prefix = ""): BatchItem[] {
   const items: BatchItem[] = [];
@@ -26,7 +26,7 @@ export function parseBatchWords(words: readonly string[], prefix = ""): BatchIte
 }
 
 /**
- * One JSON document a line: `{"type":"put","key":"a","value":"1"}`, `{"type":"delete","key":"b"}`.
+ * Parses lines like `{"type":"put","key":"a","value":"1"}` and `{"type":"delete","key":"b"}`.
  * `keyBase64` and `valueBase64` hold bytes that aren't UTF-8, as in the output of `kv list --json`.
  */
 export function parseBatchLines(bytes: Uint8Array): BatchItem[] {
@@ -41,7 +41,7 @@ export function parseBatchLines(bytes: Uint8Array): BatchItem[] {
     .flatMap((line, i) => (line.trim() === "" ? [] : [parseBatchLine(line, i + 1)]));
 }
 
-/** @param number of the line, for the error */
+/** Parses one JSON line of a batch. @param number the line number, for error messages */
 export function parseBatchLine(line: string, number: number): BatchItem {
   const item = toItem(parseFields(line, number));
   if (item !== null) return item;
@@ -61,7 +61,7 @@ function parseFields(line: string, number: number): Fields {
   }
 }
 
-/** null when a field is missing, malformed, or unknown: a condition must not be ignored. */
+/** Returns null if a field is missing, malformed or unknown, so that no condition is ignored. */
 function toItem({ type, key, keyBase64, value, valueBase64, ...others }: Fields): BatchItem | null {
   const keyBytes = readBytes(key, keyBase64);
   if (keyBytes === null || Object.keys(others).length > 0) return null;
@@ -72,7 +72,7 @@ function toItem({ type, key, keyBase64, value, valueBase64, ...others }: Fields)
   return type === "put" && valueBytes !== null ? { type, key: keyBytes, value: valueBytes } : null;
 }
 
-/** Exactly one form is given. */
+/** Reads a field given as text or as base64. Returns null unless exactly one form is given. */
 function readBytes(text: unknown, base64: unknown): string | Uint8Array | null {
   if (typeof text === "string" && base64 === undefined) return text;
   if (typeof base64 !== "string" || text !== undefined) return null;

@@ -18,14 +18,14 @@ async function startStore(): Promise<{ node: Backend; env: NodeJS.ProcessEnv }> 
   return { node, env: { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "20000" } };
 }
 
-test("percentiles are latencies that occurred", () => {
+test("each percentile is one of the measured latencies", () => {
   const latencies = Array.from({ length: 100 }, (_, i) => 100 - i);
   const stats = { requests: 100, perSecond: 50, p50Ms: 50, p99Ms: 99, maxMs: 100 };
   assert.deepEqual(statsOf(latencies, 2_000), stats);
   assert.equal(statsOf([], 0).p99Ms, 0);
 });
 
-test("kv bench measures within its limits and leaves nothing", async () => {
+test("kv bench stays within its limits and leaves no keys behind", async () => {
   const { node, env } = await startStore();
   const limits = [
     "--time",
@@ -49,7 +49,7 @@ test("kv bench measures within its limits and leaves nothing", async () => {
   assert.equal(node.received.at(-1), "DELETE /v1/leases/7");
 });
 
-test("kv bench asks first, and cleans up after Ctrl-C and after a failure", async () => {
+test("kv bench asks for confirmation, and cleans up after Ctrl-C and after a failure", async () => {
   const { node, env } = await startStore();
   const rejected = await kv(["bench"], { env, isTerminal: true, stdin: "n\n" });
   assert.match(rejected.err, /Continue\? \[y\/N\] .*nothing was changed/s);

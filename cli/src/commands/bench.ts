@@ -1,5 +1,5 @@
 /**
- * `kv bench`: how fast a cluster writes and reads, from where this runs. Its keys belong to a
+ * `kv bench`: measures a cluster's write and read speed from this machine. Its keys belong to a
  * lease, so they're deleted at the end, after Ctrl-C, and also if this process is killed.
  */
 import { randomBytes } from "node:crypto";
@@ -13,9 +13,9 @@ import { withStops } from "./lock.ts";
 const KEYS_MAX = 1_000;
 const KEYS_BYTES_MAX = 8_388_608;
 const LEASE_MS = 60_000;
-/** Connections and calls of one process; more of them measure this machine. */
+/** Maximum number of concurrent clients. With more, this machine would be the bottleneck. */
 const CLIENTS_MAX = 1_000;
-/** Each has a latency in memory. */
+/** Maximum number of requests. The latency of each one is kept in memory. */
 const COUNT_MAX = 10_000_000;
 
 export interface Stats {
@@ -30,7 +30,7 @@ function round(value: number): number {
   return Math.round(value * 100) / 100;
 }
 
-/** Pure. */
+/** Computes throughput and latency percentiles. Pure. */
 export function statsOf(latenciesMs: readonly number[], elapsedMs: number): Stats {
   const sorted = Float64Array.from(latenciesMs).sort();
   const rank = (share: number): number =>

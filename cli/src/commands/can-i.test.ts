@@ -17,7 +17,7 @@ async function responding(document: AccessResponse | AccessRules) {
 
 const grants = [{ prefix: "app/", verbs: ["read", "write"] as const }];
 
-test("a token learns what it may do, and by which grant", async () => {
+test("kv can-i shows whether a token may do something, and which grant allows it", async () => {
   const about = { subject: "anna", issuer: "kvcluster", expiresAt: "2030-01-01T00:00:00Z" };
   const { env } = await responding({ ...about, grants });
   const yes = await kv(["can-i", "write", "app/x"], { env });
@@ -35,7 +35,7 @@ test("a token learns what it may do, and by which grant", async () => {
   }
 });
 
-test("administrators learn which policy decides about somebody else", async () => {
+test("kv can-i shows administrators which policy applies to another identity", async () => {
   const match = { iss: "https://a.test", sub: "shop:*" };
   const { env, asked } = await responding({
     policies: [{ name: "shop", match, grants }],
@@ -49,7 +49,7 @@ test("administrators learn which policy decides about somebody else", async () =
   assert.deepEqual(asked, [`/v1/access/rules?verb=write&key=app/x&as=${claims}`]);
 });
 
-test("a policy that matches no identity allows nothing, and a trusted key is named", async () => {
+test("kv can-i denies an identity that no policy matches, and names the trusted keys", async () => {
   const dead = { name: "old", match: { iss: "b" }, grants, warning: "no key verifies b" };
   const first = await responding({ policies: [dead], keys: [], quotas: [] });
   const no = await kv(["can-i", "read", "app/x", "--for", "anna"], first);
@@ -62,7 +62,7 @@ test("a policy that matches no identity allows nothing, and a trusted key is nam
   assert.match(err, /no policy grants admin. Tokens of kvcluster can carry grants of their own/);
 });
 
-test("what makes no sense isn't asked", async () => {
+test("kv can-i rejects invalid arguments without sending a request", async () => {
   const { env, asked } = await responding({ policies: [], keys: [], quotas: [] });
   for (const words of [["delete", "a"], ["read"], ["admin", "a"], ["read", "a", "--for", "sub="]]) {
     assert.equal((await kv(["can-i", ...words], { env })).code, exitCodes.usage, words.join(" "));

@@ -7,14 +7,14 @@ import { CommandFailedError, exitCodes, UsageError } from "../exit-codes.ts";
 import { actionOf, type Session, show } from "../session.ts";
 import type { CliStreams } from "../streams.ts";
 
-/** As in the protocol, whose schemas take longer to load than `kv --help` takes to run. */
+/** A copy of the protocol's verbs, because loading its schemas would slow down `kv --help`. */
 const verbs: readonly Verb[] = ["read", "write", "admin"];
 
 interface CanIFlags {
   readonly for?: readonly string[];
 }
 
-/** `name=value`, or a subject alone. A claim that is given twice is a list. */
+/** Parses claims given as `name=value` or as a bare subject. A repeated claim becomes a list. */
 function claimsOf(words: readonly string[]): Claims {
   const claims = new Map<string, string[]>();
   for (const word of words) {
@@ -41,7 +41,7 @@ function describePolicy({ name, grants, warning }: PolicyInForce): string {
   return `policy ${name} grants ${describeGrants(grants)}${suffix}`;
 }
 
-/** Tokens that are signed with a trusted key need no policy. */
+/** Describes the trusted signing keys. Tokens that are signed with them need no policy. */
 function describeTrust({ keys }: AccessRules): string {
   const issuers = [...new Set(keys.map(({ issuer }) => issuer))];
   return issuers.length === 0
@@ -57,7 +57,7 @@ interface Verdict {
 
 interface Action {
   readonly verb: Verb;
-  /** null: `admin` isn't bound to keys. */
+  /** The key to check. Null for the `admin` verb, which doesn't apply to keys. */
   readonly key: string | null;
 }
 

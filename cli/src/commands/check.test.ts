@@ -45,7 +45,7 @@ function reportOf(members: ClusterStatus["members"], given: Given = {}): Endpoin
   return { endpoint: "http://h:1", response: { cluster, node: status }, error: "" };
 }
 
-/** The first member leads, and all members that it can reach respond. */
+/** Returns a report from each member that the leader can reach. The first member leads. */
 function allOf(members: ClusterStatus["members"], given: Given = {}): EndpointReport[] {
   return members
     .filter(({ healthy }) => healthy !== false)
@@ -97,7 +97,7 @@ test("a healthy cluster has no findings", () => {
   assert.deepEqual(runbooksOf(allOf(healthy)), []);
 });
 
-test("what is wrong is named with its runbook, the most severe first", () => {
+test("kv check lists each problem with its runbook, the most severe first", () => {
   const silent = [member(1, true), member(2, true), member(3, false)];
   const atRisk = ["KVClusterQuorumAtRisk", "KVClusterMemberUnreachable"];
   assert.deepEqual(runbooksOf(allOf(silent)), atRisk);
@@ -121,7 +121,7 @@ test("members that couldn't be queried count as unknown, not as healthy", () => 
   assert.match(findingsOf([...others, away])[0]?.impact ?? "", /^node-1 .*\(ENOTFOUND n1\)/);
   assert.ok(leading);
   assert.deepEqual(runbooksOf([leading]), ["unknown"]);
-  // An election meanwhile: all have responded, and none of them as the leader.
+  // During an election, all members respond but none of them is the leader.
   assert.deepEqual(runbooksOf(allOf(healthy, { role: "follower" })), ["unknown"]);
 });
 
@@ -172,7 +172,7 @@ test("certificates are checked, and a member without details counts as unknown",
   assert.deepEqual(found, ["KVClusterCertificateExpiring", "unknown"]);
 });
 
-test("a feature version that waits for members is reported with their names", () => {
+test("a feature version upgrade that waits for members is reported with their names", () => {
   const pendingChanges = [{ change: "featureVersion", to: "2", awaited: ["node-3"] }] as const;
   const [finding, ...rest] = findingsOf(allOf(healthy, { node: { pendingChanges } }));
   assert.deepEqual([finding?.impact, rest], ["It isn't supported by node-3.", []]);

@@ -30,10 +30,10 @@ import {
 
 const RUNBOOKS = "docs/operations/runbooks";
 const styles = { critical: "red", warning: "yellow", unknown: "yellow", advice: "dim" } as const;
-/** The addresses that members advertise are often unreachable from outside. */
+/** Maximum attempts per member. Advertised addresses are often unreachable from outside. */
 const MEMBER_ATTEMPTS_MAX = 3;
 const SAMPLE_MS = 5_000;
-/** More than the rules need, in case this machine's clock is ahead. */
+/** How much metric history is fetched. It has a margin in case the local clock is ahead. */
 const HISTORY_MS = 600_000;
 
 export interface EndpointReport {
@@ -41,7 +41,7 @@ export interface EndpointReport {
   /** The member that advertises this address. Absent if the user gave the endpoint. */
   readonly member?: string;
   readonly response: EndpointStatus | null;
-  /** Why there is no response. */
+  /** The reason why the endpoint didn't respond. */
   readonly error: string;
 }
 
@@ -116,7 +116,7 @@ async function queryDetails(
   { admin }: KVStoreClient,
   at: ShardOptions = {},
 ): Promise<Omit<Observations, "reports">> {
-  // One at a time: a node limits how many requests to the other members run at once.
+  // The requests are sequential, because a node limits its concurrent requests to other members.
   return {
     rules: await admin.accessRules(),
     history: await admin.history({ ...at, everyMs: SAMPLE_MS, sinceMs: Date.now() - HISTORY_MS }),
@@ -199,7 +199,7 @@ async function checkCluster(
   return diagnose({ reports, ...(await session.withClient(queryDetails)) });
 }
 
-/** Each shard is a cluster of its own, so the rules see only its members. */
+/** Checks one shard. Each shard is a cluster of its own, so the rules see only its members. */
 async function checkShard(
   session: Session,
   given: readonly EndpointReport[],

@@ -1,4 +1,4 @@
-/** `kv status members leader hash`: the cluster and its operation. */
+/** `kv status`, `kv members`, `kv leader` and `kv hash`: inspect and manage the cluster. */
 
 import type { KVStoreClient, MemberRef, ShardOptions } from "@kvcluster/client";
 import { KVClientError } from "@kvcluster/client/internal";
@@ -10,7 +10,7 @@ import { assertNamed } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
 import { atEachShard, givenShard, isSharded, SHARD_OPTION, shardOf } from "./shard-choice.ts";
 
-/** Runs a task against each endpoint on its own; a failure is a result too. */
+/** Runs a task against each endpoint separately, and returns each result or error. */
 export async function atEach<T>(
   session: Session,
   task: (client: KVStoreClient) => Promise<T>,
@@ -33,13 +33,13 @@ export async function atEach<T>(
 
 type Outcomes = readonly { readonly result: PromiseSettledResult<unknown> }[];
 
-/** The first failure is the command's, after the others' results were shown. */
+/** Throws the first endpoint error. Called after the other endpoints' results were printed. */
 function throwWhenAnyFailed(outcomes: Outcomes): void {
   const failed = outcomes.find(({ result }) => result.status === "rejected");
   if (failed?.result.status === "rejected") throw failed.result.reason;
 }
 
-/** Every endpoint failed: there is nothing to show. */
+/** Throws if every endpoint failed, because there is nothing to print then. */
 export function throwWhenAllFailed(outcomes: Outcomes): void {
   if (outcomes.every(({ result }) => result.status === "rejected")) throwWhenAnyFailed(outcomes);
 }
@@ -53,7 +53,7 @@ export interface EndpointStatus {
   readonly node: NodeStatus;
 }
 
-/** Both parts describe the same shard, also behind a balancer. */
+/** Fetches the node and cluster status of the same shard, even behind a load balancer. */
 export async function fetchStatus(
   client: KVStoreClient,
   options: ShardOptions = {},
@@ -66,9 +66,9 @@ export async function fetchStatus(
 }
 
 interface Overview extends EndpointStatus {
-  /** What each member has told the node about itself. */
+  /** The status that each member has reported to the queried node. */
   readonly report: ClusterHistory;
-  /** Why the report is empty. */
+  /** The reason why the members' reports are missing. */
   readonly problem?: string;
 }
 
@@ -132,7 +132,7 @@ function assertLeader(what: string, responded: readonly EndpointStatus[]): void 
 }
 
 async function printCluster(session: Session, responded: readonly Overview[]): Promise<void> {
-  // The leader knows who is healthy and how far each member is.
+  // Prefers the leader's response, because it knows each member's health and progress.
   const best = responded.find(({ cluster }) => cluster.node.role === "leader") ?? responded[0];
   if (best === undefined) return;
   await session.printLine(headingOf(best.cluster));
@@ -171,7 +171,7 @@ async function printAddon(session: Session, responded: readonly EndpointStatus[]
   }
 }
 
-/** Of the nodes that responded, the one whose certificate expires first. */
+/** Prints the earliest certificate expiry among the nodes that responded. */
 async function printExpiry(session: Session, responded: readonly EndpointStatus[]): Promise<void> {
   const [first] = responded
     .flatMap(({ node: { name, certificateNotAfter: at } }) =>
@@ -188,7 +188,7 @@ async function printPending(session: Session, pending: PendingChange): Promise<v
   await session.printLine(`${what} will be used once it's available on ${awaited.join(", ")}`);
 }
 
-/** The lag is the number of committed entries that a member hasn't applied. */
+/** Prints each member's state and lag: the committed entries that it hasn't applied yet. */
 async function printStates(session: Session, { cluster, report }: Overview): Promise<void> {
   const { formatBytes } = await import("@kvcluster/client/health");
   const rows = cluster.members.map(({ name, role: given, healthy }) => {
@@ -215,7 +215,7 @@ async function printStates(session: Session, { cluster, report }: Overview): Pro
   await session.printTable(["NAME ROLE STATE LAG KEYS SIZE FREE VERSION".split(" "), ...rows]);
 }
 
-/** The effective configuration; the node masks what is secret. */
+/** Prints a node's effective configuration. The node masks the secrets in it. */
 async function printConfig(session: Session, node: NodeStatus): Promise<void> {
   await session.printLine(`\nconfiguration of ${node.name}`);
   const rows = Object.entries(node.config).map(([setting, value]) => [
@@ -264,7 +264,7 @@ async function members(session: Session): Promise<void> {
   throwWhenAnyFailed(shards);
 }
 
-/** Admits a blank node and lets it join. The node itself is asked first, at its client address. */
+/** Queries a blank node at its client address, admits it as a member, and lets it join. */
 async function addMember(session: Session, words: readonly string[]): Promise<void> {
   const [name = "", peerAddress = "", clientAddress = ""] = words;
   for (const [what, word] of Object.entries({ name, peerAddress, clientAddress })) {
@@ -276,7 +276,7 @@ async function addMember(session: Session, words: readonly string[]): Promise<vo
     const { incarnation, featureVersionSupported, shard } = await newcomer.status();
     const body = { incarnation, featureVersionSupported, name, peerAddress, clientAddress };
     const { index, ...join } = await session.withClient(async (client) => {
-      // The node's own setting says which shard it's for.
+      // The node's `sharding.shard` setting must match the shard that it's added to.
       if (
         given === null ? shard === undefined && (await isSharded(client)) : given.shard !== shard
       ) {
@@ -298,7 +298,7 @@ function inShard(shard: number | undefined): string {
   return shard === undefined ? "" : ` of shard ${shard}`;
 }
 
-/** The client checks a name exactly. Its pattern would load the schemas at every start. */
+/** Parses a member's ID or name. The client validates names, as the schemas are slow to load. */
 function parseMember(text: string): MemberRef {
   if (/^\d+$/.test(text)) return Number(text);
   if (/^\w[\w.-]*$/.test(text)) return text;

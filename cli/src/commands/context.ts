@@ -1,4 +1,4 @@
-/** `kv context …`: names for clusters, so that they need no flags. */
+/** `kv context …`: saves clusters under names, so that commands need no connection flags. */
 import { resolve } from "node:path";
 import type { Command } from "commander";
 import {
@@ -32,7 +32,7 @@ async function add(session: Session, [name = ""]: readonly string[]): Promise<vo
     contextFields.flatMap((field) => {
       const text = flags[field];
       if (text === undefined) return [];
-      // Used from every directory.
+      // File paths are made absolute, because a context is used from any directory.
       return [[field, field.endsWith("File") ? resolve(text) : text]];
     }),
   );

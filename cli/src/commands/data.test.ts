@@ -15,7 +15,7 @@ async function environmentOf(behaviour: Behaviour): Promise<NodeJS.ProcessEnv> {
   return { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "5000" };
 }
 
-/** What a node was asked to put and delete, a list for each batch. */
+/** Returns a fake node that records the puts and deletes it receives, one list per batch. */
 function batchesInto(batches: unknown[][]): Behaviour {
   return (_request, response, body) => {
     const { operations } = JSON.parse(body.toString());
@@ -24,7 +24,7 @@ function batchesInto(batches: unknown[][]): Behaviour {
   };
 }
 
-test("what kv export prints, kv import takes, whatever the bytes are", async () => {
+test("kv import accepts the output of kv export, for any bytes", async () => {
   const rows = [
     { key: "a", value: base64("line\none") },
     { keyBase64: Buffer.of(0xff).toString("base64"), value: Buffer.of(0xfe).toString("base64") },
@@ -42,7 +42,7 @@ test("what kv export prints, kv import takes, whatever the bytes are", async () 
   assert.deepEqual(batches, [rows.map((row) => ({ type: "put", ...row }))]);
 });
 
-test("kv export leaves out keys that have a lease, and says how many", async () => {
+test("kv export omits keys that have a lease, and reports how many", async () => {
   const item = { value: "", modRevision: 1, createRevision: 1, version: 1 };
   const items = [
     { ...item, key: "job/7", lease: "7" },
@@ -82,7 +82,7 @@ test("an export that fails says how to continue at the same revision", async () 
   assert.equal(failed.out + resumed.out, whole.out);
 });
 
-test("an import is sent in parts, and says where to go on after a failure", async () => {
+test("an import is sent in batches, and reports where to resume after a failure", async () => {
   const batches: unknown[][] = [];
   const take = batchesInto(batches);
   const env = await environmentOf((...exchange) => {
@@ -106,7 +106,7 @@ test("an import is sent in parts, and says where to go on after a failure", asyn
   assert.deepEqual(batches[2]?.[0], { type: "delete", key: "256" });
 });
 
-test("a line that isn't understood ends an import before its batch", async () => {
+test("an invalid line stops an import before its batch is sent", async () => {
   const batches: unknown[][] = [];
   const env = await environmentOf(batchesInto(batches));
   for (const line of ['{"type":"put","key":"b"}', "nonsense", '{"key":"b","value":"1"}']) {
@@ -155,7 +155,7 @@ test("kv history shows versions back to when the key was created, or to a compac
   assert.match(none.err, /if it was deleted, use --revision/);
 });
 
-test("progress has the remaining time once there's a reason for it", () => {
+test("the progress line shows the remaining time once it can be estimated", () => {
   const at = (share: number | null, elapsedMs: number): string =>
     describeProgress("imported", { keys: 500, share, elapsedMs });
   assert.equal(at(null, 60_000), "imported 500 keys");
@@ -177,7 +177,7 @@ test("Ctrl-C ends an import between two requests, and says where to continue", a
   assert.match(err, /imported 256 keys\nto continue, use --from-line 257\nkv: stopped by SIGINT/);
 });
 
-test("kv says when an address isn't a KVCluster's, or needs a token", async () => {
+test("kv reports when an address isn't a KVCluster, or needs a token", async () => {
   const page = await environmentOf((_request, response) => {
     response.writeHead(404, { "content-type": "text/html" }).end("<h1>Not found</h1>");
   });

@@ -1,4 +1,4 @@
-/** `kv export`, `kv import` and `kv history`: many keys as JSON lines, and one key over time. */
+/** `kv export` and `kv import` transfer keys as JSON lines. `kv history` shows past versions. */
 
 import type { BatchItem, Entry, KeyRange } from "@kvcluster/client";
 import { KVClientError } from "@kvcluster/client/internal";
@@ -14,7 +14,7 @@ import { countOnce } from "./inspect.ts";
 import { acrossPartitions, rangeOf, toDocument } from "./key-value.ts";
 import { withStops } from "./lock.ts";
 
-/** One request of an import: the fewest keys that any node accepts, and not much more bytes. */
+/** Size limits of one import request, low enough for any node to accept. */
 const BATCH_ITEMS_MAX = 128;
 const BATCH_CHARS_MAX = 1_048_576;
 interface ExportFlags {
@@ -26,7 +26,7 @@ interface ExportFlags {
   readonly includeLeased?: boolean;
 }
 
-/** As `kv batch` and `kv import` take it. */
+/** Converts an entry to the JSON format that `kv batch` and `kv import` accept. */
 function toItem({ key, value }: Entry): object {
   return {
     type: "put",
@@ -48,14 +48,14 @@ async function exportKeys(
   const progress = new Progress(session, "exported");
   let leased = 0;
   await session.withClient(async (client) => {
-    // Only a person at a terminal wants to know how much is left.
+    // Counts the keys only if a progress bar is drawn, which needs the total.
     const counted = progress.isDrawn ? await countOnce(client, { ...range, ...at }) : null;
     const total = counted?.keys ?? null;
     let [read, lineCount] = [0, 0];
     let resume: string | null = null;
     try {
       for await (const page of client.pages({ ...range, ...at })) {
-        // An import can't bring a lease along, so a held lock would become a permanent one.
+        // An import can't recreate leases, so an exported lock would be held forever.
         const wanted = page.entries.filter(({ lease }) => lease === null || flags.includeLeased);
         leased += page.entries.length - wanted.length;
         const entries = wanted.slice(Math.max(0, first - 1 - lineCount));
@@ -89,7 +89,7 @@ function importKeys(
   flags: ImportFlags,
 ): Promise<void> {
   return withStops(async ({ isAsked: { signal } }) => {
-    // It then ends as if its input had failed, and says where to continue.
+    // On Ctrl-C, the import ends as if its input had failed, and reports where to resume.
     signal.addEventListener("abort", () => session.streams.stdin.destroy(signal.reason));
     await importLines(session, flags);
   });
@@ -99,7 +99,7 @@ async function importLines(session: Session, flags: ImportFlags): Promise<void> 
   const first = flags.fromLine === undefined ? 1 : parseCount(flags.fromLine, "--from-line");
   const progress = new Progress(session, "imported");
   let number = 0;
-  /** Lines that are written start with this one. */
+  /** The number of the first line that hasn't been written yet. */
   let next = first;
   let chars = 0;
   let bytes = 0;
@@ -138,7 +138,7 @@ interface HistoryFlags {
   readonly revision?: string;
 }
 
-/** Newest first, back to when the key was created. */
+/** Prints a key's versions, newest first, back to when the key was created. */
 async function showHistory(
   session: Session,
   [key = ""]: readonly string[],
@@ -175,7 +175,7 @@ async function showHistory(
 
 export function addDataCommands(program: Command, streams: CliStreams): void {
   program
-    // No argument: `kv export FILE` would export nothing, and succeed.
+    // Takes no positional prefix, or `kv export FILE` would succeed and export nothing.
     .command("export")
     .description("print keys and values as JSON lines, all at the same revision")
     .option(...PREFIX_OPTION)

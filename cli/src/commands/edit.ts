@@ -1,4 +1,4 @@
-/** `kv edit`: a value in the editor, written back only if the key hasn't changed since. */
+/** `kv edit`: opens a value in an editor, and writes it back unless the key has changed. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
@@ -12,14 +12,14 @@ import { actionOf, type Session } from "../session.ts";
 import type { CliStreams } from "../streams.ts";
 import { printDiff } from "./inspect.ts";
 
-/** @throws UsageError for bytes that an editor would damage */
+/** Returns a value as text. @throws UsageError for bytes that an editor would damage */
 function editableText(entry: Entry | null): string {
   const text = entry === null ? "" : textOf(entry.value);
   if (text !== null) return text;
   throw new UsageError("the value isn't text: save it with kv get, and write it with kv put KEY -");
 }
 
-/** With the shell, since EDITOR may have arguments, such as `code --wait`. */
+/** Runs the editor through the shell, because EDITOR may have arguments, as in `code --wait`. */
 async function runEditor(path: string, env: Readonly<NodeJS.ProcessEnv>): Promise<void> {
   const editor = env["VISUAL"] ?? env["EDITOR"] ?? "vi";
   const child = spawn("sh", ["-c", `${editor} "$1"`, "sh", path], { stdio: "inherit", env });
@@ -27,20 +27,20 @@ async function runEditor(path: string, env: Readonly<NodeJS.ProcessEnv>): Promis
   if (code !== 0) throw new Error(`${editor} exited with ${code}; nothing was changed`);
 }
 
-/** Editors end a file with a line break of its kind, which most values don't have. */
+/** Removes the final line break that editors add, unless the original value had one. */
 function withoutAddedBreak(before: string, after: string): string {
   if (before.endsWith("\n")) return after;
   return after.replace(before.endsWith("\r") ? /\n$/ : /\r?\n$/, "");
 }
 
-/** What the editor has saved. @throws Error for bytes that would be stored as other characters */
+/** Reads the file that the editor saved. @throws Error if it isn't valid UTF-8 */
 async function readText(path: string): Promise<string> {
   const text = textOf(await readFile(path));
   if (text !== null) return text;
   throw new Error("the editor didn't save UTF-8; nothing was changed");
 }
 
-/** Returns null if another client has changed the key. */
+/** Writes the edited value. Returns null if another client has changed the key. */
 async function store(
   client: KVStoreClient,
   key: string,

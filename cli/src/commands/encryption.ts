@@ -25,7 +25,7 @@ async function showStatus(session: Session): Promise<void> {
   if (rotation !== null) await session.printLine(escapeControls(rotation));
 }
 
-/** Always prints a document, because the output is meant for a file. */
+/** Wraps a key ring. Always prints JSON, because the output is meant for a file. */
 async function wrapKeys(
   session: Session,
   [ring = ""]: readonly string[],
@@ -49,7 +49,7 @@ export function addEncryptionCommands(program: Command, streams: CliStreams): vo
     .action(actionOf(streams, showStatus));
 }
 
-/** Separate from `addEncryptionCommands`, because it needs a node's files instead of a cluster. */
+/** Declares the command that wraps keys. It needs a node's files instead of a cluster. */
 export function addWrapKeysCommand(program: Command, streams: CliStreams): void {
   program.commands
     .find((command) => command.name() === "encryption")

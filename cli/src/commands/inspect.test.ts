@@ -13,7 +13,7 @@ async function environmentOf(behaviour: Behaviour): Promise<NodeJS.ProcessEnv> {
   return { ...process.env, KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "20000" };
 }
 
-/** One key whose value has a revision, as a node has it. */
+/** Returns a fake node that stores one key with a value and a revision. */
 function makeKey(value: string) {
   const state = { value, revision: 5, query: "" };
   const behaviour: Behaviour = (request, response, body) => {
@@ -32,7 +32,7 @@ function makeKey(value: string) {
   return { state, behaviour };
 }
 
-test("an edited value is written back without the editor's line break, in its lease", async () => {
+test("kv edit writes the value back without the editor's line break, and keeps its lease", async () => {
   const { state, behaviour } = makeKey("colour=red");
   const env = { ...(await environmentOf(behaviour)), EDITOR: "sed -i 's/red/blue\\n/'" };
   assert.equal((await kv(["edit", "k"], { env })).code, exitCodes.ok);
@@ -56,7 +56,7 @@ test("an edit doesn't overwrite what others wrote meanwhile, and keeps the text"
   rmSync(dirname(path), { recursive: true });
 });
 
-test("a text that can't be written is kept, and its path is printed", async () => {
+test("kv edit keeps the text if the write fails, and prints the file's path", async () => {
   const { state, behaviour } = makeKey("red");
   const rejected = reject("FORBIDDEN", { status: 403, retryable: false });
   const env = await environmentOf((request, response, body) =>
@@ -74,7 +74,7 @@ test("a text that can't be written is kept, and its path is printed", async () =
   }
 });
 
-test("an editor's line break is taken away with its \\r", async () => {
+test("kv edit removes a final CRLF that the editor has added", async () => {
   const { state, behaviour } = makeKey("a\r\nred");
   const env = { ...(await environmentOf(behaviour)), EDITOR: "sed -i 's/red/blue\\r\\n/'" };
   await kv(["edit", "k"], { env });
@@ -92,7 +92,7 @@ test("an editor that fails or changes nothing writes nothing", async () => {
   assert.equal(state.revision, 5);
 });
 
-test("a tree has one moment, and each level is read by itself", async () => {
+test("kv tree reads each level separately, all at the same revision", async () => {
   const seen: string[] = [];
   const row = (key: string) => ({ key, modRevision: 1, createRevision: 1, version: 1 });
   const env = await environmentOf((request, response) => {
@@ -108,7 +108,7 @@ test("a tree has one moment, and each level is read by itself", async () => {
   assert.deepEqual([cut.out, /--limit/.test(cut.err)], ["├── a/\n", true]);
 });
 
-test("a tree has keys of any bytes, and each of them once", async () => {
+test("kv tree shows each key once, whatever bytes it has", async () => {
   const row = (key: object) => ({ ...key, modRevision: 1, createRevision: 1, version: 1 });
   const env = await environmentOf((request, response) => {
     const prefix = new URL(request.url ?? "", "http://a").searchParams.get("prefix");
@@ -129,7 +129,7 @@ test("a tree has keys of any bytes, and each of them once", async () => {
   assert.equal((await kv(["tree"], { env })).out, text);
 });
 
-test("keys are counted once by the node, and read only beyond what it counts", async () => {
+test("kv count uses the node's count, and reads the keys only if that count is truncated", async () => {
   const row = { key: "a", modRevision: 1, createRevision: 1, version: 1 };
   const seen: string[] = [];
   let countTruncated = false;
@@ -147,7 +147,7 @@ test("keys are counted once by the node, and read only beyond what it counts", a
   assert.equal(seen.filter((url) => url.includes("count=true")).length, 2);
 });
 
-test("a diff shows control characters instead of obeying them", async () => {
+test("kv diff escapes control characters", async () => {
   const env = await environmentOf((request, response) => {
     response.setHeader("etag", '"5"');
     response.setHeader("x-kv-create-revision", "1");
@@ -171,7 +171,7 @@ test("a diff has the changed lines and a few around them", () => {
   assert.equal(lines.filter((line) => line === null).length, 2);
 });
 
-test("kv hash says that one endpoint isn't a comparison", async () => {
+test("kv hash warns that a single endpoint can't be compared with anything", async () => {
   const stats = { appliedIndex: 1, appliedTerm: 1, revision: 1, compactRevision: 0, keys: 0 };
   const env = await environmentOf((_request, response) => {
     response.end(JSON.stringify({ ...stats, hash: "3e27cd16" }));

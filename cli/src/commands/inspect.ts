@@ -1,4 +1,4 @@
-/** `kv count tree diff`: count and browse keys, and compare two versions of one. */
+/** `kv count`, `kv tree` and `kv diff`: count keys, browse them, and compare two versions. */
 
 import type { KVStoreClient, ListOptions } from "@kvcluster/client";
 import { textOf } from "@kvcluster/client/internal";
@@ -22,7 +22,7 @@ function atRevision(revision: string | undefined): { revision?: number } {
   return revision === undefined ? {} : { revision: parseCount(revision, "--revision") };
 }
 
-/** Asked once: each page with a count costs as much as all keys behind it. */
+/** Counts a range with one request. A count on each page would rescan all remaining keys. */
 export async function countOnce(
   client: KVStoreClient,
   range: ListOptions,
@@ -33,7 +33,7 @@ export async function countOnce(
   throw new Error("a list has at least one page");
 }
 
-/** Keys are read only where there are more than a node counts. */
+/** Counts keys. Reads them only if there are more than a node is willing to count. */
 async function count(
   session: Session,
   _words: readonly string[],
@@ -61,19 +61,19 @@ interface TreeFlags {
 interface Walk {
   readonly client: KVStoreClient;
   readonly delimiter: string;
-  /** The first page's, so that all levels are of one moment. */
+  /** The revision of the first page. All levels of the tree are read at this revision. */
   revision: number | null;
-  /** Lines that may still be printed. */
+  /** How many more lines may be printed. */
   left: number;
 }
 
-/** A key, or what several begin with. */
+/** A node of the tree: a key, or a prefix that groups keys. */
 interface Branch {
   readonly bytes: Uint8Array;
   readonly isGroup: boolean;
 }
 
-/** One level and what is below it, in key order. */
+/** Prints one level of the tree and everything below it, in key order. */
 async function printLevel(
   session: Session,
   walk: Walk,
@@ -94,7 +94,7 @@ async function printLevel(
     if (walk.left === 0) return;
     walk.left -= 1;
     const isLast = i === branches.length - 1;
-    // A key can have the name of its directory.
+    // A key that equals its directory's prefix is shown as ".".
     const label = show(bytes.subarray(level.prefix.length)) || ".";
     const start = `${level.indent}${isLast ? "└── " : "├── "}`;
     const text = `${start}${isGroup ? session.paint("bold", label) : label}`;
@@ -121,7 +121,7 @@ async function tree(
   });
 }
 
-/** @param after null: the key was deleted, or isn't text */
+/** Prints a diff of two values. @param after null if the key was deleted or isn't text */
 export async function printDiff(
   session: Session,
   before: string,

@@ -154,7 +154,7 @@ export function toDocument(entry: Entry, keysOnly: boolean): Record<string, unkn
   };
 }
 
-/** null when no range was asked for. @throws UsageError when it isn't named completely */
+/** Returns the range that the flags name, or null. @throws UsageError if it's incomplete */
 function rangeToDelete(flags: DeleteFlags): RangeToDelete | null {
   const { prefix, start, end } = rangeOf(flags);
   const forms: RangeToDelete[] = [];
@@ -177,7 +177,7 @@ function describe(range: RangeToDelete): string {
   return `every key from ${JSON.stringify(range.start)} to before ${JSON.stringify(range.end)}`;
 }
 
-/** Tries an atomic write first, because only that is retried through a failover. */
+/** Runs a write that may span partitions. Tries it atomically first, to survive a failover. */
 export async function acrossPartitions<T>(write: (options: BulkOptions) => Promise<T>): Promise<T> {
   try {
     return await write({});
@@ -214,7 +214,7 @@ async function deleteKeys(
     throw new NotFoundError(`no such key, so nothing was deleted${prefixHint(key)}`);
 }
 
-/** On a terminal, a list without a limit ends here. People rarely read more. */
+/** Default limit of `kv list` on a terminal, where people rarely read more. */
 const TERMINAL_KEYS_MAX = 1_000;
 
 async function list(session: Session, _words: readonly string[], flags: ListFlags): Promise<void> {

@@ -11,8 +11,8 @@ import { exitCodes } from "../exit-codes.ts";
 
 const TTL_MS = 60_000;
 
-/** Knows the lease 7. */
-const response: Behaviour = ({ method, url = "" }, response) => {
+/** A fake node that has one lease, with the ID 7. */
+const leaseNode: Behaviour = ({ method, url = "" }, response) => {
   const lease = { id: "7", ttlMs: TTL_MS };
   if (method === "DELETE") response.end(JSON.stringify({ revision: 6, deleted: 2 }));
   else if (url.endsWith("/renew")) response.end(JSON.stringify({ remainingMs: TTL_MS }));
@@ -27,7 +27,7 @@ const response: Behaviour = ({ method, url = "" }, response) => {
 
 async function start(): Promise<{ node: Backend; env: NodeJS.ProcessEnv }> {
   const node = await startBackend("a");
-  node.behaviour = response;
+  node.behaviour = leaseNode;
   return { node, env: { KV_ENDPOINTS: node.url, KV_TOKEN: "t" } };
 }
 
@@ -63,7 +63,7 @@ test("a lease that has ended is not found", async () => {
   }
 });
 
-test("Ctrl-C ends the lease that kv lease keep-alive has created, and no other", async () => {
+test("Ctrl-C revokes a lease only if kv lease keep-alive has created it", async () => {
   for (const [args, last] of [
     [["7"], "POST /v1/leases/7/renew"],
     [["--ttl", "60000"], "DELETE /v1/leases/7"],
@@ -82,7 +82,7 @@ test("Ctrl-C ends the lease that kv lease keep-alive has created, and no other",
   }
 });
 
-test("kv put gives a key to a lease, or one of its own", async () => {
+test("kv put attaches a key to an existing lease with --lease, or to a new one with --ttl", async () => {
   const { node, env } = await start();
   node.behaviour = (_request, response) => response.end('{"revision":5,"created":true}');
   await kv(["put", "a", "1", "--lease", "7"], { env });
@@ -92,7 +92,7 @@ test("kv put gives a key to a lease, or one of its own", async () => {
   assert.equal(code, exitCodes.usage);
 });
 
-test("a lease can be named as the key of a lock names it", async () => {
+test("a lease ID can be given in hexadecimal, as it appears in a lock's key", async () => {
   const { node, env } = await start();
   for (const id of ["1a", "0x26", "26"]) await kv(["lease", "revoke", id], { env });
   const leases = node.received.map((line) => line.split("/").at(-1));

@@ -27,11 +27,11 @@ async function grant(
 ): Promise<void> {
   const ttlMs = parseMs(ttl, "--ttl");
   const lease = await session.withClient((client) => client.leases.grant({ ttlMs }));
-  // Only the ID, for LEASE=$(kv lease grant …).
+  // Prints only the ID, so that scripts can use LEASE=$(kv lease grant …).
   await session.print(lease, lease.id);
 }
 
-/** Ctrl-C ends a lease that this command has created. One that it was given belongs to others. */
+/** Renews a lease until Ctrl-C. Then revokes it, but only if this command created it. */
 async function keepAlive(
   session: Session,
   [given]: readonly string[],

@@ -6,7 +6,7 @@ import { exitCodes } from "../exit-codes.ts";
 
 const own = { key: "job/7", modRevision: 5, createRevision: 5, version: 1 };
 
-/** Nobody else wants the lock. @param renewal what a node says to one */
+/** Fakes a node with an uncontended lock. @param renewal its response to a lease renewal */
 function unlocked(
   ttlMs: number,
   renewal: { readonly status: number; readonly body: object },
@@ -35,20 +35,20 @@ async function lockWith(
   return { ...(await kv(words, { env })), received: node.received };
 }
 
-test("kv lock runs a command with its token, ends as it does, and releases the lock", async () => {
+test("kv lock runs a command with the fencing token, exits with its code, and releases the lock", async () => {
   const script = "process.exit(Number(process.env.KV_LOCK_TOKEN) + 10)";
   const renewed = unlocked(60_000, { status: 200, body: { remainingMs: 60_000 } });
   const { code, err, received } = await lockWith(renewed, script);
   assert.equal(code, 15, err);
-  // The watch has a connection of its own, so it can arrive last.
+  // The watch request uses its own connection, so it may arrive after the other requests.
   assert.equal(
     received.findLast((one) => !one.includes("/watch")),
     "DELETE /v1/leases/7",
   );
 });
 
-test("Ctrl-C ends kv lock and kv elect without a lease, whatever they are doing", async () => {
-  // Nothing responds but the end of the lease: it's asked for, or the lock is waited for.
+test("Ctrl-C stops kv lock and kv elect at any stage, and leaves no lease behind", async () => {
+  // The node hangs while `kv` requests a lease, or while it waits for the lock.
   const waits: readonly Behaviour[] = [
     () => undefined,
     ({ method, url = "" }, response) => {
@@ -74,7 +74,7 @@ test("Ctrl-C ends kv lock and kv elect without a lease, whatever they are doing"
   }
 });
 
-test("options of a command aren't taken for those of kv", async () => {
+test("kv doesn't parse the options of the command that it runs", async () => {
   for (const option of [["--timeout", "5"], ["--json"], ["--ttl", "5"]]) {
     const { code, err } = await kv(["lock", "job", "curl", "a.test", ...option]);
     assert.equal(code, exitCodes.usage);

@@ -1,4 +1,4 @@
-/** `kv lock` and `kv elect`: run a command that must not run twice at a time. */
+/** `kv lock` and `kv elect`: run a command of which only one copy may run at a time. */
 import { hostname } from "node:os";
 import type { ElectionOptions, Entry, KVStoreClient, Lock } from "@kvcluster/client";
 import { pause } from "@kvcluster/client/internal";
@@ -43,27 +43,27 @@ export async function withStops<T>(task: (stops: Stops) => Promise<T>): Promise<
 }
 
 export interface Stops {
-  /** Fires with the first signal. */
+  /** Aborted when the first termination signal arrives. */
   readonly isAsked: AbortController;
-  /** Called with each signal. */
+  /** Called with each termination signal. */
   pass: (signal: NodeJS.Signals) => void;
 }
 
-/** @throws CommandFailedError with the command's own exit code */
+/** Runs a command while a lock is held. @throws CommandFailedError with its exit code */
 async function runWith(
   lock: Lock,
   command: readonly string[],
   { env, stops }: { readonly env: Readonly<NodeJS.ProcessEnv>; readonly stops: Stops },
 ): Promise<void> {
   const [program] = command;
-  // Loaded here, so that other commands start without it.
+  // Imported on demand, so that other commands start faster.
   const { Job } = await import("./process-tree.ts");
-  // A signal may have come in the last moment of the wait.
+  // A signal may have arrived just as the wait for the lock ended.
   stops.isAsked.signal.throwIfAborted();
   lock.signal.throwIfAborted();
   using job = new Job(command, { ...env, KV_LOCK_TOKEN: String(lock.token) });
   stops.pass = (signal) => job.forward(signal);
-  // The next holder may begin at any moment, so the command gets no time to end by itself.
+  // If the lock is lost, the next holder may start at once, so the command gets no grace period.
   const kill = (): void => job.kill();
   lock.signal.addEventListener("abort", kill, { once: true });
   try {
@@ -78,7 +78,7 @@ async function runWith(
 
 type Take = (client: KVStoreClient, options: ElectionOptions) => Promise<Lock>;
 
-/** Says which key holds a lock, once the wait for it has become noticeable. */
+/** Prints which key holds a lock, once the wait for it has become noticeable. */
 async function explainWait(
   session: Session,
   client: KVStoreClient,
@@ -110,7 +110,7 @@ async function takeAndRun(
   await withStops(async (stops) => {
     await session.withClient(async (client) => {
       const waited = new AbortController();
-      // Only a hint: the wait itself reports what goes wrong.
+      // This only prints a hint, so its errors are ignored. The wait reports its own errors.
       explainWait(session, client, { name, signal: waited.signal }).catch(() => undefined);
       const taking = take(client, { ttlMs, signal: stops.isAsked.signal });
       await using lock = await taking.finally(() => waited.abort());
@@ -150,9 +150,9 @@ async function showLeaders(session: Session, name: string): Promise<void> {
 }
 
 /**
- * Without `--`, `kv` takes options that are meant for the command: `kubectl delete pod a -n test`
- * would delete one elsewhere.
- * @param args as they were given
+ * Requires `--` before a command with options. Otherwise `kv` would consume them, and `kubectl
+ * delete pod a -n test` would run in the wrong namespace.
+ * @param args the unparsed arguments
  */
 export function assertSeparated(command: Command, args: readonly string[]): void {
   const [name = "", program] = command.args;

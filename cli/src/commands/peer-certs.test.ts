@@ -70,7 +70,7 @@ test("--renew replaces only the certificate, which never outlives the CA", async
   assert.partialDeepStrictEqual(contentsOf(dir), others);
 });
 
-test("wrong arguments change no file", async () => {
+test("kv peer-certs changes no file if its arguments are invalid", async () => {
   const dir = newDir();
   await run(dir, "a");
   const before = contentsOf(dir);

@@ -16,7 +16,7 @@ import { assertNamed, parseDuration } from "../settings.ts";
 const CA_DAYS = 3_650;
 const DAY_SECONDS = 86_400;
 const DEFAULT_CLUSTER = "default";
-/** The CA's common name is this and the cluster's name, so later runs don't need `--cluster`. */
+/** The CA's common name is this prefix plus the cluster name, so later runs omit `--cluster`. */
 const CA_NAME_PREFIX = "KVCluster peers of ";
 /** X.509 limits a common name to 64 characters. */
 const CLUSTER_CHARS_MAX = 64 - CA_NAME_PREFIX.length;
@@ -72,13 +72,13 @@ function checkArguments(nodes: readonly string[], { dir, cluster, renew }: Flags
   }
 }
 
-/** Fails if one of the files exists. */
+/** Writes a certificate and its key to new files. Fails if one of the files exists. */
 async function createFiles(files: Files, { cert, key }: CertificatePair): Promise<void> {
   await writeFile(files.keyFile, key, { flag: "wx", mode: 0o600, flush: true });
   await writeFile(files.certificateFile, cert, { flag: "wx", mode: 0o644, flush: true });
 }
 
-/** Atomic, because a running node may be reading the file. */
+/** Replaces a certificate file atomically, because a running node may be reading it. */
 async function replaceCertificate({ certificateFile }: Files, cert: string): Promise<void> {
   const partial = `${certificateFile}.partial`;
   await writeFile(partial, cert, { mode: 0o644, flush: true });
@@ -122,7 +122,7 @@ function expiryOf(cert: string): Date {
   return new Date(new X509Certificate(cert).validTo);
 }
 
-/** A renewed certificate keeps its key, so only one file changes under a running node. */
+/** Issues a node's certificate. A renewal keeps the private key, so only one file changes. */
 async function issue(ca: Ca, node: string, flags: Flags & { days: number }): Promise<Date> {
   const { issueCertificate, validForDays } = await import("@kvcluster/certificates");
   const files = filesOf(flags.dir, node);

@@ -26,7 +26,7 @@ function parse(text: string, what: string): Parsed {
   throw new Error(`${what} isn't a valid policies file: ${why}`);
 }
 
-/** @throws Error if the file is missing or invalid */
+/** Reads a policies file. @throws Error if the file is missing or invalid */
 export async function readPolicies(path: string): Promise<PolicyFile> {
   return parse(await readFile(path, "utf8"), path).content;
 }

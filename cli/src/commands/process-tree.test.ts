@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { until } from "../../../client/testing/http/backend.ts";
 import { listProcesses } from "./process-tree.ts";
 
-/** Starts a child, an orphan, and a child in another session. Prints their PIDs, and its own. */
+/** A script that starts a child, an orphan and a child in another session, and prints all PIDs. */
 const SCRIPT = `
   sleep 60 & child=$!
   orphan=$(sleep 60 >/dev/null & echo $!)
@@ -35,7 +35,7 @@ async function start() {
   const child = spawn(process.execPath, ["--input-type=module", "-e", supervisor], {
     env: { ...process.env, SCRIPT: SCRIPT },
     stdio: ["ignore", "pipe", "inherit"],
-    // Without a terminal, however the tests are run.
+    // Runs without a controlling terminal, even if the tests have one.
     detached: true,
   });
   const [line] = await once(createInterface(child.stdout), "line");

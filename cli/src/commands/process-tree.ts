@@ -17,11 +17,11 @@ export interface ProcessInfo {
   readonly pid: number;
   readonly parent: number;
   readonly group: number;
-  /** The foreground group of its controlling terminal; 0 or less without a terminal. */
+  /** The foreground process group of its controlling terminal; 0 or less without a terminal. */
   readonly foregroundGroup: number;
 }
 
-/** Empty if the process has ended, belongs to another user, or this isn't Linux. */
+/** Reads a file in /proc. Returns "" if the process is gone or another user's, or off Linux. */
 function readProcFile(pid: number | string, name: string): string {
   try {
     return readFileSync(`/proc/${pid}/${name}`, "latin1");
@@ -30,7 +30,7 @@ function readProcFile(pid: number | string, name: string): string {
   }
 }
 
-/** State, PID, parent, group and foreground group of each process. */
+/** Returns the state, PID, parent, group and foreground group of each process. */
 function readRows(): readonly (readonly (string | undefined)[])[] {
   if (process.platform !== "linux") {
     const columns = ["stat=", "pid=", "ppid=", "pgid=", "tpgid="].flatMap((one) => ["-o", one]);
@@ -46,7 +46,7 @@ function readRows(): readonly (readonly (string | undefined)[])[] {
   });
 }
 
-/** Leaves out zombies: in a container without an init process, nobody ever reaps them. */
+/** Lists processes except zombies, which are never reaped in a container without an init. */
 export function listProcesses(): readonly ProcessInfo[] {
   return readRows().flatMap(([state, ...numbers]) => {
     if (!state || /^[ZX]/.test(state)) return [];
@@ -55,7 +55,7 @@ export function listProcesses(): readonly ProcessInfo[] {
   });
 }
 
-/** Whether a process was started with `NAME=value` in its environment. Only Linux can tell. */
+/** Reports whether a process has `NAME=value` in its environment. Works only on Linux. */
 function hasVariable(pid: number, variable: string): boolean {
   return readProcFile(pid, "environ").split("\0").includes(variable);
 }
@@ -75,7 +75,7 @@ export class Job implements Disposable {
   readonly #id = randomUUID();
   readonly #hasGroup = (ownProcess()?.foregroundGroup ?? 0) <= 0;
   readonly #watchdog: ChildProcess | null;
-  /** The last known members. They stay members when their parents end. */
+  /** The job's last known PIDs. A process stays in the job when its parent exits. */
   #members: ReadonlySet<number> = new Set();
   #isKilled = false;
 
@@ -91,7 +91,7 @@ export class Job implements Disposable {
   forward(signal: NodeJS.Signals): void {
     const members = this.#findMembers();
     const own = ownProcess();
-    // The terminal sends these to the command too, and a second one makes many skip their cleanup.
+    // The terminal also sends these signals to the command, and a repeat may abort its cleanup.
     const isFromKeyboard = signal === "SIGINT" || signal === "SIGQUIT";
     if (isFromKeyboard && own?.group === own?.foregroundGroup) return;
     for (const pid of members) send(pid, signal);
@@ -108,7 +108,7 @@ export class Job implements Disposable {
     for (const pid of frozen) send(pid, "SIGKILL");
   }
 
-  /** Resolves when no process is left that this one may signal. Kills them after `graceMs`. */
+  /** Waits until all processes that can be signaled have exited. Kills them after `graceMs`. */
   async drain(graceMs: number): Promise<void> {
     const killsAtMs = performance.now() + graceMs;
     while (this.#findMembers().some((pid) => send(pid, 0))) {
@@ -117,7 +117,7 @@ export class Job implements Disposable {
     }
   }
 
-  /** What still runs now was left behind on purpose. */
+  /** Stops the watchdog. Processes that still run were left behind on purpose. */
   [Symbol.dispose](): void {
     this.#watchdog?.stdin?.end("\n");
   }
@@ -131,7 +131,7 @@ export class Job implements Disposable {
       hasVariable(pid, `KV_LOCK_JOB=${this.#id}`);
     const processes = listProcesses();
     const members = new Set(processes.filter(isRoot).map(({ pid }) => pid));
-    // A set's iterator also visits what is added meanwhile.
+    // Iterating over the set also visits the descendants that this loop adds.
     for (const member of members) {
       for (const { pid, parent } of processes) if (parent === member) members.add(pid);
     }
@@ -140,7 +140,7 @@ export class Job implements Disposable {
   }
 }
 
-/** Returns false if the process has ended or belongs to another user. */
+/** Sends a signal. Returns false if the process has exited or belongs to another user. */
 function send(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, signal);
@@ -150,8 +150,8 @@ function send(pid: number, signal: NodeJS.Signals | 0): boolean {
 }
 
 /**
- * Kills the command if this process is killed, because nothing would renew its lock.
- * @param target a PID, or the negative ID of a group
+ * Starts a watchdog that kills the command if `kv` is killed and so stops renewing the lock.
+ * @param target a PID, or the negative ID of a process group
  */
 function startWatchdog(target: number): ChildProcess {
   const script = 'read -r _ || kill -s KILL -- "$1"';

@@ -1,6 +1,6 @@
 /**
- * Chooses the shard that a command about members is for. Each shard has its own members and member
- * IDs, and consecutive requests may reach different shards, so no command leaves that to chance.
+ * Chooses the shard for a command about members. Each shard has its own members and member IDs, and
+ * consecutive requests may reach different shards, so every such command names its shard.
  */
 import type { KVStoreClient, MemberRef, ShardOptions } from "@kvcluster/client";
 import { NotFoundError, UsageError } from "../exit-codes.ts";
@@ -9,10 +9,10 @@ import { parseShard } from "../settings.ts";
 
 export const SHARD_OPTION = ["--shard <number>", "the shard, in a sharded store"] as const;
 
-/** A shard that is down must not delay the report on the others. */
+/** Maximum attempts per shard, so that a shard that is down doesn't delay the whole report. */
 const SHARD_ATTEMPTS_MAX = 3;
 
-/** null without `--shard`. @throws UsageError */
+/** Returns the shard that `--shard` names, or null without the flag. @throws UsageError */
 export function givenShard({ flags }: Session): ShardOptions | null {
   return flags.shard === undefined ? null : { shard: parseShard(flags.shard) };
 }
@@ -39,7 +39,7 @@ export async function shardOf(
   return { shard: found.number };
 }
 
-/** Runs a task for each shard, by number. A failure is a result too. */
+/** Runs a task for each shard in order, and returns each result or error. */
 export async function atEachShard<T>(
   session: Session,
   task: (client: KVStoreClient, options: ShardOptions) => Promise<T>,

@@ -32,7 +32,7 @@ const COPYING = '"b/" to "b0", from shard 0 to 1 (manual): copying, 1.0 KiB of 4
 const running = shardsOf({ requested: rangeOf("b/", "b0", 1), move: moveOf() });
 const arrived = shardsOf({ version: 9, ranges: [rangeOf("", "b/", 0), rangeOf("b/", null, 1)] });
 
-test("the list has units, marks a shard that is down, and escapes keys", async () => {
+test("the shard list shows units, marks a shard that is down, and escapes keys", async () => {
   const hotspots = [{ shard: 0, kind: "hot", partition: { key: "a\u009b/" } }] as const;
   const status = shardsOf({ ranges: arrived.ranges, move: moveOf(), hotspots }, 1);
   const { out } = await shards([], [status]);
@@ -55,28 +55,28 @@ test("a move draws a bar on a terminal, and erases it", async () => {
   assert.ok(err.endsWith("\r\u001b[K"));
 });
 
-test("a move outlasts a lost response and an outage", async () => {
+test("the wait for a move survives a lost response and an outage", async () => {
   const lost: Behaviour = (request) => request.socket.destroy();
   const outage = Array.from({ length: 8 }, () => lost);
   const { code, err } = await shards(MOVE, [lost, running, ...outage, arrived]);
   assert.deepEqual([code, err], [0, `${COPYING}waiting for a node to respond\n`]);
 });
 
-test("a canceled move fails with its reason, also if a part has arrived", async () => {
+test("a canceled move fails with its reason, even if some of the keys were moved", async () => {
   const lastMove = moveOf({ phase: "canceled", cancelReason: "the disk is full" });
   const ranges = [rangeOf("", "b/m", 1), rangeOf("b/m", null, 0)];
   const { code, err } = await shards(MOVE, [running, shardsOf({ lastMove, ranges })]);
   assert.deepEqual([code, err], [1, `${COPYING}kv: the move was canceled: the disk is full\n`]);
 });
 
-test("neither a late cancellation nor the old ranges of a lost shard fail a move", async () => {
+test("a move doesn't fail because of a cancellation that came too late, or an unavailable shard's old ranges", async () => {
   const late = shardsOf({ move: moveOf({ phase: "switching" }) });
   const { code, err } = await shards(MOVE, [running, late, shardsOf({}, 0), arrived]);
   assert.equal(code, 0, err);
   assert.match(err, /waiting for shard 0, which is unavailable/);
 });
 
-test("the wait ends at --timeout, and at a final error", async () => {
+test("the wait for a move ends at --timeout, or at an error that can't be retried", async () => {
   const late = await shards([...MOVE, "--timeout", "1s"], [running]);
   assert.equal(late.code, exitCodes.outcomeUnknown, late.err);
   const forbidden = reject("FORBIDDEN", { status: 403, retryable: false });

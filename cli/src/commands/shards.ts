@@ -87,7 +87,7 @@ export async function cancel(session: Session): Promise<void> {
   await session.print(status, move === null ? "no move is running now" : describeMove(move));
 }
 
-/** Bounds in hexadecimal, which sorts like the bytes. */
+/** The bounds of a key range in hexadecimal, which sorts like the bytes. */
 interface Span {
   readonly start: string;
   readonly end: string;
@@ -101,7 +101,7 @@ function spanOf({ start, end }: KeyBounds): Span {
   return { start: hex(start), end: end === null ? AFTER_ALL : hex(end) };
 }
 
-/** The ranges decide, because the balancer may have replaced `lastMove` since the last poll. */
+/** Derives a move's outcome from the ranges, as the balancer may have replaced `lastMove`. */
 function outcomeOf(status: ShardsResponse, goal: MoveRequest): "running" | "arrived" | "canceled" {
   const prefix = Buffer.from(goal.prefix);
   const [start, end] = [prefix.toString("hex"), Buffer.from(prefixEnd(prefix)).toString("hex")];
@@ -117,7 +117,7 @@ function outcomeOf(status: ShardsResponse, goal: MoveRequest): "running" | "arri
   return ranges.some((one) => one.shard !== goal.shard) ? "canceled" : "running";
 }
 
-/** Follows one request to its end. The store drives the move, so any node can report on it. */
+/** Waits for a requested move to end. The store drives the move, so any node can report it. */
 class MoveWaiter {
   readonly #session: Session;
   readonly #goal: MoveRequest;
@@ -135,11 +135,11 @@ class MoveWaiter {
     this.#endsAtMs = performance.now() + limitMs;
   }
 
-  /** @throws Error if the move was canceled */
+  /** Requests the move and waits until it ends. @throws Error if the move was canceled */
   async run({ admin }: KVStoreClient): Promise<void> {
     const request = (): Promise<ShardsResponse> => admin.moveRange(this.#goal);
     let status = await request().catch((error: unknown) => {
-      // Asking for the same move again changes nothing.
+      // Requesting the same move again has no effect.
       if (error instanceof UnknownOutcomeError) return this.#poll(request);
       throw error;
     });

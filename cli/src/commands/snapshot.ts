@@ -1,4 +1,4 @@
-/** `kv snapshot`: backups, from the cluster to a file and back. */
+/** `kv snapshot`: saves a backup of the cluster to a file, and restores from one. */
 import { type ChildProcess, execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { createWriteStream } from "node:fs";
@@ -20,7 +20,7 @@ interface SaveFlags {
   readonly stale?: boolean;
 }
 
-/** Written beside, made durable, then renamed: a file of that name is always a whole backup. */
+/** Saves a backup to a temporary file, syncs it and renames it, so it's never left partial. */
 export async function saveSnapshot(
   session: Session,
   [path = ""]: readonly string[],
@@ -35,7 +35,7 @@ export async function saveSnapshot(
     });
     return;
   }
-  // A name of its own, because another save to the same path may be running.
+  // The temporary name is random, because another save to the same path may be running.
   const partial = `${path}.partial-${randomBytes(6).toString("hex")}`;
   const file = { flags: "wx", mode: 0o600, flush: true };
   const { snapshot, size } = await session
@@ -91,7 +91,7 @@ async function useTool(...asked: Parameters<typeof runSnapshotTool>): Promise<vo
   await session.printFields(fieldsOf(document));
 }
 
-/** The rows of a document. Nested fields get dotted names. */
+/** Flattens a JSON document into table rows. Nested fields get dotted names. */
 function fieldsOf(document: unknown, prefix = ""): readonly (readonly string[])[] {
   return Object.entries(Object(document)).flatMap(([name, value]) => {
     if (Array.isArray(value)) return [[prefix + name, value.join(", ")]];
@@ -106,13 +106,13 @@ interface SalvageFlags extends SourceFlags {
   readonly skipArchive?: boolean;
 }
 
-/** A directory of the local cluster is compared with that cluster's archive. */
+/** Returns the flags that compare a local cluster's data directory with its archive. */
 async function archiveFlags(
   session: Session,
   directory: string,
   flags: SalvageFlags,
 ): Promise<readonly string[]> {
-  // Loaded here, so that other commands start without the schemas.
+  // Imported on demand, so that other commands start without loading the schemas.
   const { localRecord, readerFlags } = await import("../backup/source.ts");
   const { env } = session.streams;
   if (flags.skipArchive === true && flags.archive === undefined) return ["--skip-archive"];

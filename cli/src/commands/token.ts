@@ -1,4 +1,4 @@
-/** `kv token`: a token from the cluster's secret. */
+/** `kv token`: signs a token with the cluster's secret. */
 import type { Grant, Verb } from "@kvcluster/protocol";
 import type { Command } from "commander";
 import { UsageError } from "../exit-codes.ts";
@@ -6,7 +6,7 @@ import { actionOf, type Session } from "../session.ts";
 import { assertNamed, parseDuration } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
 
-/** As in the protocol, whose schemas take longer to load than this command takes to run. */
+/** A copy of the protocol's verbs, because loading its schemas would slow down this command. */
 const verbs: readonly Verb[] = ["read", "write", "admin"];
 
 interface TokenFlags {
@@ -18,7 +18,7 @@ interface TokenFlags {
   readonly audience?: string;
 }
 
-/** The grants that `--prefix` and `--verbs` describe. @throws UsageError */
+/** Returns the grants that `--prefix` and `--verbs` describe. @throws UsageError */
 export function grantsOf(
   flags: Pick<TokenFlags, "prefix" | "verbs">,
   currentPrefix: string,

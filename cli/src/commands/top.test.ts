@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { startBackend } from "../../../client/testing/http/backend.ts";
 import { kv } from "../../testing/cli.ts";
 
-test("kv top shows the members, and what is written between two looks", async () => {
+test("kv top shows the members, and the write rate between two refreshes", async () => {
   const node = await startBackend("a");
   let revision = 0;
   const member = { incarnation: "0".repeat(32), role: "voter", peerAddress: "h:1" };

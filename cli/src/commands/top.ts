@@ -20,17 +20,17 @@ export interface Sample {
 
 const CLEAR = "\u001b[H\u001b[J";
 
-/** Each write makes one revision. Pure. */
+/** Computes the writes per second between two samples. Each write adds one revision. Pure. */
 export function rateOf(before: Sample | null, now: Sample): string {
   if (before === null || now.atMs <= before.atMs) return "-";
-  // A shard's revisions have gaps, so its log entries count instead.
+  // A shard's revisions have gaps, so its writes are counted by log entries instead.
   const counter = now.cluster.shard === undefined ? "revision" : "commitIndex";
   const writes = now.cluster.node[counter] - before.cluster.node[counter];
-  // Behind a balancer, the next response may come from a node that is a moment behind.
+  // Clamps at 0, because behind a load balancer the later sample may be from a lagging node.
   return String(Math.max(0, Math.round((writes * 1_000) / (now.atMs - before.atMs))));
 }
 
-async function ask(session: Session, at: ShardOptions): Promise<Sample> {
+async function takeSample(session: Session, at: ShardOptions): Promise<Sample> {
   return await session.withClient(async (client) => {
     const startedMs = performance.now();
     const cluster = await client.cluster(at);
@@ -85,7 +85,7 @@ async function top(session: Session, _words: readonly string[], flags: TopFlags)
   await withStops(async ({ isAsked: { signal } }) => {
     let before: Sample | null = null;
     for (let round = 1; !signal.aborted; round += 1) {
-      const now = await ask(session, at);
+      const now = await takeSample(session, at);
       await print(session, before, now);
       if (round >= rounds) return;
       before = now;

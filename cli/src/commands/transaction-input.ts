@@ -1,4 +1,4 @@
-/** The transaction of `kv txn`, from words or from JSON. Pure. */
+/** Parses the transaction of `kv txn` from arguments or JSON. Pure. */
 
 import type { Transaction, TransactionCondition, TransactionOperation } from "@kvcluster/client";
 import { textOf } from "@kvcluster/client/internal";
@@ -10,7 +10,7 @@ const GRAMMAR =
   "want: if (absent KEY | exists KEY | revision KEY = N | value KEY = TEXT) … " +
   "do (put KEY VALUE | get KEY | delete KEY) … else …";
 
-/** Words that are taken one after the other, so a key may have the name of a verb. */
+/** Reads arguments one by one, so that a key may have the same name as a keyword. */
 class Words {
   readonly #words: readonly string[];
   readonly #prefix: string;
@@ -36,7 +36,7 @@ class Words {
     return this.#prefix + this.take();
   }
 
-  /** Takes the word if it comes next. */
+  /** Consumes the given word if it comes next, and reports whether it did. */
   skip(word: string): boolean {
     if (this.next !== word) return false;
     this.#at += 1;
@@ -94,8 +94,8 @@ function takeOperations(words: Words): readonly TransactionOperation[] {
 }
 
 /**
- * `if absent lock do put lock me else get lock`.
- * @param prefix of all keys
+ * Parses arguments such as `if absent lock do put lock me else get lock`.
+ * @param prefix prepended to all keys
  */
 export function parseTransactionWords(list: readonly string[], prefix = ""): Transaction {
   const words = new Words(list, prefix);
@@ -110,7 +110,7 @@ export function parseTransactionWords(list: readonly string[], prefix = ""): Tra
   return { if: conditions, do: operations, else: otherwise };
 }
 
-/** What the client's `txn` takes, with text for keys and values. It checks every field itself. */
+/** Parses JSON in the form that the client's `txn` takes and validates, with text for bytes. */
 export function parseTransactionJson(bytes: Uint8Array): Transaction {
   try {
     return JSON.parse(textOf(bytes) ?? "");

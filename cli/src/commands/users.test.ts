@@ -8,7 +8,7 @@ import { readPolicies } from "./policies-file.ts";
 
 const directory = makeDirectory();
 
-test("a rotation keeps the newer hash, and edits keep the file's comments and mode", async () => {
+test("a password rotation keeps the newer hash, and edits keep the file's comments and mode", async () => {
   const file = join(directory, "policies.yaml");
   writeFileSync(file, "# Ours\npolicies: []\n", { mode: 0o640 });
   const { mode } = statSync(file);
@@ -31,7 +31,7 @@ test("a rotation keeps the newer hash, and edits keep the file's comments and mo
   assert.equal(statSync(file).mode, mode);
 });
 
-test("a file that is invalid or locked isn't changed", async () => {
+test("a policies file that is invalid or locked isn't changed", async () => {
   const file = join(directory, "other.yaml");
   writeFileSync(file, "name: node-1\n");
   assert.match((await kv(["users", "add", "a", "--file", file])).err, /isn't a valid policies/);

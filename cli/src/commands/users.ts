@@ -30,9 +30,9 @@ interface Flags {
 
 type Words = readonly string[];
 
-/** Nodes check the file every 2 s, and read it again after 100 ms. */
+/** Time for nodes to reload the file: they check it every 2 s, and reread it after 100 ms. */
 const RELOAD_MS = 2500;
-/** One line of at least 8 characters (NIST SP 800-63B) that fits in a login request. */
+/** A valid password: one line of at least 8 characters (NIST SP 800-63B) that fits a login. */
 const CHOSEN_FORM = /^.{8,256}$/u;
 
 export async function add(session: Session, words: Words, flags: Flags): Promise<void> {
@@ -107,7 +107,7 @@ export async function list(session: Session, _words: Words, flags: Flags): Promi
   ]);
 }
 
-/** With the local cluster, the next command of a script already sees the change. */
+/** Edits the policies file. For the local cluster, it also waits until the nodes reload it. */
 async function edit(
   session: Session,
   flags: Flags,
@@ -121,7 +121,7 @@ function pathOf({ flags, streams: { env } }: Session, { file }: Flags): string {
   assertNamed("--file", file);
   if (file !== undefined) return file;
   const local = join(dataDir(env), "policies.yaml");
-  // A user who is working with another cluster must not believe that it has changed.
+  // A user who works with another cluster must not be led to believe that the edit changed it.
   const isMeant = env["KV_DATA"] !== undefined || currentContext(flags, env) === LOCAL_CONTEXT;
   if (isMeant && existsSync(local)) return local;
   throw new UsageError("no local cluster is selected: name the nodes' policies file with --file");
@@ -147,7 +147,7 @@ function wantedGrants(session: Session, flags: Flags): readonly Grant[] {
   return [];
 }
 
-/** The password is null if the user chose it. */
+/** Generates or reads a password, and hashes it. The result has it only if it was generated. */
 async function newPassword(
   session: Session,
   flags: Flags,

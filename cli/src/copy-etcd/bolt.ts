@@ -20,13 +20,13 @@ const BRANCH = 1;
 const LEAF = 2;
 const DEPTH_MAX = 32;
 const PAGE_BYTES_MIN = 512;
-/** A leaf has a few values, each at most as large as a request. */
+/** Maximum size of a page. A leaf holds a few values, each at most as large as a request. */
 const PAGE_BYTES_MAX = 512 * 1024 * 1024;
 
 export interface BoltRow {
   readonly key: Buffer;
   readonly value: Buffer;
-  /** Of the value in the file. */
+  /** The position of the value in the file. */
   readonly offset: number;
 }
 
@@ -45,7 +45,7 @@ function isMeta(meta: Buffer): boolean {
   return isKnown && sum === meta.readBigUInt64LE(META_BYTES - 8);
 }
 
-/** All methods throw an Error if the file is malformed. */
+/** Reads a bbolt file. All methods throw an Error if the file is malformed. */
 export class BoltFile {
   readonly #descriptor: number;
   readonly #size: number;
@@ -70,7 +70,7 @@ export class BoltFile {
     return bytes;
   }
 
-  /** The rows of a top-level bucket, in key order. */
+  /** Yields the rows of a top-level bucket, in key order. */
   *rows(name: string): Generator<BoltRow, void, void> {
     const seen = new Set<number>();
     const bucket = [...this.#walk(this.#page(this.#root), seen, 0)].find(

@@ -32,7 +32,7 @@ interface CopyFlags {
   readonly toUserFile?: string;
 }
 
-/** @throws UsageError */
+/** Parses a list of endpoint URLs. @throws UsageError */
 function parseUrls(text: string, name: string): readonly string[] {
   const urls = text.split(",").map((one) => one.trim());
   for (const url of urls) {
@@ -55,7 +55,7 @@ async function readTls(flags: CopyFlags): Promise<TlsSettings> {
   return Object.fromEntries((await Promise.all(read)).flat());
 }
 
-/** `NAME:PASSWORD`, in a file: arguments are visible to every user of the machine. */
+/** Reads `NAME:PASSWORD` from a file, because arguments are visible to all local users. */
 async function readUser(path: string): Promise<{ name: string; password: string }> {
   const text = (await readFile(path, "utf8")).trimEnd();
   const colon = text.indexOf(":");
@@ -144,7 +144,7 @@ async function abandon({ session, target }: Run): Promise<void> {
   await session.print(document, `The target accepts clients now, with ${state}`);
 }
 
-/** Why the copy can't keep revisions, or null if it can. @throws Error if it can't merge either */
+/** Returns why the copy can't keep revisions, or null. @throws Error if it can't merge either */
 async function findReasonToMerge({ source, target, flags }: Run): Promise<string | null> {
   const id = await source.identify();
   try {
@@ -182,7 +182,7 @@ async function openCopy(run: Run): Promise<Copy> {
   if (flags.keepRevisions === true) throw new Error(`revisions can't be kept: ${reason}`);
   await note(session, `Keys get new revisions, in their order of creation, because ${reason}.`);
   const merge = new Merge({ ...options, deletes: flags.deleteOthers === true });
-  // The two addresses are easily swapped.
+  // An empty source may mean swapped addresses, and the merge would delete all target keys.
   if (flags.deleteOthers === true) await merge.assertSourceHasKeys();
   return merge;
 }
@@ -212,7 +212,7 @@ async function followUntilSignal(copy: Copy, run: Run): Promise<void> {
   while (!finish.signal.aborted) {
     const compared = await copy.synchronize();
     if (finish.signal.aborted) break;
-    // The first signal from now on begins the last comparison, and the next one ends that, too.
+    // From now on, the first signal starts the final comparison, and a second one aborts it.
     stops.pass = () => (finish.signal.aborted ? abort() : finish.abort());
     await note(session, `${describe(compared)}. ${FINISHING}`);
     if (compared.additional > 0) await note(session, `But ${describeOthers(compared)}`);
@@ -245,7 +245,7 @@ function countKeys(session: Session): () => Promise<void> {
   return () => progress.add(1, null);
 }
 
-/** On a terminal, one line shows how far the copy is. */
+/** Shows the copy's progress in one line, if the output is a terminal. */
 async function showLine({ streams }: Session, text: string): Promise<void> {
   if (streams.stderr.isTTY === true) await write(streams.stderr, `\r\u001b[K${text}`);
 }

@@ -1,11 +1,11 @@
 /** What the two kinds of copy have in common: an import (import.ts) and a merge (merge.ts). */
 
-/** The outcome of a comparison. */
+/** The result of comparing the source store with the target store. */
 export interface Compared {
-  /** Of the source. */
+  /** The source's revision at which the stores were compared. */
   readonly revision: bigint;
   readonly keys: number;
-  /** Puts and deletes of this run. */
+  /** The number of puts and deletes that this run has made. */
   readonly changed: number;
   /** The number of keys that only the target has, and the first one. */
   readonly additional: number;
@@ -19,9 +19,9 @@ export interface Copy {
   synchronize(): Promise<Compared>;
   /** Replays changes until the signal fires, or until another `synchronize` is needed. */
   follow(signal: AbortSignal): Promise<void>;
-  /** Synchronizes a last time, and hands the target over to its clients. */
+  /** Synchronizes one last time, and hands the target over to its clients. */
   finish(): Promise<Compared>;
 }
 
-/** How often a copy starts another round because the source has compacted what it was reading. */
+/** Maximum number of times that a copy restarts because the source compacted its history. */
 export const ROUNDS_MAX = 64;

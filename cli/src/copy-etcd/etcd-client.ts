@@ -33,7 +33,7 @@ const CONCURRENT_CALLS_MAX = 32;
 const WATCH_METHOD = "etcdserverpb.Watch/Watch";
 
 const channelOptions: ClientOptions = {
-  // Fits the largest value that a KVCluster accepts.
+  // The message limit fits the largest value that a KVCluster accepts.
   "grpc.max_receive_message_length": 72 * 1024 * 1024,
   "grpc-node.flow_control_window": 4 * 1024 * 1024,
   // Without pings, an idle watch wouldn't notice a network partition. etcd allows one every 5 s.
@@ -49,14 +49,14 @@ const channelOptions: ClientOptions = {
   "grpc.enable_channelz": 0,
 };
 
-/** Statuses of a broken connection, or of a server that gave up. */
+/** The gRPC statuses that mean a broken connection, or a server that gave up. */
 const TRANSIENT: ReadonlySet<status> = new Set([
   status.CANCELLED,
   status.UNKNOWN,
   status.DEADLINE_EXCEEDED,
   status.UNAVAILABLE,
 ]);
-/** How grpc-js reports, with the status INTERNAL, that a stream was reset. */
+/** Matches the INTERNAL errors with which grpc-js reports that a stream was reset. */
 const STREAM_RESET = /RST_STREAM|Write error/;
 /** etcd's tokens expire after 5 minutes without a call, and when users or roles change. */
 const TOKEN_EXPIRED = /invalid auth token|revision of auth store is old|user name is empty/;
@@ -91,17 +91,17 @@ export class EtcdError extends Error {
     return this.message.includes("too many requests");
   }
 
-  /** The response would be too long: ask for less. */
+  /** Whether the response would be too large, so that the caller should request less. */
   get isTooLong(): boolean {
     return this.status === status.RESOURCE_EXHAUSTED && !this.isOverloaded;
   }
 }
 
 export interface EtcdClientOptions {
-  /** URLs, tried in order. */
+  /** The URLs of the endpoints, which are tried in order. */
   readonly endpoints: readonly string[];
   readonly tls: TlsSettings;
-  /** Sent with each call. */
+  /** Returns the token that is sent with each call. */
   readonly getToken?: () => Promise<string | null>;
   /** An etcd user to authenticate as, instead of a token. */
   readonly user?: { readonly name: string; readonly password: string };
@@ -143,7 +143,7 @@ function fromGrpc(error: unknown): unknown {
   return new EtcdError(isReset ? status.UNAVAILABLE : code, message, { cause: error });
 }
 
-/** Whether a retry may succeed. */
+/** Reports whether a retry may succeed after this error. */
 function isTransient(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return true;
   // During a key rotation, a retry is encrypted with the new key.
@@ -185,7 +185,7 @@ class Connection {
     }, CONNECT_MS_MAX).unref();
   }
 
-  /** Sends no deadline, so that the server applies its own, which is shorter. */
+  /** Makes a unary call. It sends no deadline, so the server applies its own, shorter one. */
   call<Request, Response>(
     method: string,
     [requests, responses]: Codecs<Request, Response>,
@@ -316,10 +316,10 @@ export class EtcdClient {
     const failovers = this.#failovers;
     try {
       const metadata = await this.#authenticate();
-      // A member that is cut off then ends the watch instead of staying silent.
+      // With this header, a member that has lost its leader ends the watch instead of stalling.
       metadata.set("hasleader", "true");
       for await (const response of this.#connect().watch(request, metadata, options)) {
-        // The next connection authenticates again.
+        // Ends the watch if its token has expired. The next connection authenticates again.
         if (response.canceled && TOKEN_EXPIRED.test(response.cancelReason)) break;
         yield response;
       }
@@ -335,12 +335,12 @@ export class EtcdClient {
     this.#failOver(this.#failovers);
   }
 
-  /** Returns the metadata of a call. */
+  /** Returns the gRPC metadata that authenticates a call. */
   async #authenticate(): Promise<Metadata> {
     const token = await this.#getToken();
     const metadata = new Metadata();
     if (token === null) return metadata;
-    // grpc-js would quote the token in its error.
+    // Validates the token here, because grpc-js would quote an invalid one in its error.
     if (!/^[ -~]*$/.test(token)) {
       throw new EtcdError(status.UNAUTHENTICATED, "the token contains invalid characters");
     }
@@ -373,7 +373,7 @@ export class EtcdClient {
     return endpoints[this.#failovers % endpoints.length] ?? "";
   }
 
-  /** @param failovers As of the failed call's start. Another call may have failed over since. */
+  /** Moves to the next endpoint, unless another call did. @param failovers count at the start */
   #failOver(failovers: number): void {
     if (failovers !== this.#failovers) return;
     this.#failovers += 1;

@@ -25,7 +25,7 @@ function describe({ key, original, copy }: Pair): string {
   return `${hasSameContent(original, copy) ? "same" : "different"} ${key}`;
 }
 
-test("keys are created again from the first one that is missing, tied or out of order", () => {
+test("a merge recreates keys from the first one that is missing, tied or out of creation order", () => {
   const count = (...copies: (bigint | null)[]): number =>
     countInOrder([2n, 3n, 3n, 4n].map((original, at) => ({ original, copy: copies[at] ?? null })));
   assert.equal(count(10n, 12n, 11n, 13n), 4);
@@ -50,7 +50,7 @@ test("stores are compared key by key: names, values and leases", async () => {
   assert.deepEqual(found, [...expected, "additional g"]);
 });
 
-test("a prefix is a range up to the next key that doesn't have it", () => {
+test("a prefix is converted to a range that ends at the first key without the prefix", () => {
   const rows = [
     ["app/", "app0"],
     ["a\xff", "b"],

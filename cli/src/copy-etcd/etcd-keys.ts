@@ -1,4 +1,4 @@
-/** Keys of a store with etcd's API: read in pages, compared and written. */
+/** Reads, compares and writes the keys of a store that has etcd's API. */
 import {
   type KeyValue,
   RangeRequest_SortOrder as Order,
@@ -14,25 +14,25 @@ import { type EtcdClient, EtcdError } from "./etcd-client.ts";
 
 /** Target size of a page. The number of keys is estimated from the previous page. */
 const PAGE_BYTES = 1024 * 1024;
-/** The next keys may have the longest values, and etcd has a whole page in memory. */
+/** Maximum keys per page. Values may suddenly get large, and etcd holds a page in memory. */
 const PAGE_KEYS_MAX = 500;
 const KEY_OVERHEAD_BYTES = 48;
 const FIRST_PAGE_KEYS = 16;
-/** etcd's own limits of a transaction, by default. */
+/** etcd's default limits for a transaction. */
 const TRANSACTION_OPERATIONS_MAX = 128;
 const TRANSACTION_BYTES_MAX = 1024 * 1024;
-/** A transaction can lose a lease each time. */
+/** Maximum attempts of a transaction. Each attempt can find that another lease has ended. */
 const LEASE_TRIES_MAX = 16;
 
 const nothing = new Uint8Array(0);
 
-/** `start` ≤ key < `end`, which is one zero byte for "to the last key". */
+/** The keys with `start` ≤ key < `end`. An `end` of one zero byte means no upper bound. */
 export interface Range {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
 }
 
-/** Keys with a prefix; every key for an empty one. */
+/** Returns the range of the keys with a prefix. The empty prefix gives all keys. */
 export function rangeOfPrefix(prefix: Uint8Array): Range {
   const end = Buffer.from(prefix);
   for (let at = end.length - 1; at >= 0; at -= 1) {
@@ -89,7 +89,7 @@ export async function spansPartitions(client: EtcdClient, range: Range): Promise
   }
 }
 
-/** @param revision 0: the newest */
+/** Reads one key. @param revision 0 for the newest */
 export function readKey(
   client: EtcdClient,
   key: Uint8Array,
@@ -103,17 +103,17 @@ export function isInRange(key: Uint8Array, { start, end }: Range): boolean {
   return Buffer.compare(key, start) >= 0 && (isOpen || Buffer.compare(key, end) < 0);
 }
 
-/** A key as a string that sorts like its bytes. */
+/** Returns a key as a string that sorts like its bytes. */
 export function nameOf({ key }: Pick<KeyValue, "key">): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }
 
-/** A deleted key, as in etcd's events. */
+/** Returns the record of a deleted key, in the form that etcd's events have. */
 export function deletionOf(key: Uint8Array): KeyValue {
   return { key, value: nothing, createRevision: 0n, modRevision: 0n, version: 0n, lease: 0n };
 }
 
-/** About the size of these keys in a message. */
+/** Estimates the size of these keys and values in a message. */
 export function bytesOf(kvs: readonly KeyValue[]): number {
   return kvs.reduce(
     (sum, { key, value }) => sum + KEY_OVERHEAD_BYTES + key.length + value.length,
@@ -121,7 +121,7 @@ export function bytesOf(kvs: readonly KeyValue[]): number {
   );
 }
 
-/** @param revision 0: whatever is newest when a page is read */
+/** Yields a range's keys. @param revision 0 reads each page at the newest revision */
 export async function* readKeys(
   client: EtcdClient,
   range: Range,
@@ -147,7 +147,7 @@ export async function* readKeys(
   }
 }
 
-/** What must be done to one key. */
+/** A put or a delete of one key in the target. */
 export type Write =
   | {
       readonly type: "put";
@@ -164,18 +164,18 @@ export interface Pair {
   readonly copy: KeyValue | null;
 }
 
-/** Compares values and leases. */
+/** Reports whether two keys have the same value and lease. */
 export function hasSameContent(one: KeyValue, other: KeyValue): boolean {
   return one.lease === other.lease && Buffer.compare(one.value, other.value) === 0;
 }
 
-/** Also compares revisions and versions. */
+/** Reports whether two keys have the same value, lease, revisions and version. */
 export function isIdentical(one: KeyValue, other: KeyValue): boolean {
   const fields = ["createRevision", "modRevision", "version"] as const;
   return fields.every((field) => one[field] === other[field]) && hasSameContent(one, other);
 }
 
-/** Joins two lists that are in key order. */
+/** Pairs up the equal keys of two lists that are in key order. */
 export async function* pairKeys(
   source: AsyncIterator<KeyValue, void>,
   target: AsyncIterator<KeyValue, void>,
@@ -193,7 +193,7 @@ export async function* pairKeys(
   }
 }
 
-/** Which of them comes first: below 0 for ours, above for theirs. */
+/** Compares two lists' next keys: negative if `ours` comes first, positive if `theirs` does. */
 function orderOf(
   ours: IteratorResult<KeyValue, void>,
   theirs: IteratorResult<KeyValue, void>,
@@ -242,16 +242,16 @@ function explain(error: unknown, writes: readonly Write[]): unknown {
 export class Writer {
   readonly #client: EtcdClient;
   readonly #copyLease: (id: bigint) => Promise<boolean>;
-  /** By key: a transaction can't write a key twice. */
+  /** The pending writes, by key, because a transaction can't write a key twice. */
   #waiting = new Map<string, Write>();
   #bytes = 0;
-  /** The `createdAt` of the waiting creations. */
+  /** The create revision in the source of the pending writes that create keys. */
   #createdAt: bigint | null = null;
   readonly #isSharded: boolean;
-  /** The highest revision that it has written. */
+  /** The highest revision that this writer has written. */
   #revision = 0n;
 
-  /** @param copyLease called if the target lacks a lease; false: it has ended in the source, too */
+  /** @param copyLease copies a lease that the target lacks; false if it has ended in the source */
   constructor(client: EtcdClient, copyLease: (id: bigint) => Promise<boolean>, isSharded: boolean) {
     this.#isSharded = isSharded;
     this.#client = client;
@@ -295,14 +295,14 @@ export class Writer {
     }
   }
 
-  /** etcd's API has no `atomic=false`, and doesn't show where partitions end. */
+  /** Splits writes in half, because etcd's API has no `atomic=false` and hides partitions. */
   async #commitHalves(writes: readonly Write[]): Promise<void> {
     const sorted = writes.toSorted((one, other) => Buffer.compare(keyOf(one), keyOf(other)));
     await this.#commit(sorted.splice(0, sorted.length >> 1));
     await this.#commit(sorted);
   }
 
-  /** A later write on another shard could get a lower revision, but not one that was read there. */
+  /** Reads the last written revision on a new key's shard, so the key gets a higher one. */
   async #keepOrder(writes: readonly Write[]): Promise<void> {
     const creation = writes.find((write) => write.type === "put" && write.createdAt !== null);
     if (creation === undefined) return;
@@ -311,7 +311,7 @@ export class Writer {
     });
   }
 
-  /** A lease can end while its keys wait here, and then they are gone as well. */
+  /** Replaces the puts whose leases have ended in the meantime with deletes. */
   async #withoutEnded(writes: readonly Write[]): Promise<readonly Write[]> {
     const checked: Write[] = [];
     for (const write of writes) {
@@ -322,7 +322,7 @@ export class Writer {
     return checked;
   }
 
-  /** A creation also must not replace the waiting delete of its key. */
+  /** Whether a write can join the pending ones. A creation can't replace its key's delete. */
   #canJoin(write: Write): boolean {
     if (write.type === "delete" || write.createdAt === null) return true;
     const isSameRevision = this.#createdAt === null || this.#createdAt === write.createdAt;

@@ -1,6 +1,6 @@
 /**
  * Imports a source into a new KVCluster under the source's own revisions (docs/adr/0011-import.md).
- * The target stores the progress, so another run continues where this one was interrupted.
+ * The target stores the progress, so an interrupted import can be resumed.
  */
 import { randomUUID } from "node:crypto";
 import type { KeyValue } from "@kvcluster/protocol/etcd";
@@ -12,13 +12,13 @@ import { bytesOf, deletionOf, isIdentical, nameOf, pairKeys, readKeys } from "./
 import { listLeases } from "./live-source.ts";
 import { type Changes, HistoryGapError, isHistoryGap, type Source } from "./source.ts";
 
-/** Limits of one step, which is one log entry. A larger value gets a step of its own. */
+/** Limits of one import step, which is one log entry. A larger value gets its own step. */
 const STEP_ITEMS_MAX = 2048;
 const STEP_BYTES_MAX = 512 * 1024;
 /** After this many rounds, the import gives up the history to get ahead of the compactions. */
 const ROUNDS_WITH_HISTORY = 3;
 
-/** @throws EtcdError UNIMPLEMENTED if the target is an etcd */
+/** Reads the import's progress from the target. @throws EtcdError UNIMPLEMENTED for an etcd */
 export function readProgress(target: EtcdClient): Promise<ImportProgress> {
   return target.call("kvclusterpb.Import/Progress", [Empty, ImportProgress], {});
 }
@@ -58,7 +58,7 @@ export class Import implements Copy {
   readonly #options: ImportOptions;
   readonly #apply: ReturnType<typeof createStepper>;
   #revision: bigint;
-  /** How many changes of `#revision` the target has; null: all. */
+  /** How many changes of `#revision` the target has, or null if it has all of them. */
   #partial: number | null;
   #isLoading: boolean;
   #keys = 0;
@@ -98,7 +98,7 @@ export class Import implements Copy {
 
   async follow(signal: AbortSignal): Promise<void> {
     try {
-      // In case the source is lost and the import is abandoned.
+      // Copies the leases now, in case the source is lost and the import is abandoned.
       await this.#copyLeases();
       for await (const changes of this.#changes(signal)) await this.#replay(changes);
     } catch (error) {
@@ -109,7 +109,7 @@ export class Import implements Copy {
   finish(): Promise<Compared> {
     return this.#afterCatchingUp(async () => {
       await this.#verify();
-      // Leases may have expired meanwhile. The target checks that each change continues its key.
+      // Catches up again, as leases may have expired. The target validates each change itself.
       const verified = this.#revision;
       await this.#drain();
       const put = this.#lastPut;
@@ -137,10 +137,10 @@ export class Import implements Copy {
     );
   }
 
-  /** Loaded keys stay, so each round has less to write. */
+  /** Skips history that the source has compacted. Loaded keys stay, so each round is shorter. */
   async #skipGap(gap: unknown, round: number): Promise<void> {
     const newest = await this.#newestRevision();
-    // After a failed comparison, the history may still be there.
+    // If only a comparison has failed, the history may still exist, so nothing is skipped.
     if (!(gap instanceof HistoryGapError || this.#isLoading)) return;
     const { source } = this.#options;
     const oldest = gap instanceof HistoryGapError ? gap.revision : await source.oldestRevision();
@@ -179,7 +179,7 @@ export class Import implements Copy {
     }
   }
 
-  /** What the target lacks at its revision. Also counts the keys. */
+  /** Yields the changes that the target lacks at its revision, and counts the keys. */
   async *#differences(): AsyncGenerator<KeyValue, void, void> {
     const { source, target, onKey } = this.#options;
     const pairs = pairKeys(source.keys(this.#revision), readKeys(target, source.range, 0n));
@@ -206,7 +206,7 @@ export class Import implements Copy {
   }
 
   async #replay({ revisions, upTo }: Changes): Promise<void> {
-    // etcd lets some transactions change a key twice. Our history has one version per revision.
+    // etcd lets some transactions change a key twice, but KVCluster keeps one version per revision.
     const twice = revisions.findLast((kvs) => new Set(kvs.map(nameOf)).size < kvs.length)?.[0];
     if (twice && twice.modRevision > this.#revision) throw new HistoryGapError(twice.modRevision);
     const missing = revisions.flatMap((kvs) =>

@@ -1,6 +1,6 @@
 /**
- * Leases of one store in another, with the same IDs, so that their owners can go on renewing them
- * there. Until then, this renews the copies for as long as the originals exist.
+ * Copies leases to another store with the same IDs, so that their owners can keep renewing them
+ * there. Until the owners switch over, the copies are renewed for as long as the originals exist.
  */
 import {
   LeaseGrantRequest,
@@ -14,14 +14,14 @@ import {
 } from "@kvcluster/protocol/etcd";
 import { type EtcdClient, EtcdError, mapCalls } from "./etcd-client.ts";
 
-/** A copy is renewed after this share of its TTL. */
+/** The fraction of its TTL after which a copied lease is renewed. */
 const RENEWED_AFTER = 1 / 3;
 
 interface Copy {
   readonly ttlSeconds: bigint;
   renewAtMs: number;
-  /** It was renewed, and its original may have ended meanwhile. */
-  isUnsure: boolean;
+  /** Whether the copy was renewed since the last check that the original lease exists. */
+  needsCheck: boolean;
 }
 
 export class LeaseCopies {
@@ -35,34 +35,34 @@ export class LeaseCopies {
     this.#target = target;
   }
 
-  /** How often the target didn't have a lease of the source: keys that it had are gone. */
+  /** How often the target lacked one of the source's leases, and so may have lost keys. */
   get gaps(): number {
     return this.#gaps;
   }
 
-  /** @returns whether the lease still exists; if not, its keys are gone, too */
+  /** Copies a lease. @returns false if it has ended in the source, which deletes its keys */
   async copy(id: bigint, nowMs: number): Promise<boolean> {
     if (this.#copies.has(id)) return true;
     const ttlSeconds = await this.#originalTtl(id);
     if (ttlSeconds === null) return false;
-    // One from an earlier run may be about to end.
+    // Renews the copy at once, because one from an earlier run may be about to expire.
     if (!(await this.#keepAlive(id))) {
       this.#gaps += 1;
       await this.#grant(id, ttlSeconds);
     }
     const renewAtMs = renewalAfter(nowMs, ttlSeconds);
-    this.#copies.set(id, { ttlSeconds, renewAtMs, isUnsure: false });
+    this.#copies.set(id, { ttlSeconds, renewAtMs, needsCheck: false });
     return true;
   }
 
-  /** The same for a lease that the target may have lost. */
+  /** Copies a lease again, because the target may have lost it. */
   async copyAgain(id: bigint, nowMs: number): Promise<boolean> {
     const copy = this.#copies.get(id);
     if (copy !== undefined) await this.#renewOne([id, copy], nowMs);
     return await this.copy(id, nowMs);
   }
 
-  /** Renews what is due, also while the source doesn't respond. */
+  /** Renews the copied leases that are due, even while the source doesn't respond. */
   async renew(nowMs: number): Promise<void> {
     const due = [...this.#copies].filter(([, { renewAtMs }]) => renewAtMs <= nowMs);
     await mapCalls(due, (one) => this.#renewOne(one, nowMs));
@@ -70,9 +70,9 @@ export class LeaseCopies {
 
   /** Revokes the copies of leases that have expired in the source. */
   async revokeEnded(): Promise<void> {
-    const unsure = [...this.#copies].filter(([, { isUnsure }]) => isUnsure);
+    const unsure = [...this.#copies].filter(([, { needsCheck }]) => needsCheck);
     await mapCalls(unsure, async ([id, copy]) => {
-      copy.isUnsure = false;
+      copy.needsCheck = false;
       if ((await this.#originalTtl(id)) !== null) return;
       this.#copies.delete(id);
       await this.#revoke(id);
@@ -82,13 +82,13 @@ export class LeaseCopies {
   async #renewOne([id, copy]: readonly [bigint, Copy], nowMs: number): Promise<void> {
     if (await this.#keepAlive(id)) {
       copy.renewAtMs = renewalAfter(nowMs, copy.ttlSeconds);
-      copy.isUnsure = true;
+      copy.needsCheck = true;
     } else if (this.#copies.delete(id)) {
       this.#gaps += 1;
     }
   }
 
-  /** @returns whether the target has the lease */
+  /** Renews a lease in the target. @returns whether the target has the lease */
   async #keepAlive(id: bigint): Promise<boolean> {
     const codecs = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
     const method = "etcdserverpb.Lease/LeaseKeepAlive";
@@ -101,7 +101,7 @@ export class LeaseCopies {
     const request = { ID: id, keys: false };
     const method = "etcdserverpb.Lease/LeaseTimeToLive";
     const { grantedTTL } = await this.#source.call(method, codecs, request);
-    // Until etcd has deleted the keys of a lease whose time is over, a new leader can extend it.
+    // Ignores the remaining TTL: a new etcd leader can extend a lease until its keys are deleted.
     return grantedTTL === 0n ? null : grantedTTL;
   }
 
@@ -111,7 +111,7 @@ export class LeaseCopies {
     await this.#target
       .call("etcdserverpb.Lease/LeaseGrant", codecs, request)
       .catch((error: unknown) => {
-        // The response to the first try was lost.
+        // The lease already exists if the response to the first attempt was lost.
         const isThere = error instanceof EtcdError && error.message.includes("already exists");
         if (!isThere) throw error;
       });

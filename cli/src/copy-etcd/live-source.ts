@@ -20,14 +20,14 @@ import { appendChange, type Changes, HistoryGapError, type Source } from "./sour
 
 const RECONNECT_PAUSE_MS = 250;
 const PROGRESS_INTERVAL_MS = 100;
-/** Long enough for an old etcd to send the events of one revision first. */
+/** Time between progress requests to an old etcd, so that it sends a revision's events first. */
 const OLD_PROGRESS_INTERVAL_MS = 2_000;
-/** Changes that are read ahead while the target writes. A revision is always read in full. */
+/** Maximum size of the changes that are read ahead. A revision is always read in full. */
 const READ_AHEAD_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Whether an etcd reports a watch's progress only after the events up to there. Kubernetes requires
- * the same versions for that (apiserver/pkg/storage/feature).
+ * Reports whether this etcd version sends a watch's progress only after all earlier events.
+ * Kubernetes requires the same versions for that (apiserver/pkg/storage/feature).
  */
 export function hasOrderedProgress(version: string): boolean {
   const [major, minor = 0, patch = 0] = version.split(".").map((part) => Number.parseInt(part, 10));
@@ -63,7 +63,7 @@ export class LiveSource implements Source {
     return `etcd ${header?.clusterId.toString(16)} ${hash("sha256", Buffer.concat([start, end]))}`;
   }
 
-  /** etcd reveals its compact revision only to a watch. */
+  /** Finds the oldest revision with a watch, the only way to get etcd's compact revision. */
   async oldestRevision(): Promise<bigint> {
     try {
       for await (const _ of this.changes(1n)) break;
@@ -74,7 +74,7 @@ export class LiveSource implements Source {
     }
   }
 
-  /** Reads a key in the range, because other keys may be forbidden. */
+  /** Gets the newest revision by reading a key in the range, as other keys may be forbidden. */
   async newestRevision(): Promise<bigint> {
     return (await readKey(this.client, this.range.start, 0n)).header?.revision ?? 0n;
   }
@@ -83,7 +83,7 @@ export class LiveSource implements Source {
     return readKeys(this.client, this.range, revision);
   }
 
-  /** Yields everything that has arrived since the last time, so a slow target gets larger parts. */
+  /** Yields all changes that arrived since the last yield, so a slow target gets larger parts. */
   async *changes(from: bigint, signal?: AbortSignal): AsyncGenerator<Changes, void, void> {
     const closed = new AbortController();
     const stopped = AbortSignal.any(signal ? [signal, closed.signal] : [closed.signal]);
@@ -142,19 +142,19 @@ export class LiveSource implements Source {
       { ID, keys: onlyIfUnused },
     );
     if (keys.length > 0) return null;
-    // etcd rounds down, and a lease must not end early.
+    // Adds a second, because etcd rounds the TTL down and a lease must not end early.
     const remaining = Math.max(0, Math.min(Number(TTL) + 1, Number(grantedTTL)));
     return { ID, TTL: grantedTTL, remainingTTL: BigInt(remaining) };
   }
 
-  /** Fragments cost etcd much CPU, so they're only requested for a response that is too long. */
+  /** Watches the source. Fragments cost etcd much CPU, so only oversized responses use them. */
   async *#follow(from: bigint, signal: AbortSignal): AsyncGenerator<Changes, void, void> {
     let next = from;
     let fragment = false;
     while (!signal.aborted) {
-      // Fails if the source can't be reached, and authenticates again.
+      // This read fails if the source is unreachable, and renews an expired token.
       const newest = await this.newestRevision();
-      // A source that was restored has other changes with the same revisions.
+      // A source whose revision went back was restored, and reuses revisions for other changes.
       if (newest < next - 1n) throw new HistoryGapError(newest);
       try {
         for await (const changes of this.#watch(next, signal, fragment)) {
@@ -170,7 +170,7 @@ export class LiveSource implements Source {
     }
   }
 
-  /** Only recent versions restrict `Status`. */
+  /** Checks etcd's version. Only recent versions deny `Status`, so a denial counts as recent. */
   async #hasOrderedProgress(): Promise<boolean> {
     const response = await this.client
       .call("etcdserverpb.Maintenance/Status", [StatusRequest, StatusResponse], {})
@@ -178,7 +178,7 @@ export class LiveSource implements Source {
     return response === null || hasOrderedProgress(response.version);
   }
 
-  /** On an old etcd, it watches all keys: then every revision has an event. */
+  /** Runs one watch. On an old etcd it watches all keys, so that every revision has an event. */
   async *#watch(
     from: bigint,
     signal: AbortSignal,
@@ -205,7 +205,7 @@ export class LiveSource implements Source {
   }
 }
 
-/** Adds a response's events to `pending`, and removes the revisions that can't have more. */
+/** Adds a response's events to `pending`, then removes and returns the complete revisions. */
 function takeWholeRevisions(pending: KeyValue[][], response: WatchResponse): KeyValue[][] {
   const { events, fragment, canceled, cancelReason, compactRevision } = response;
   if (compactRevision > 0n) throw new HistoryGapError(compactRevision);

@@ -21,30 +21,30 @@ import { LeaseCopies } from "./lease-copies.ts";
 import type { LiveSource } from "./live-source.ts";
 import { isHistoryGap } from "./source.ts";
 
-/** Comparisons with one revision of the source. The last one must find no difference. */
+/** Maximum comparisons at one revision of the source. The last must find no difference. */
 const PASSES_MAX = 8;
 const RENEWAL_INTERVAL_MS = 500;
-/** Values that are kept in memory until their turn. The others are read again. */
+/** Maximum size of the values kept in memory until they're written. The rest are read again. */
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface MergeOptions {
   readonly source: LiveSource;
   readonly target: EtcdClient;
-  /** Delete keys that only the target has. */
+  /** Whether to delete the keys that only the target has. */
   readonly deletes: boolean;
   /** Called for each key that was compared. */
   readonly onKey: () => Promise<void>;
 }
 
-/** When a key was created in each store. */
+/** A key's create revisions in the source and in the target. */
 export interface Creation {
   readonly original: bigint;
-  /** null: the target lacks the key. */
+  /** The key's create revision in the target, or null if the target lacks the key. */
   readonly copy: bigint | null;
 }
 
 /**
- * The number of leading keys that the target has in the right order. It must create the rest.
+ * Counts the leading keys that the target has in creation order. The rest must be recreated.
  * @param keys sorted by `original`
  */
 export function countInOrder(keys: readonly Creation[]): number {
@@ -67,7 +67,7 @@ interface Listed extends Creation {
 export class Merge implements Copy {
   readonly #options: MergeOptions;
   readonly #leases: LeaseCopies;
-  /** Keys that this run has seen in the source. It deletes them if they disappear there. */
+  /** Keys that this run has seen in the source. If they disappear there, the copy is deleted. */
   readonly #copied = new Set<string>();
   #revision = 0n;
   #changed = 0;
@@ -82,7 +82,7 @@ export class Merge implements Copy {
     return this.#revision;
   }
 
-  /** Keeps the copies of leases for as long as their originals, until the signal fires. */
+  /** Renews the copied leases while their originals exist, until the signal fires. */
   async keepLeases(signal: AbortSignal): Promise<void> {
     const repeat = async (task: () => Promise<void>): Promise<void> => {
       while (!signal.aborted) {
@@ -96,21 +96,21 @@ export class Merge implements Copy {
     ]);
   }
 
-  /** @throws Error when everything that the target has would be deleted */
+  /** @throws Error if the source is empty, so that all of the target's keys would be deleted */
   async assertSourceHasKeys(): Promise<void> {
     const { done } = await this.#options.source.keys(0n).next();
     if (done !== true) return;
     throw new Error("the source has no such keys, and --delete-others would delete the target's");
   }
 
-  /** The comparison also drains the lag: it writes whatever `follow` hasn't replayed. */
+  /** Compares the stores and writes the differences, including any that `follow` has missed. */
   async synchronize(): Promise<Compared> {
     this.#isSharded = await spansPartitions(this.#options.target, this.#options.source.range);
     for (let round = 0; round < ROUNDS_MAX; round += 1) {
       try {
         return await this.#converge(await this.#options.source.newestRevision());
       } catch (error) {
-        // Each round is shorter, because it has less to write.
+        // Retries after a compaction. Each round is shorter, because it has less to write.
         if (!isHistoryGap(error)) throw error;
       }
     }
@@ -154,7 +154,7 @@ export class Merge implements Copy {
     );
   }
 
-  /** Lists the source's keys in their order of creation, and deletes what it no longer has. */
+  /** Lists the source's keys in creation order, and deletes the target's obsolete keys. */
   async #list(writer: Writer, revision: bigint) {
     const { source, target, deletes, onKey } = this.#options;
     const listed: Listed[] = [];
@@ -164,7 +164,7 @@ export class Merge implements Copy {
       const { key, original, copy } = pair;
       await onKey();
       if (original !== null) this.#copied.add(nameOf(pair));
-      // If its lease has ended, the source has deleted the key by now.
+      // A key whose lease has ended counts as deleted in the source.
       if (original !== null && (await this.#hasLease(original.lease))) {
         const one = toListed(original, copy, heldBytes < HELD_BYTES_MAX);
         heldBytes += one.value?.length ?? 0;
@@ -218,7 +218,7 @@ export class Merge implements Copy {
     return writer.add(writes);
   }
 
-  /** One for each task: what an interrupted one hasn't written is out of date. */
+  /** Creates a writer for one task, because an interrupted task's pending writes are outdated. */
   #createWriter(): Writer {
     return new Writer(
       this.#options.target,
@@ -232,7 +232,7 @@ export class Merge implements Copy {
   }
 }
 
-/** Copies the bytes, because they are views on a whole page. */
+/** Builds a key's list entry. It copies the bytes, which would keep a whole page in memory. */
 function toListed(original: KeyValue, copy: KeyValue | null, hasRoom: boolean): Listed {
   const isSame = copy !== null && hasSameContent(original, copy);
   return {

@@ -14,10 +14,10 @@ import { appendChange, type Changes, HistoryGapError, type Source } from "./sour
 const DIGEST_BYTES = 32;
 const DELETION_KEY_BYTES = 18;
 const PART_BYTES = 4 * 1024 * 1024;
-/** An unfinished compaction may already have removed rows. */
+/** The rows with the compact revision. An unfinished compaction may have removed history. */
 const COMPACTION_ROWS = ["finishedCompactRev", "scheduledCompactRev"];
 
-/** @throws Error unless the file ends with the digest of the rest */
+/** Verifies the checksum. @throws Error unless the file ends with the digest of the rest */
 async function checkDigest(file: FileHandle, end: number): Promise<string> {
   if (end > 0) {
     const hash = createHash("sha256");
@@ -61,7 +61,7 @@ export class SnapshotSource implements Source {
     for (const { key } of file.rows("key")) this.#newest = later(this.#newest, key);
   }
 
-  /** Checks the whole file, which must stay open. @throws Error if it's damaged */
+  /** Opens and verifies a snapshot. The file must stay open. @throws Error if it's damaged */
   static async open(file: FileHandle): Promise<SnapshotSource> {
     const end = (await file.stat()).size - DIGEST_BYTES;
     const digest = await checkDigest(file, end);
@@ -123,7 +123,7 @@ export class SnapshotSource implements Source {
     return [...leases.values()];
   }
 
-  /** `etcdutl snapshot restore --bump-revision` leaves a row without a key. */
+  /** Yields the history, except the keyless row of `etcdutl snapshot restore --bump-revision`. */
   *#history(): Iterable<BoltRow & { readonly change: KeyValue }> {
     for (const row of this.#file.rows("key")) {
       const change = toChange(row);

@@ -1,29 +1,29 @@
-/** What a copy reads: a running etcd (live-source.ts) or a snapshot file (snapshot-source.ts). */
+/** The source of a copy: a running etcd (live-source.ts) or a snapshot (snapshot-source.ts). */
 import type { KeyValue } from "@kvcluster/protocol/etcd";
 import type { LeaseRecord } from "@kvcluster/protocol/etcd-import";
 import { EtcdError } from "./etcd-client.ts";
 import type { Range } from "./etcd-keys.ts";
 
-/** A part of the history. */
+/** A consecutive part of the source's history. */
 export interface Changes {
   /** All changes of each revision, in order. A deleted key has version 0. */
   readonly revisions: readonly (readonly KeyValue[])[];
-  /** No change up to this revision is missing. */
+  /** The revision up to which all changes have been delivered. */
   readonly upTo: bigint;
 }
 
 export interface Source {
   readonly range: Range;
-  /** A text that differs for other data, so that an import doesn't resume with the wrong source. */
+  /** Returns an ID of the source's data, so that an import can't resume with the wrong source. */
   identify(): Promise<string>;
   /** The first revision that isn't compacted. */
   oldestRevision(): Promise<bigint>;
   newestRevision(): Promise<bigint>;
-  /** The keys at a revision, in key order. */
+  /** Yields the keys at a revision, in key order. */
   keys(revision: bigint): AsyncGenerator<KeyValue, void, void>;
-  /** The history from a revision on, until it ends or the signal fires. */
+  /** Yields the history from a revision on, until it ends or the signal fires. */
   changes(from: bigint, signal?: AbortSignal): AsyncGenerator<Changes, void, void>;
-  /** The given leases, including ended ones, and the leases that have no keys. */
+  /** Returns the given leases, including ended ones, plus the leases that have no keys. */
   leases(ids: readonly bigint[]): Promise<readonly LeaseRecord[]>;
 }
 

@@ -15,47 +15,47 @@ export interface PluginFlags extends KubeFlags {
   readonly serviceAccount?: string;
 }
 
-/** What the commands of the plugin work with. */
+/** The dependencies that the commands of `kubectl kv` share. */
 export interface PluginParts {
   readonly streams: CliStreams;
   readonly forwards: PodForwards;
 }
 
 export const NODE_PORT = 5000;
-/** A connection needs a process and the API server. An unreachable pod fails within seconds. */
+/** Client limits for port forwarding, which is slow to connect. A dead pod fails in seconds. */
 const limits: Partial<ClientLimits> = {
   ...{ timeoutMs: 30_000, readAttemptTimeoutMs: 15_000, probeTimeoutMs: 5_000 },
   attemptsMax: 8,
 };
-/** `sub` of the tokens, for the nodes' logs. */
+/** The `sub` claim of the plugin's tokens, which appears in the nodes' logs. */
 const USER = "kubectl-kv";
-/** Any node serves any key, and each pod in use costs a process. The second shard is a fallback. */
+/** Requests go to one shard, with a second as a fallback, because each pod costs a process. */
 const ENTRY_SHARDS_MAX = 2;
-/** The client's limit. */
+/** Maximum number of endpoints that the client library accepts. */
 const ENDPOINTS_MAX = 64;
 
 export interface FoundCluster {
-  /** The one that was named, with the settings of its store. */
+  /** The KVCluster that the user named, with the settings of its store. */
   readonly cluster: KVCluster;
-  /** All shards of its store. */
+  /** All shards of the store that the KVCluster belongs to. */
   readonly shards: readonly Shard[];
-  /** Pinned to a context and a namespace, because the kubeconfig may change in the meantime. */
+  /** The flags, pinned to a context and a namespace in case the kubeconfig changes. */
   readonly flags: PluginFlags;
   readonly kubectl: Kubectl;
 }
 
-/** @throws NotFoundError naming those that exist */
+/** Finds a KVCluster and its shards. @throws NotFoundError that lists the existing ones */
 export async function findCluster(
   name: string,
   given: PluginFlags,
   streams: CliStreams,
 ): Promise<FoundCluster> {
-  // Without a name, kubectl would list them all.
+  // With an empty name, kubectl would list all KVClusters.
   assertNamed("the name of the KVCluster", name);
   const current = (): Promise<string> =>
     new Kubectl(given, streams).run("config", "current-context").catch(() => "");
   const context = given.context ?? (await current()).trim();
-  // In a pod, there is none.
+  // Inside a pod, kubectl has no current context.
   const there = context === "" ? given : { ...given, context };
   const found = await getCluster(new Kubectl(there, streams), name);
   const flags = { ...there, namespace: found.namespace };
@@ -77,7 +77,7 @@ export function entryPods({ cluster, shards }: FoundCluster): readonly string[] 
     .flatMap(({ pods }) => pods);
 }
 
-/** The pods of a command that reports on each node: all for a parent, its own for a shard. */
+/** Returns the pods for a per-node report: all shards' for a parent, and a shard's own. */
 export function reportedPods({ cluster, shards }: FoundCluster): readonly string[] {
   if (cluster.shard > 0) return cluster.pods;
   const joined = shards.filter(({ isJoined }) => isJoined);
@@ -85,8 +85,8 @@ export function reportedPods({ cluster, shards }: FoundCluster): readonly string
 }
 
 /**
- * While a store changes over, some of its pods still understand only what they did before, and all
- * of them understand that. The operator marks pods that take nothing but TLS.
+ * Reports whether all pods accept plain HTTP. While TLS is turned on or off, all pods still accept
+ * the previous scheme. The operator annotates the pods that accept only TLS.
  */
 async function acceptsPlainHttp(kubectl: Kubectl, pods: readonly string[]): Promise<boolean> {
   if (pods.length === 0) return true;
@@ -95,23 +95,23 @@ async function acceptsPlainHttp(kubectl: Kubectl, pods: readonly string[]): Prom
   return !schemes.includes("https");
 }
 
-/** Kubernetes gives a token for an hour. A lock, a watch and the console may last longer. */
+/** How often a token is replaced. It lasts an hour, and a lock or a watch may last longer. */
 const TOKEN_MS = 600_000;
 
-/** @throws if there isn't even a first token */
+/** Returns a getter for a token that is kept fresh. @throws if the first token can't be had */
 export async function keepFresh(ask: () => Promise<string>): Promise<() => Promise<string>> {
   let token = await ask();
   let askedAtMs = Date.now();
   return async () => {
     if (Date.now() - askedAtMs < TOKEN_MS) return token;
     askedAtMs = Date.now();
-    // The old token outlasts a typical outage of the API server.
+    // If the renewal fails, the old token is kept. It outlasts a typical API server outage.
     token = await ask().catch(() => token);
     return token;
   };
 }
 
-/** Never on disk and never in an argument. */
+/** Gets the store's credentials. They're never written to disk or passed as an argument. */
 export async function findAuth(
   kubectl: Kubectl,
   cluster: KVCluster,
@@ -144,14 +144,14 @@ const TLS_ADVICE = "A store with TLS requires the right to get this ConfigMap.";
 
 function explain(advice: string) {
   return (error: unknown) => {
-    // The exit code for what doesn't exist is about the key that was asked for.
+    // The "not found" exit code is reserved for the requested key, so this is a plain error.
     if (error instanceof NotFoundError) throw new Error(error.message, { cause: error });
     if (!(error instanceof KVClientError) || error.code !== "FORBIDDEN") throw error;
     throw new KVClientError("FORBIDDEN", { message: `${error.message}\n${advice}`, cause: error });
   };
 }
 
-/** The CA that the nodes' certificates are from; nothing for plain HTTP. */
+/** Returns the CA of the nodes' certificates, or nothing for plain HTTP. */
 export async function findTls(
   kubectl: Kubectl,
   { store, hasTls }: KVCluster,
@@ -164,28 +164,28 @@ export async function findTls(
   throw new Error(`the ConfigMap ${configMap} has no ca.crt`);
 }
 
-/** As members know each other, and as their certificates name them. */
+/** Returns a pod's DNS name, which the other members and its certificate use. */
 export function hostOf({ namespace }: KVCluster, pod: string): string {
   return `${pod}.${pod.replace(/-\d+$/, "")}-peers.${namespace}.svc`;
 }
 
-/** The members' addresses are those that they have for each other, through a tunnel. */
+/** Connects to pods through port forwarding, under the host names that the members use. */
 export async function connectToPods(
   { cluster, flags, kubectl }: FoundCluster,
   pods: readonly string[],
   { forwards }: PluginParts,
 ): Promise<ReachedCluster> {
-  // Questions name the store, because a deletion through one shard affects all of them.
+  // Confirmations name the store, because a deletion through one shard affects all shards.
   const { store: name, namespace, hasTls } = cluster;
   const opening = openAny({ ...cluster, pods }, (pod) => forwards.open(kubectl, pod, NODE_PORT));
-  // If both fail, the first says more.
+  // Awaited later. If the credentials are missing too, their error is the more useful one.
   opening.catch(() => {});
   const auth = await findAuth(kubectl, cluster, flags);
   const tls = await findTls(kubectl, cluster);
   await opening;
   const ofContext = flags.context === undefined ? "" : ` of ${flags.context}`;
   return {
-    // There may be others of this name in other contexts.
+    // Names the kubectl context, because other contexts may have a KVCluster of this name.
     name: `the KVCluster ${namespace}/${name}${ofContext}`,
     shortName: `${namespace}/${name}`,
     options: {
@@ -199,7 +199,7 @@ export async function connectToPods(
   };
 }
 
-/** One reachable pod is enough. If there is none, the first error is reported. */
+/** Opens a connection to any reachable pod. If there is none, throws the first error. */
 export async function openAny<T>(
   { name, namespace, pods }: KVCluster,
   open: (pod: string) => Promise<T>,

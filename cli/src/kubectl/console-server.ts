@@ -9,14 +9,14 @@ import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 
 export interface ConsoleParts {
-  /** Opens a connection to a node that serves. */
+  /** Opens a connection to an available node. */
   readonly connect: () => Promise<Socket>;
   readonly createToken: () => Promise<string>;
-  /** A link was used, so there is another one. */
+  /** Called with a new one-time sign-in link after the previous link was used. */
   readonly onLink: (link: string) => void;
 }
 
-/** As the console asks for it. */
+/** The path to which the web console sends its sign-in request. */
 const SIGN_IN_PATH = "/balancer/sign-in";
 const CODE_BYTES = 24;
 const BODY_BYTES_MAX = 1_024;
@@ -47,7 +47,7 @@ export class ConsoleServer implements AsyncDisposable {
   async #respond(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
     if (incoming.url !== SIGN_IN_PATH) return await this.#passOn(incoming, response);
     const code = await readCode(incoming);
-    // Nothing is awaited between the comparison and the next code: it works once.
+    // The code is compared and replaced without an `await` in between, so it works only once.
     if (code.length !== CODE_BYTES || !timingSafeEqual(code, this.#code)) {
       const detail = "This link was used already. The terminal shows a new one.";
       return sendJson(response, 401, { status: 401, code: "TOKEN_INVALID", detail });
@@ -99,7 +99,7 @@ function sendJson(response: ServerResponse, status: number, document: object): v
   response.end(JSON.stringify(document));
 }
 
-/** The browser sees why, and the console tries again. */
+/** Sends an error to the browser, where the console shows it and retries. */
 function fail(response: ServerResponse, error: unknown): void {
   const detail = error instanceof Error ? error.message : String(error);
   if (response.headersSent || response.destroyed) return void response.destroy();

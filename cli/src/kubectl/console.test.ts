@@ -4,7 +4,7 @@ import { pause } from "@kvcluster/client/internal";
 import { startBackend } from "../../../client/testing/http/backend.ts";
 import { fakeKubectl, responsesFor, secret } from "../../testing/kubectl.ts";
 
-test("kubectl kv console signs in once with its link, and passes the rest on", async () => {
+test("kubectl kv console signs in once with its link, and forwards all other requests", async () => {
   const node = await startBackend("store-1");
   const { plugin, running } = fakeKubectl(responsesFor(new URL(node.url).port));
   const links: string[] = [];
@@ -40,7 +40,7 @@ test("kubectl kv console signs in once with its link, and passes the rest on", a
   assert.deepEqual(running(), []);
 });
 
-test("a pod that is away doesn't hold up each request of the console", async (t) => {
+test("an unreachable pod doesn't delay every request of the console", async (t) => {
   const node = await startBackend("store-0");
   const { plugin, calls } = fakeKubectl({
     "port-forward pod/store-1": { err: "error: error upgrading connection: dial timeout" },
@@ -54,7 +54,7 @@ test("a pod that is away doesn't hold up each request of the console", async (t)
   const ended = plugin(["console", "store"], { onOutput });
   const link = await shown.promise;
   for (let i = 0; i < 2; i += 1) {
-    // Until then, nobody tries it again.
+    // Waits out the delay during which an unreachable pod isn't retried.
     await pause(1_100, t.signal);
     assert.equal((await fetch(new URL("/console", link))).status, 200);
   }

@@ -1,4 +1,4 @@
-/** `kubectl kv console`: the store's web console in the browser, until Ctrl-C. */
+/** `kubectl kv console`: opens the store's web console in the browser, until Ctrl-C. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { Auth } from "@kvcluster/client";
@@ -18,7 +18,7 @@ import {
 } from "./connect.ts";
 import { ConsoleServer } from "./console-server.ts";
 
-/** A working day, as with `make run`. */
+/** Lifetime of a console token: a working day, as with `make run`. */
 const TOKEN_TTL_SECONDS = 12 * 3_600;
 
 async function createToken(auth: Auth): Promise<string> {
@@ -29,7 +29,7 @@ async function createToken(auth: Auth): Promise<string> {
   return mintToken({ ...others, subject: user, ttlSeconds: TOKEN_TTL_SECONDS });
 }
 
-/** null: there is no screen, as over SSH. */
+/** Returns the command that opens a browser, or null if there is no display, as over SSH. */
 function browserOf(env: Readonly<NodeJS.ProcessEnv>): string | null {
   if (process.platform === "darwin") return "open";
   const hasScreen = (env["DISPLAY"] ?? env["WAYLAND_DISPLAY"] ?? "") !== "";
@@ -50,7 +50,7 @@ async function openConsole(
     openAny({ ...cluster, pods }, async (pod) => {
       const socket = await forwards.connect(kubectl, pod, NODE_PORT);
       const ready = cluster.hasTls ? await secure(socket, hostOf(cluster, pod), tls) : socket;
-      // Otherwise each request would wait for the unreachable pods.
+      // Tries this pod first from now on, so that requests don't wait for unreachable pods.
       pods = [pod, ...pods.filter((other) => other !== pod)];
       return ready;
     });
@@ -63,7 +63,7 @@ async function openConsole(
       onLink: (link) => {
         void session.print({ link }, `This link signs you in, once:\n  ${link}`, link);
         if (browser === null) return;
-        // Without it, the link is still there to be opened by hand.
+        // If the browser doesn't start, the user can still open the printed link.
         spawn(browser, [link], { stdio: "ignore", detached: true })
           .once("error", () => {})
           .unref();
@@ -77,7 +77,7 @@ async function openConsole(
 }
 
 interface ConsoleFlags {
-  /** false: `--no-open` */
+  /** Whether to open a browser. `--no-open` sets it to false. */
   readonly open: boolean;
 }
 

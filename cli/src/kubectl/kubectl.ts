@@ -1,6 +1,6 @@
 /**
- * Runs `kubectl`, which `kubectl kv` was started by: it knows every way to sign in that a
- * kubeconfig can name. No secret is in its arguments.
+ * Runs `kubectl` to reach the API server, because it supports every authentication method that a
+ * kubeconfig can name. Secrets are never passed as arguments.
  */
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { promisify } from "node:util";
@@ -8,7 +8,7 @@ import { KVClientError } from "@kvcluster/client/internal";
 import { NotFoundError, UsageError } from "../exit-codes.ts";
 import type { CliStreams } from "../streams.ts";
 
-/** Flags that are kubectl's own, passed on as they are. */
+/** The flags that are passed on to kubectl unchanged. */
 export interface KubeFlags {
   readonly namespace?: string;
   readonly context?: string;
@@ -17,12 +17,12 @@ export interface KubeFlags {
 }
 
 const REQUEST_SECONDS_MAX = 30;
-/** With the time that a browser may take to sign somebody in. */
+/** Time limit for a kubectl call. It leaves the user time to sign in with a browser. */
 const RUN_MS_MAX = 300_000;
-/** kubectl usually responds within this time. */
+/** How long kubectl may run before its standard error is shown to the user. */
 const SILENT_MS = 3_000;
 /** How long the output of a process is read after it has exited. */
-const LAST_WORDS_MS = 1_000;
+const DRAIN_MS = 1_000;
 const OUTPUT_BYTES_MAX = 268_435_456;
 
 export class Kubectl {
@@ -40,18 +40,18 @@ export class Kubectl {
     this.#streams = streams;
   }
 
-  /** @returns its standard output @throws Error with its standard error */
+  /** Runs kubectl. @returns its standard output @throws Error with its standard error */
   async run(...args: readonly string[]): Promise<string> {
     return await this.#run(args, null);
   }
 
-  /** @returns the object as the API server has stored it */
+  /** Creates a Kubernetes object. @returns the object as the API server has stored it */
   async create(object: object): Promise<unknown> {
     const args = ["create", "--filename=-", "--output=json"];
     return JSON.parse(await this.#run(args, JSON.stringify(object)));
   }
 
-  /** Fails if the object has changed since it was read. */
+  /** Replaces a Kubernetes object. Fails if the object has changed since it was read. */
   async replace(object: object): Promise<void> {
     await this.#run(["replace", "--filename=-"], JSON.stringify(object));
   }
@@ -62,12 +62,12 @@ export class Kubectl {
     const options = { env, timeout: RUN_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX };
     const running = promisify(execFile)("kubectl", all, options);
     const { child } = running;
-    // If it exits without reading, its exit status says why.
+    // Ignores write errors. If kubectl exits without reading its input, its status explains why.
     if (input !== null) child.stdin?.on("error", () => {}).end(input);
-    // A browser that was started to sign in has its standard error for as long as it runs.
-    const letGo = (): void => void child.stderr?.destroy();
-    child.once("exit", () => setTimeout(letGo, LAST_WORDS_MS).unref());
-    const stopShowing = this.#showWhatTakesLong(child);
+    // A browser that kubectl started for a sign-in would keep kubectl's standard error open.
+    const closeStderr = (): void => void child.stderr?.destroy();
+    child.once("exit", () => setTimeout(closeStderr, DRAIN_MS).unref());
+    const stopShowing = this.#showStderrIfSlow(child);
     try {
       return (await running).stdout;
     } catch (error) {
@@ -77,8 +77,8 @@ export class Kubectl {
     }
   }
 
-  /** kubectl may wait for the user to sign in, and prints the instructions. */
-  #showWhatTakesLong({ stderr }: ChildProcess): () => void {
+  /** Shows the standard error of a slow kubectl, which may be printing sign-in instructions. */
+  #showStderrIfSlow({ stderr }: ChildProcess): () => void {
     const { stderr: terminal } = this.#streams;
     if (terminal.isTTY !== true) return () => {};
     let said = "";
@@ -98,7 +98,7 @@ export class Kubectl {
     return JSON.parse(await this.run("get", ...args, "--output=json"));
   }
 
-  /** In a process group of its own: Ctrl-C is for `kv`, which may need it to clean up. */
+  /** Starts kubectl in its own process group, so it survives Ctrl-C while `kv` cleans up. */
   start(...args: readonly string[]): ChildProcess {
     return spawn("kubectl", [...this.#args, ...args], {
       env: this.#streams.env,

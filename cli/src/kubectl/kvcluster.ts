@@ -1,33 +1,33 @@
-/** Reads a KVCluster, and those of the other shards of its store. */
+/** Reads a KVCluster object, and the KVClusters of the store's other shards. */
 import { NotFoundError } from "../exit-codes.ts";
 import type { Kubectl } from "./kubectl.ts";
 
 const RESOURCE = "kvclusters.kvcluster.io";
 
-/** What `kubectl kv` reads of a KVCluster. */
+/** The fields of a KVCluster that `kubectl kv` reads. */
 export interface KVCluster {
   readonly name: string;
   readonly namespace: string;
   /** Name of the KVCluster that has the Secrets and the CA: this one, or its parent. */
   readonly store: string;
-  /** Number of its shard. */
+  /** The number of the shard that this KVCluster runs. */
   readonly shard: number;
-  /** Empty unless this is the parent of a sharded store. */
+  /** The status of each shard. Empty unless this is the parent of a sharded store. */
   readonly reports: readonly ShardReport[];
-  /** The reason of its condition `Available`. */
+  /** The reason of the KVCluster's `Available` condition. */
   readonly availability: string;
   readonly hasReadyPod: boolean;
   /** Names of the members' pods, the leader's first. */
   readonly pods: readonly string[];
-  /** Those of them that don't vote. */
+  /** Names of the pods whose members are learners. */
   readonly learners: readonly string[];
-  /** Null until the store exists. */
+  /** The cluster ID, or null until the store exists. */
   readonly clusterId: string | null;
   readonly audience: string;
-  /** Whether it has `spec.backup`. */
+  /** Whether the KVCluster has `spec.backup`. */
   readonly hasArchive: boolean;
   readonly hasTls: boolean;
-  /** Whether its pods should also accept plain HTTP. */
+  /** Whether the pods should also accept plain HTTP, as while TLS is turned on or off. */
   readonly isChanging: boolean;
   /** What keeps the operator from restarting pods, or null if nothing does. */
   readonly pausedBy: string | null;
@@ -36,7 +36,7 @@ export interface KVCluster {
 /** A shard as its parent reports it. */
 interface ShardReport {
   readonly name: string;
-  /** False while it starts and after it has left: its nodes don't serve the store then. */
+  /** Whether the shard serves the store. False while it starts and after it has left. */
   readonly isJoined: boolean;
   readonly isAvailable: boolean;
 }
@@ -45,11 +45,11 @@ export type Shard = KVCluster & ShardReport;
 
 export interface Store {
   readonly parent: KVCluster;
-  /** By number, the parent first. An unsharded store has one. */
+  /** The shards in order, the parent first. An unsharded store has one. */
   readonly shards: readonly Shard[];
 }
 
-/** Omits a shard whose KVCluster is being recreated. @param named any shard of the store */
+/** Reads a store's shards, except any being recreated. @param named any shard of the store */
 export async function getStore(kubectl: Kubectl, named: KVCluster): Promise<Store> {
   const parent = named.shard === 0 ? named : await getCluster(kubectl, named.store);
   const names = parent.reports.map(({ name }) => name);
@@ -65,7 +65,7 @@ export async function getStore(kubectl: Kubectl, named: KVCluster): Promise<Stor
   return { parent, shards };
 }
 
-/** @throws NotFoundError naming those that exist */
+/** Reads a KVCluster. @throws NotFoundError that lists the existing ones */
 export async function getCluster(kubectl: Kubectl, name: string): Promise<KVCluster> {
   try {
     return decodeCluster(await kubectl.get(RESOURCE, name));
@@ -84,7 +84,7 @@ export async function getCluster(kubectl: Kubectl, name: string): Promise<KVClus
   }
 }
 
-/** A user who can write the status must not control kubectl's arguments or local paths. */
+/** Validates a pod name, so that a forged status can't inject kubectl arguments or paths. */
 function isPodName(text: string): boolean {
   return /^[a-z0-9][a-z0-9.-]*$/.test(text);
 }

@@ -11,7 +11,7 @@ import { createPlugin } from "./plugin.ts";
 import { PodForwards } from "./port-forward.ts";
 import { rollOf } from "./restart.ts";
 
-/** A node that has one key and remembers the token. */
+/** Starts a fake node that has one key and records the tokens that it receives. */
 async function startNode(): Promise<{ readonly node: Backend; readonly tokens: string[] }> {
   const node = await startBackend("store-1");
   const tokens: string[] = [];
@@ -44,7 +44,7 @@ test("kubectl kv reaches a store by its name, and leaves no process and no secre
   assert.deepEqual(running(), []);
 });
 
-test("kubectl kv doesn't wait until the browser ends that somebody signed in with", async () => {
+test("kubectl kv doesn't wait for the browser that was opened for a sign-in to exit", async () => {
   const { plugin, running } = fakeKubectl({
     "get kvclusters": { opensBrowser: true, out: { ...store, status: {} } },
   });
@@ -55,7 +55,7 @@ test("kubectl kv doesn't wait until the browser ends that somebody signed in wit
   assert.match(err, /not expected: .*get statefulset/);
 });
 
-test("kubectl kv stays in its context and namespace if somebody chooses others", async () => {
+test("kubectl kv keeps its context and namespace if the kubeconfig changes meanwhile", async () => {
   const { node } = await startNode();
   const { plugin, calls } = fakeKubectl({
     ...responsesFor(portOf(node)),
@@ -68,7 +68,7 @@ test("kubectl kv stays in its context and namespace if somebody chooses others",
   for (const call of others) assert.match(call, /^--namespace=shop --context=staging /);
 });
 
-test("kubectl kv says in which Kubernetes it would delete keys or load a store", async () => {
+test("kubectl kv names the kubectl context before it deletes keys or runs a benchmark", async () => {
   const { plugin } = fakeKubectl({
     ...responsesFor(1),
     "config current-context": { out: "staging\n" },
@@ -129,7 +129,7 @@ test("kubectl kv trusts the CA of a store with TLS, and no other", async (t) => 
   for (const [ca, acceptPlainHttp, expected] of [
     [issuer.cert, false, "hello"],
     [other.cert, false, ""],
-    // Until its pods have restarted, they understand only TLS.
+    // TLS is used despite `acceptPlainHttp`, because the pods haven't restarted yet.
     [issuer.cert, true, "hello"],
   ] as const) {
     const spec = { tls: { mode: "Secret", acceptPlainHttp } };
@@ -144,7 +144,7 @@ test("kubectl kv trusts the CA of a store with TLS, and no other", async (t) => 
   }
 });
 
-test("kubectl kv uses plain HTTP while a store without TLS changes over", async () => {
+test("kubectl kv uses plain HTTP while TLS is being turned on for a store", async () => {
   const { node } = await startNode();
   const spec = { tls: { mode: "Operator", acceptPlainHttp: true } };
   const { plugin } = fakeKubectl({
@@ -168,7 +168,7 @@ function missing(what: string): Response {
   };
 }
 
-test("kubectl kv says what is missing and what to do", async () => {
+test("the errors of kubectl kv name what is missing and how to fix it", async () => {
   const responses = responsesFor(1);
   const cases: readonly (readonly [Record<string, Response>, number, RegExp])[] = [
     [
@@ -226,7 +226,7 @@ test("kubectl kv says what is missing and what to do", async () => {
   assert.deepEqual([code, err], [exitCodes.error, "kv: kubectl isn't in PATH\n"]);
 });
 
-test("a status with names that no pod has can't lead kubectl kv astray", async () => {
+test("kubectl kv ignores member names in the status that aren't valid pod names", async () => {
   const names = ["--server=https://a.test", "../../../tmp/a", "store-1"];
   const status = { leader: names[0], members: names.map((name) => ({ name })) };
   const { plugin, calls } = fakeKubectl({
@@ -273,7 +273,7 @@ test("kubectl kv restart waits until all pods are new", async () => {
   assert.ok(!taken.calls().some((call) => call.includes("rollout")));
 });
 
-test("no command of kubectl kv has an option that kubectl kv itself takes", () => {
+test("no subcommand's option collides with a global option of kubectl kv", () => {
   const program = createPlugin(process, new PodForwards());
   const flagsOf = ({ options }: Command): string[] =>
     options.flatMap(({ short, long }) => [short, long].filter((flag) => flag !== undefined));

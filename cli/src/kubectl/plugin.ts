@@ -1,6 +1,6 @@
 /**
- * `kubectl kv`: the commands of `kv` for a KVCluster by its name. The first argument of each
- * command is this name; the rest is the same code.
+ * `kubectl kv`: runs the commands of `kv` against a KVCluster. Each command takes the KVCluster's
+ * name as its first argument, and otherwise shares its code with `kv`.
  */
 import { Command } from "commander";
 import { saveSnapshot } from "../commands/snapshot.ts";
@@ -41,7 +41,7 @@ Required rights: get kvclusters, create pods/portforward, and get the Secret
 NAME-auth. Without the Secret, --service-account NAME uses the rights that
 spec.auth.policies gives an account, and requires create serviceaccounts/token.`;
 
-/** Commands that find the KVCluster by themselves. */
+/** The commands that look up the KVCluster themselves, instead of getting a connection. */
 const ownCommands: ReadonlySet<string> = new Set([
   "restart",
   "recover",
@@ -54,7 +54,7 @@ const ownCommands: ReadonlySet<string> = new Set([
 /** Commands that report on each endpoint. */
 const nodeCommands: ReadonlySet<string> = new Set(["status", "hash", "check"]);
 
-/** Commands are made with the argument that `kv` doesn't have, before their own. */
+/** A command whose subcommands take the KVCluster's name as their first argument. */
 class PluginCommand extends Command {
   override createCommand(name?: string): Command {
     return new PluginCommand(name).argument(`<${CLUSTER_ARGUMENT}>`, "name of the KVCluster");
@@ -98,7 +98,7 @@ export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson 
         ? reportedPods(found)
         : entryPods(found);
     command.setOptionValue("reached", await connectToPods(found, pods, parts));
-    // A shard's name stands for --shard.
+    // Naming a shard's KVCluster is the same as passing --shard.
     const { shard } = found.cluster;
     if (shard > 0 && !("shard" in flags)) command.setOptionValue("shard", String(shard));
   });
@@ -112,7 +112,7 @@ export async function runPlugin(args: readonly string[], streams: CliStreams): P
   await using forwards = new PodForwards();
   const kill = (): void => forwards.kill();
   const stop = (signal: NodeJS.Signals): void => {
-    // Another listener, such as that of `kv lock`, cleans up and then exits by itself.
+    // If the signal has another listener, as in `kv lock`, that listener cleans up and exits.
     if (process.listenerCount(signal) > 1) return;
     kill();
     process.off(signal, stop);

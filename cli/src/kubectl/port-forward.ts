@@ -7,34 +7,34 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { type Kubectl, toError } from "./kubectl.ts";
 
-/** The API server may be on another continent, and the pod's machine slow. */
+/** Time limit for starting a port forward. The API server may be distant, and the pod slow. */
 const OPEN_MS_MAX = 20_000;
-/** Until then, a pod that can't be reached isn't tried again: each try is a process. */
+/** Delay before an unreachable pod is retried, because each attempt starts a process. */
 const RETRY_MS = 1_000;
-/** The signal is repeated after this time, because the process may have started a child. */
-const AGAIN_MS = 100;
-/** kubectl's error messages are a line or two. */
+/** How often the kill signal is repeated, in case kubectl has just started a child process. */
+const KILL_INTERVAL_MS = 100;
+/** Maximum length of kubectl's error output that is kept. It's usually a line or two. */
 const ERROR_CHARS_MAX = 10_000;
 
 interface Forward {
   readonly child: ChildProcess;
-  /** The port on this machine. */
+  /** The local port that is forwarded to the pod. */
   readonly port: Promise<number>;
 }
 
-/** Or it never began. */
+/** Reports whether a child process has exited or never started. */
 function isOver({ pid, exitCode, signalCode }: ChildProcess): boolean {
   return pid === undefined || exitCode !== null || signalCode !== null;
 }
 
-/** With what it has started: `kubectl` may be a script that runs another one. */
+/** Kills a child and its process group, because `kubectl` may be a wrapper script. */
 function end(child: ChildProcess): void {
   if (child.pid === undefined) return;
   try {
     process.kill(-child.pid, "SIGTERM");
   } catch {
     child.kill();
-    // A process that still holds the pipes isn't part of the group.
+    // Closes the pipes, because a process outside the group may still hold them open.
     child.stdout?.destroy();
     child.stderr?.destroy();
   }
@@ -42,7 +42,7 @@ function end(child: ChildProcess): void {
 
 async function hasEnded(child: ChildProcess): Promise<void> {
   const closed = once(child, "close");
-  const again = setInterval(() => end(child), AGAIN_MS);
+  const again = setInterval(() => end(child), KILL_INTERVAL_MS);
   try {
     await closed;
   } finally {
@@ -54,7 +54,7 @@ export class PodForwards implements AsyncDisposable {
   readonly #forwards = new Map<string, Forward>();
   #isClosed = false;
 
-  /** @param pod a name in the namespace of `kubectl` */
+  /** Connects to a pod's port. @param pod a pod name in the namespace of `kubectl` */
   async connect(kubectl: Kubectl, pod: string, port: number): Promise<Socket> {
     const socket = connect(await this.#open(kubectl, pod, port), "127.0.0.1");
     socket.setNoDelay(true);
@@ -62,7 +62,7 @@ export class PodForwards implements AsyncDisposable {
     return socket;
   }
 
-  /** Starts to forward, to find out whether that's possible. @throws with kubectl's reason */
+  /** Starts a port forward, to check that the pod is reachable. @throws with kubectl's reason */
   async open(kubectl: Kubectl, pod: string, port: number): Promise<void> {
     await this.#open(kubectl, pod, port);
   }
@@ -89,7 +89,7 @@ export class PodForwards implements AsyncDisposable {
     return forward.port;
   }
 
-  /** Ends what was started, at once: for a process that ends. */
+  /** Kills all port forwards synchronously, for use when this process is exiting. */
   kill(): void {
     this.#isClosed = true;
     for (const { child } of this.#forwards.values()) if (!isOver(child)) end(child);
@@ -103,7 +103,7 @@ export class PodForwards implements AsyncDisposable {
   }
 }
 
-/** kubectl prints the port that it listens on, or an error. */
+/** Reads the local port from kubectl's output, or throws the error that it prints. */
 async function readPort(child: ChildProcess): Promise<number> {
   const { stdout, stderr } = child;
   if (stdout === null || stderr === null) throw new Error("kubectl was started without pipes");
@@ -127,7 +127,7 @@ async function readPort(child: ChildProcess): Promise<number> {
       clearTimeout(timer);
       reject(toError(error.message, error));
     });
-    // Not "exit": what it said may still be in the pipe.
+    // Waits for "close" instead of "exit", because kubectl's error may still be in the pipe.
     child.once("close", (code) => {
       clearTimeout(timer);
       reject(toError(failed.trim() || `kubectl port-forward exited with ${code}`));

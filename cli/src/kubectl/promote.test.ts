@@ -9,7 +9,7 @@ function standby(status: object): FakeKubectl {
   return fakeKubectl({ "get kvclusters.kvcluster.io store": { out }, patch: {} });
 }
 
-test("a store that exists isn't promoted, and a loss needs a confirmation", async () => {
+test("a running store isn't promoted, and a promotion that loses writes needs a confirmation", async () => {
   for (const [status, error] of [
     [{ clusterId: "a" }, /isn't a standby/],
     [{}, /--yes/],
@@ -20,14 +20,14 @@ test("a store that exists isn't promoted, and a loss needs a confirmation", asyn
   }
 });
 
-test("a standby that is Ready isn't taken for a promoted one", async () => {
+test("a standby that is Ready isn't mistaken for a promoted one", async () => {
   const kubectl = standby({ conditions: [{ type: "Ready", status: "True" }] });
   const { err } = await kubectl.plugin(["promote", "store", "--wait=1s"]);
   assert.match(err, /isn't Ready after 1s/);
   assert.match(kubectl.calls().join(), /"promote":"Planned"/);
 });
 
-test("a repeated promotion reports the loss, and changes nothing", async () => {
+test("a repeated promotion reports the lost writes, and changes nothing", async () => {
   const conditions = [{ type: "Ready", status: "True" }];
   const kubectl = standby({ clusterId: "a", conditions, restore: { lostSecondsMax: 4 } });
   assert.match((await kubectl.plugin(["promote", "store"])).out, /at most 4 s are lost/);

@@ -11,7 +11,7 @@ import { type Kubectl, unlessUnreachable } from "./kubectl.ts";
 
 const RESOURCE = "kvclusters.kvcluster.io";
 const POLL_MS = 2_000;
-/** Errors that only a planned promotion has. */
+/** Matches the errors that block a planned promotion but not a forced one. */
 const PLANNED_ONLY = /FENCE_FAILED|force the promotion/;
 
 interface PromoteFlags {
@@ -20,7 +20,7 @@ interface PromoteFlags {
   readonly wait: string;
 }
 
-/** What a promotion reads of a KVCluster. */
+/** The fields of a KVCluster that a promotion reads. */
 interface Standby {
   readonly follows: boolean;
   readonly mode: string | undefined;
@@ -30,11 +30,11 @@ interface Standby {
   readonly isReady: boolean;
   readonly isDemoted: boolean;
   readonly progress: string | undefined;
-  /** Why the operator can't continue until somebody acts. */
+  /** Why the operator can't continue without manual intervention. */
   readonly obstacle: string | undefined;
-  /** Why it has made no progress for a while. */
+  /** Why the promotion has made no progress for a while. */
   readonly stall: string | undefined;
-  /** Set only by a promotion. */
+  /** The most seconds of writes that may have been lost. Set only after a promotion. */
   readonly lostSecondsMax: number | undefined;
   readonly fenceError: string | undefined;
 }
@@ -53,7 +53,7 @@ function decodeStandby(document: unknown): Standby {
     ...{ clusterId, follows: archive?.follow === true, mode: archive?.promote },
     isCurrent: status.observedGeneration === metadata.generation,
     isReady: ready.status === "True",
-    // The reason names only the most severe problem, and the message lists all.
+    // Searches the message, because the condition's reason names only the most severe problem.
     isDemoted:
       ["Demoted", "Replaced"].includes(degraded.reason) ||
       /\bdemoted\b/.test(degraded.message ?? ""),
@@ -111,14 +111,14 @@ async function requestPromotion(promotion: Promotion, flags: PromoteFlags): Prom
   await kubectl.run("patch", RESOURCE, name, "--type=merge", `--patch=${JSON.stringify(patch)}`);
 }
 
-/** @returns null at the deadline. @throws Error as soon as waiting can't help */
+/** Waits for the promotion. @returns null at the deadline @throws Error if waiting can't help */
 function awaitPromotion(promotion: Promotion): Promise<Standby | null> {
   const { session, name } = promotion;
   let shown = "";
   return awaitStatus(promotion, async (standby) => {
     const { clusterId, lostSecondsMax, obstacle = standby.stall, progress = shown } = standby;
     if (clusterId !== undefined && lostSecondsMax === undefined) throw notStandby(name);
-    // The status has the former pod's error until that pod is replaced.
+    // After a switch to Forced, the status keeps the old pod's error until that pod is replaced.
     if (obstacle !== undefined && !(standby.mode === "Forced" && PLANNED_ONLY.test(obstacle))) {
       const next = "The operator continues it once that is resolved";
       throw new Error(`the promotion of ${name} can't continue: ${obstacle}\n${next}`);

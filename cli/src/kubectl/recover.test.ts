@@ -23,7 +23,7 @@ function down(name: string): MemberReport {
   return { name, isVoter: true, state: "unknown", why: "" };
 }
 
-test("the preview names the most advanced member, and whose writes are lost", () => {
+test("the recovery preview names the most advanced member, and the members whose writes are lost", () => {
   const members = [intact("a", 2, 90), intact("b", 3, 80), blank("c"), blank("d"), down("e")];
   const text = describeRecovery(members, []).join("\n");
   assert.match(text, /No response from e\. If that is temporary, waiting loses nothing/);
@@ -32,7 +32,7 @@ test("the preview names the most advanced member, and whose writes are lost", ()
   assert.match(skipping, /^All nodes stop.*\(so far a\)[\s\S]*only b, c, d, e are lost/);
 });
 
-test("a quorum, and a cluster without survivors, are rejected", () => {
+test("recovery is rejected if the cluster has a quorum, or has no surviving member", () => {
   const two = [intact("a", 1, 1), intact("b", 1, 1), blank("c")];
   assert.throws(() => describeRecovery(two, ["a"]), /2 of 3 voters respond, which is a quorum/);
   assert.throws(() => describeRecovery([blank("a")], []), /restore a backup/);
@@ -51,7 +51,7 @@ function restoreIn(phase: string, stalled = "False", observedGeneration = 1): ob
   };
 }
 
-/** A cluster none of whose pods runs. */
+/** Returns kubectl's responses for a cluster in which no pod is running. */
 function responses(restore: object, existing: readonly object[] = []): Record<string, Response> {
   return {
     "get kvclusters.kvcluster.io store": {
@@ -104,7 +104,7 @@ test("the preview doesn't count archived writes as lost, unless the archive is s
   assert.match(preview("skipped"), /only b are lost, even if they were archived/);
 });
 
-test("--skip-archive reaches a new recovery and a running one", async () => {
+test("--skip-archive applies to a new recovery and to a running one", async () => {
   const stalled = restoreIn("Running", "True");
   const { plugin, calls } = fakeKubectl(responses(stalled, [stalled]));
   await plugin(["recover", "store", "--skip-archive", "--yes"]);

@@ -1,6 +1,6 @@
 /**
- * `kubectl kv recover`: shows what is left of a cluster that has lost its quorum, asks, and creates
- * a KVRestore. The operator decides and does the work, so interrupting this is harmless.
+ * `kubectl kv recover`: shows what is left of a cluster without a quorum, asks for confirmation,
+ * and creates a KVRestore. The operator does the work, so interrupting the command is harmless.
  */
 import { setTimeout as pause } from "node:timers/promises";
 import type { ClusterStatus } from "@kvcluster/protocol";
@@ -21,19 +21,19 @@ interface RecoverFlags {
   readonly skipArchive?: boolean;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
-  /** false: `--no-wait` */
+  /** How long to wait for the recovery, or false for `--no-wait`. */
   readonly wait: string | false;
 }
 
-/** The operator knows whether there is an archive, and which Secret must be saved first. */
+/** Refers the user to the operator, which knows about the archive and the Secret to save. */
 const HOW_TO_RESTORE = "The KVCluster's condition Available says how";
 
 /** What a member's pod reports. */
 export type MemberReport = { readonly name: string; readonly isVoter: boolean } & (
   | { readonly state: "intact"; readonly node: ClusterStatus["node"] }
-  /** It responds, and has no usable data of this cluster. */
+  /** The member responds, but has no usable data of this cluster. */
   | { readonly state: "lost"; readonly why: string }
-  /** It doesn't respond. Its volume may be intact. */
+  /** The member doesn't respond. Its volume may be intact. */
   | { readonly state: "unknown"; readonly why: string }
 );
 
@@ -101,7 +101,7 @@ async function queryMembers(
     const reached = await connectToPods(found, cluster.pods, parts);
     return await Promise.all(names.map((name) => queryMember(reached, cluster, name)));
   } catch (error) {
-    // No pod may be running. The operator reads the volumes without them.
+    // It's fine if no pod is running, because the operator reads the volumes without them.
     const why = messageOf(error);
     const isVoter = (name: string): boolean => !cluster.learners.includes(name);
     return names.map((name) => ({ name, isVoter: isVoter(name), state: "unknown", why }));
@@ -119,12 +119,12 @@ function rowOf(member: MemberReport): readonly string[] {
 
 interface Surroundings {
   readonly otherShards?: readonly Shard[];
-  /** Left out: the store has no archive. */
+  /** Whether the recovery reads or skips the archive. Omitted if the store has no archive. */
   readonly archive?: "read" | "skipped" | undefined;
 }
 
 /**
- * What a recovery would do, as sentences for the person who has to confirm it. Pure.
+ * Describes what a recovery would do, for the user who has to confirm it. Pure.
  * @throws Error if there is a quorum, or nothing to recover from
  */
 export function describeRecovery(
@@ -178,7 +178,7 @@ export function describeRecovery(
   ];
 }
 
-/** One line for each shard that needs a person. A recovered shard can't rejoin without them. */
+/** Returns advice for each shard that needs repair before a recovered shard can rejoin. */
 function adviceFor(shards: readonly Shard[]): readonly string[] {
   return shards.flatMap(({ shard, name, namespace, availability }) => {
     if (availability === "DataLost") {
@@ -191,7 +191,7 @@ function adviceFor(shards: readonly Shard[]): readonly string[] {
   });
 }
 
-/** Empty unless the cluster is one of several shards that are part of the store. */
+/** Returns the store's other shards, or none if this cluster isn't one of its joined shards. */
 function otherShardsOf(shards: readonly Shard[], { name }: KVCluster): readonly Shard[] {
   const joined = shards.filter(({ isJoined }) => isJoined);
   const others = joined.filter((shard) => shard.name !== name);
@@ -229,7 +229,7 @@ async function findUnfinished(kubectl: Kubectl, { name }: KVCluster): Promise<Re
   return items.map(decodeRestore).find(isUnfinished) ?? null;
 }
 
-/** Unlike a deletion of keys, a script has to say `--yes`. */
+/** Asks for confirmation. Without a terminal it requires `--yes`, unlike a deletion of keys. */
 async function confirm(session: Session, flags: RecoverFlags, question: string): Promise<void> {
   if (flags.yes === true) return;
   if (session.streams.stdin.isTTY !== true) {
@@ -247,13 +247,13 @@ interface Recovery {
   readonly skipped: readonly string[];
 }
 
-/** @returns the name of the new KVRestore; null after a dry run */
+/** Starts a recovery. @returns the name of the new KVRestore, or null after a dry run */
 async function start(recovery: Recovery, parts: PluginParts): Promise<string | null> {
   const { session, kubectl, cluster, found, flags, skipped } = recovery;
   const { name, namespace, clusterId } = cluster;
   if (clusterId === null) throw new Error(`${name} has no store yet, so nothing can be recovered`);
   const members = await queryMembers(found, parts);
-  // Standard output is for the manifest or the result.
+  // Notes go to standard error, because standard output is for the manifest or the result.
   const notes = new Session({ ...session.streams, stdout: session.streams.stderr }, {});
   await notes.printTable([["MEMBER", "LAST TERM", "LAST INDEX", "DATA"], ...members.map(rowOf)]);
   const use = flags.skipArchive === true ? "skipped" : "read";
@@ -275,7 +275,7 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
   return created.name;
 }
 
-/** A second run follows the recovery that is under way, and can make it skip more data. */
+/** Follows a recovery that is already running, and makes it skip more data if requested. */
 async function resume(recovery: Recovery, restore: Restore): Promise<string | null> {
   const { session, kubectl, flags, skipped } = recovery;
   await session.note(`KVRestore ${restore.name} is already in progress`);
@@ -291,7 +291,7 @@ async function resume(recovery: Recovery, restore: Restore): Promise<string | nu
   return restore.name;
 }
 
-/** A KVRestore succeeds once the shard has a leader. It serves only after it has rejoined. */
+/** Reads a KVRestore. It succeeds once the shard has a leader, even before the shard rejoins. */
 async function readRestore({ kubectl, cluster, found }: Recovery, name: string): Promise<Restore> {
   const restore = decodeRestore(await kubectl.get(RESOURCE, name));
   const isSharded = otherShardsOf(found.shards, cluster).length > 0;
@@ -332,7 +332,7 @@ async function follow(recovery: Recovery, name: string, waitMs: number): Promise
 async function printResult({ session, cluster }: Recovery, restore: Restore): Promise<void> {
   const { source, newest, keys, clusterId } = restore.status;
   const { source: kind, reason } = Object(newest);
-  // A salvage that was repeated after it had finished no longer knows what it has used.
+  // A salvage that was repeated after it had finished doesn't report which source it used.
   const mayBeArchive = kind === undefined && cluster.hasArchive && !restore.skipArchive;
   const from =
     kind === "Archive" ? "the archive" : `${source}${mayBeArchive ? " or the archive" : ""}`;

@@ -5,13 +5,13 @@
 
 const REMOVED = "[removed]";
 
-/** What follows one of them is removed if it's long enough, and not the path of a file. */
+/** Names of secret fields. Their values are removed if they're long enough and aren't paths. */
 const names: readonly (readonly [name: string, charsMin: number])[] = [
   ["pass(?:word|wd|phrase)", 1],
   ["(?:secret|access|account|api|private)[-_]?(?:access[-_]?)?key|secret|token|credentials?", 8],
 ];
 
-/** In quotes, it's all up to the next one. JSON inside of JSON has backslashes before them. */
+/** Patterns for those fields' values, bare or quoted. Nested JSON has escaped quotes. */
 const named = names.flatMap(([name, charsMin]): (readonly [RegExp, string])[] => {
   const start = `(?:${name})\\\\*["']?[=:] *`;
   const isNoPath = "(?!/[a-z.-]+/)";
@@ -21,18 +21,18 @@ const named = names.flatMap(([name, charsMin]): (readonly [RegExp, string])[] =>
 });
 
 const patterns: readonly (readonly [RegExp, string])[] = [
-  // JSON Web Tokens: ours, and those of service accounts.
+  // JSON Web Tokens, both KVCluster's and those of service accounts.
   [/\beyJ[\w-]{1,1000}\.[\w-]+(\.[\w-]*)*/g, REMOVED],
   [/-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(-----END [A-Z ]*PRIVATE KEY-----|$)/g, REMOVED],
   [/\b(Bearer|Basic) +[\w.~+/=-]{8,}/gi, `$1 ${REMOVED}`],
   [/\$scrypt\$[\w=,$+/]+/g, REMOVED],
-  // A name and password, and the signature of a link to a backup.
+  // The user name and password in a URL, and the signature of a presigned backup URL.
   [/\b([a-z][a-z0-9+.-]{0,30}:\/\/)([^\s/@"']+|[^\s/@"':]*:[^\s"']{1,200})@/gi, `$1${REMOVED}@`],
   [/\b(https?:\/\/[^\s?"']+)\?[^\s"']+/gi, `$1?${REMOVED}`],
   ...named,
 ];
 
-/** @param secrets that must not be in it, however they look */
+/** Removes secrets from a text. @param secrets known values to remove, whatever their form */
 export function redactText(text: string, secrets: readonly string[]): string {
   const known = secrets
     .filter((secret) => secret !== "")
@@ -40,14 +40,14 @@ export function redactText(text: string, secrets: readonly string[]): string {
   return patterns.reduce((rest, [pattern, instead]) => rest.replace(pattern, instead), known);
 }
 
-/** Tools keep copies of the whole object in annotations: as JSON, or compressed and in base64. */
+/** Matches annotations in which tools keep a copy of the object, as JSON or gzipped base64. */
 const COPY = /^\s*[{[]|^H4sI/;
-/** Such copies, and who changed which field. */
+/** Fields that are dropped: copies of the whole object, and records of who changed what. */
 const NOISE: ReadonlySet<string> = new Set([
   "managedFields",
   "kubectl.kubernetes.io/last-applied-configuration",
 ]);
-/** What people put secrets into, whatever their names. */
+/** Fields that are always redacted, because users often put secrets in them. */
 const PRIVATE: ReadonlySet<string> = new Set(["stringData", "binaryData", "args", "command"]);
 
 function isVariable(value: object): boolean {
@@ -62,7 +62,7 @@ function withoutCopies(annotations: unknown): object {
   );
 }
 
-/** An object of Kubernetes without values of variables, and without the contents of Secrets. */
+/** Returns a Kubernetes object without environment variable values or Secret contents. */
 export function redactObject(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(redactObject);
   if (typeof value !== "object" || value === null) return value;

@@ -24,7 +24,7 @@ async function replaceKey(
   const ring = keys.replaceInRing(before, change);
   if (ring !== before) {
     const owners: readonly { kind: string }[] = secret.metadata?.ownerReferences ?? [];
-    // Values that are encrypted with the new key would be lost if its source overwrote the Secret.
+    // If another tool manages the Secret, it could overwrite the new key, which would lose data.
     if (name !== `${store}-keyring` || owners.some(({ kind }) => kind !== "KVCluster")) {
       throw new Error(
         `the Secret ${name} isn't the operator's, so nothing was changed. Edit the key ring at ` +
@@ -38,7 +38,7 @@ async function replaceKey(
   const reached = await connectToPods(found, entryPods(found), parts);
   const connected = new Session(session.streams, { ...session.flags, reached });
   const { document, text } = await keys.finishReplacement(connected, ring);
-  // Last, because it rolls the pods.
+  // The spec is updated last, because that restarts the pods.
   const recoveryKeys = keys.keysInEffect(ring, configured);
   const patch = JSON.stringify({ spec: { backup: { recoveryKeys } } });
   await kubectl.run("patch", RESOURCE, store, "--type=merge", `--patch=${patch}`);

@@ -16,7 +16,7 @@ export interface Roll {
   readonly isDone: boolean;
 }
 
-/** The progress of a StatefulSet's rollout. Pure. */
+/** Returns the progress of a StatefulSet's rollout. Pure. */
 export function rollOf(statefulSet: unknown): Roll {
   const { metadata, spec, status = {} } = Object(statefulSet);
   const pods = Number(spec?.replicas ?? 1);
@@ -31,12 +31,12 @@ function annotationOf(statefulSet: unknown, name: string): unknown {
   return Object(statefulSet).spec?.template?.metadata?.annotations?.[name];
 }
 
-/** The progress of all shards, given the parent's StatefulSet first. Pure. */
+/** Returns the rollout progress of all shards, given the parent's StatefulSet first. Pure. */
 export function storeRollOf([parent, ...others]: readonly unknown[]): Roll {
   const restartedAt = annotationOf(parent, "kubectl.kubernetes.io/restartedAt");
   return others.reduce<Roll>((sum, statefulSet) => {
     const { pods, restarted, ready, isDone } = rollOf(statefulSet);
-    // A shard looks up to date until its turn comes.
+    // A shard whose restart hasn't begun looks up to date, so its annotation is checked too.
     const hasBegun = annotationOf(statefulSet, "kvcluster.io/parent-restarted-at") === restartedAt;
     return {
       pods: sum.pods + pods,
@@ -60,7 +60,7 @@ function describe({ pods, restarted, ready }: Roll): string {
 }
 
 interface RestartFlags {
-  /** false: `--no-wait` */
+  /** How long to wait for the restart, or false for `--no-wait`. */
   readonly wait: string | false;
 }
 

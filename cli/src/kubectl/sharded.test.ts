@@ -18,7 +18,7 @@ type State = "Serving" | "Starting" | "QuorumLost" | "Rejoining";
 const GET = "get kvclusters.kvcluster.io";
 const NO_PODS = { "port-forward": { err: "error: pod is not running" } };
 
-/** A store with one member for each shard. */
+/** Fakes a sharded store with one member in each shard. */
 function sharded(
   states: readonly State[],
   port: number | string = 1,
@@ -52,7 +52,7 @@ function forwarded(calls: readonly string[]): readonly string[] {
   return [...new Set(calls.flatMap((call) => /pod\/(\S+)/.exec(call)?.[1] ?? []))].sort();
 }
 
-test("requests enter through a shard that serves, with the parent's Secret and CA", async (t) => {
+test("requests go through an available shard, with the parent's Secret and CA", async (t) => {
   const issuer = await createCa("store", validForDays(1));
   const pair = await issueCertificate(issuer, ["*.store-s1-peers.shop.svc"], validForDays(1));
   const server = createServer(pair, (_, response) => response.end(JSON.stringify(shardsOf({}))));
@@ -71,7 +71,7 @@ test("requests enter through a shard that serves, with the parent's Secret and C
   assert.ok(calls().some((call) => call.endsWith("--audience=shop/store")));
 });
 
-test("status asks every shard of the store, or only the named one", async () => {
+test("kubectl kv status queries every shard of the store, or only the named one", async () => {
   for (const [name, pods] of [
     ["store", ["store-0", "store-s1-0", "store-s2-0"]],
     ["store-s1", ["store-s1-0"]],
@@ -83,7 +83,7 @@ test("status asks every shard of the store, or only the named one", async () => 
   }
 });
 
-test("a shard's name selects its members, but never limits a deletion", async () => {
+test("naming a shard selects that shard's members, but doesn't limit a deletion to it", async () => {
   const node = await startBackend("store-s1-0");
   const { plugin } = fakeKubectl(sharded(["Serving", "Serving"], new URL(node.url).port));
   await plugin(["members", "store-s1"]);
@@ -99,7 +99,7 @@ function statefulSet(annotations: object): object {
   return { spec, status: { updatedReplicas: 3, readyReplicas: 3 } };
 }
 
-test("a restart waits for a shard whose turn hasn't come", async () => {
+test("kubectl kv restart waits for a shard whose restart hasn't begun yet", async () => {
   const sets = (at: string): readonly object[] => [
     statefulSet({ "kubectl.kubernetes.io/restartedAt": "now" }),
     statefulSet({ "kvcluster.io/parent-restarted-at": at }),
@@ -115,7 +115,7 @@ test("a restart waits for a shard whose turn hasn't come", async () => {
   assert.equal(out, "restarted 6 pods\n", err);
 });
 
-test("the recovery of a shard ends once it serves, or names the shard that it needs", async () => {
+test("the recovery of a shard ends once the shard serves, or names the other shard that blocks it", async () => {
   const out = {
     metadata: { name: "recovery" },
     spec: { cluster: "store-s1" },
@@ -139,7 +139,7 @@ test("the recovery of a shard ends once it serves, or names the shard that it ne
   }
 });
 
-test("the recovery of a healthy shard names the broken one", () => {
+test("an attempt to recover a healthy shard names the shard that is broken", () => {
   const healthy = [{ isVoter: true, state: "intact" } as MemberReport];
   const broken = [{ shard: 2, name: "store-s2", availability: "QuorumLost" } as Shard];
   assert.throws(

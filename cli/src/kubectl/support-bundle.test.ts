@@ -9,11 +9,11 @@ import { makeDirectory } from "../../testing/cli.ts";
 import { fakeKubectl, responsesFor, secret } from "../../testing/kubectl.ts";
 import { redactObject, redactText } from "./redaction.ts";
 
-/** Parts that a signature and a private key would have. */
+/** A sample token and private key, which redaction must remove. */
 const TOKEN = "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJhbm4ifQ.c2lnbmF0dXJl";
 const PRIVATE_KEY = "-----BEGIN PRIVATE KEY-----\nTUlJRXZR\n-----END PRIVATE KEY-----";
 
-/** Places where people put secrets, or programs print them. */
+/** Texts in which users or programs leak secrets, each with the part that must be removed. */
 const leaks: readonly (readonly [text: string, hidden: string])[] = [
   [`{"msg":"rejected","token":"abcdefgh12345"}`, "abcdefgh12345"],
   [`Authorization: Bearer abcdefgh12345`, "abcdefgh12345"],
@@ -31,7 +31,7 @@ const leaks: readonly (readonly [text: string, hidden: string])[] = [
   [`derived from ${secret}`, secret],
 ];
 
-test("what looks like a secret is removed, and what explains a problem isn't", () => {
+test("redaction removes what looks like a secret, and keeps diagnostic text", () => {
   for (const [text, hidden] of leaks) {
     const redacted = redactText(text, [secret]);
     assert.ok(!redacted.includes(hidden), redacted);
@@ -67,7 +67,7 @@ test("what looks like a secret is removed, and what explains a problem isn't", (
   ]);
 });
 
-test("no text takes long to redact", () => {
+test("redaction is fast even for adversarial input", () => {
   const before = process.threadCpuUsage();
   for (const part of ["a://a:", "token:", 'password="', "eyJ-", "-----BEGIN PRIVATE KEY-----"]) {
     redactText(part.repeat(20_000), []);
@@ -76,7 +76,7 @@ test("no text takes long to redact", () => {
   assert.ok(user + system < 5_000_000, `${user + system} µs of CPU time`);
 });
 
-test("a support bundle has no secret, and says what it lacks", async () => {
+test("a support bundle contains no secret, and lists what couldn't be collected", async () => {
   const node = await startBackend("store-1");
   const encoded = btoa(`${secret}\n`);
   const log = [encoded, ...leaks.map(([text]) => text)].join("\n");
@@ -119,7 +119,7 @@ test("a support bundle has no secret, and says what it lacks", async () => {
   assert.match(again.err, /EEXIST/, "an older bundle stays");
 });
 
-test("a support bundle that is stopped leaves nothing", async (t) => {
+test("a canceled support bundle leaves no files behind", async (t) => {
   const node = await startBackend("store-1");
   node.behaviour = () => void process.emit("SIGINT", "SIGINT");
   const { plugin, running } = fakeKubectl({

@@ -23,11 +23,11 @@ import type { Kubectl } from "./kubectl.ts";
 import type { KVCluster } from "./kvcluster.ts";
 import { redactObject, redactText } from "./redaction.ts";
 
-/** Of each container: the newest lines. */
+/** Maximum number of log lines per container. The newest lines are kept. */
 const LOG_LINES_MAX = 50_000;
-/** Far beyond what they usually have: kubectl begins with the oldest, and would cut the newest. */
+/** Maximum size of a log. It's generous, because kubectl would cut off the newest lines. */
 const LOG_BYTES_MAX = 134_217_728;
-/** For all of a log, over a slow line. */
+/** Time limit for downloading a whole log, even over a slow connection. */
 const LOG_SECONDS_MAX = 240;
 const METRICS_PORT = 8000;
 const METRICS_MS_MAX = 10_000;
@@ -42,17 +42,17 @@ const kinds = [
   "networkpolicies",
 ];
 
-/** What is in a file of the bundle. */
+/** A function that collects the contents of one file of the bundle. */
 type Contents = () => Promise<unknown>;
 
 interface Collection {
   readonly kubectl: Kubectl;
   readonly cluster: KVCluster;
-  /** The KVClusters of all shards, also those that are being recreated or removed. */
+  /** The KVCluster names of all shards, including those being recreated or removed. */
   readonly names: readonly string[];
   /** The members of all shards. */
   readonly members: readonly string[];
-  /** Also of those that aren't members, such as the first ones of a store that doesn't start. */
+  /** The names of all pods, including non-members such as those of a store that doesn't start. */
   readonly pods: readonly string[];
   readonly forwards: PluginParts["forwards"];
 }
@@ -93,7 +93,7 @@ function objectsOf({ kubectl, cluster, names }: Collection): Record<string, Cont
   };
 }
 
-/** Pods, claims and the like have the cluster's name in theirs. */
+/** Reports whether a pod, claim or other object belongs to a cluster, judging by its name. */
 export function isAbout(object: unknown, cluster: string): boolean {
   return [object, `${object}`.replace(/^data\d*-/, "")].some(
     (name) => name === cluster || `${name}`.startsWith(`${cluster}-`),
@@ -102,7 +102,7 @@ export function isAbout(object: unknown, cluster: string): boolean {
 
 const logLimits = [
   "--all-containers",
-  // Else a container that has no log, as before it starts, would cost those of the others.
+  // Otherwise a container without a log, such as one that hasn't started, would fail the call.
   "--ignore-errors",
   "--timestamps",
   `--tail=${LOG_LINES_MAX}`,
@@ -145,7 +145,7 @@ async function readMetrics({ kubectl, forwards }: Collection, pod: string): Prom
   });
 }
 
-/** @param reached the connection, or the error that each file that needs it reports */
+/** Lists the files from the nodes. @param reached the connection, or the error to report */
 function nodesOf(
   collection: Collection,
   reached: ReachedCluster | Error,
@@ -167,11 +167,11 @@ function nodesOf(
   );
 }
 
-/** The known secrets, in the forms in which they may appear in a log. */
+/** Returns the known secrets, in each form in which they may appear in a log. */
 function secretsOf(auth: Auth | null): readonly string[] {
   if (auth === null || !("secret" in auth)) return [];
   const secret = Buffer.from(auth.secret);
-  // In base64, its last characters depend on what follows: often a line break.
+  // Drops the last bytes, whose base64 form depends on what follows, such as a line break.
   const whole = secret.subarray(0, secret.length - (secret.length % 3));
   return [secret.toString(), whole.toString("base64")];
 }
@@ -250,7 +250,7 @@ async function makeBundle(
   });
 }
 
-/** Makes a file of a directory that a task fills. If that fails, neither is left. */
+/** Packs a directory that a task fills into one file. On failure, both are removed. */
 async function pack<T>(
   file: string,
   title: string,

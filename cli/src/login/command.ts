@@ -23,7 +23,7 @@ interface LoginFlags {
   readonly scopes?: string;
 }
 
-/** @throws UsageError for clusters without a name, since the login is kept under it */
+/** Returns the context to save the login under. @throws UsageError if the cluster has none */
 function contextNameOf({ flags, streams }: Session): string {
   assertNamed("--context", flags.context);
   const name = currentContext(flags, streams.env);
@@ -67,12 +67,12 @@ async function login(
       signal,
     );
     replaceFile(loginPath(env, name), { ...registration, ...tokens });
-    // Others may have changed it while the person signed in.
+    // Reads the contexts again, because they may have changed while the user signed in.
     const file = readContexts(env);
     const context = { ...findContext(file, name), ...registration };
     writeContexts(env, { ...file, contexts: { ...file.contexts, [name]: context } });
   });
-  // The cluster must know the provider, too.
+  // Checks that the cluster accepts tokens from this provider.
   const access = await session.withClient((client) => client.admin.access());
   const { subject, issuer, grants } = access;
   const rights = grants.length === 0 ? "; no policy grants you anything yet" : "";

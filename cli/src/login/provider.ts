@@ -1,6 +1,6 @@
 /**
- * Signs people in at an OpenID provider: with a code that they enter in any browser (RFC 8628), and
- * later without them. The only file that knows OAuth.
+ * Signs users in at an OpenID provider with a code that they enter in any browser (RFC 8628), and
+ * renews their tokens without interaction. This is the only file that uses OAuth.
  */
 
 import { KVClientError, pause } from "@kvcluster/client/internal";
@@ -8,18 +8,18 @@ import { signInScopes } from "@kvcluster/protocol";
 import * as oauth from "oauth4webapi";
 
 export interface Registration {
-  /** The `iss` of its tokens; `/.well-known/openid-configuration` is below it. */
+  /** The `iss` claim of the provider's tokens, and the base URL of its discovery document. */
   readonly issuer: string;
   /** The OAuth client ID of `kv`, and the audience of its ID tokens. */
   readonly clientId: string;
-  /** Separated by commas or spaces. Left out: the default ones of `signInScopes`. */
+  /** OAuth scopes, separated by commas or spaces. If omitted, `signInScopes` picks defaults. */
   readonly scopes?: string;
 }
 
 export interface Tokens {
-  /** What nodes verify. */
+  /** The ID token, which is sent to the nodes. */
   readonly idToken: string;
-  /** null: the provider gives none, so people must sign in again. */
+  /** The refresh token. Null if the provider issues none, so that users must sign in again. */
   readonly refreshToken: string | null;
 }
 
@@ -28,7 +28,7 @@ export interface DeviceCode {
   readonly code: string;
 }
 
-/** For each response of the provider. */
+/** Time limit for each response of the provider. */
 const RESPONSE_MS = 15_000;
 const SECOND_MS = 1_000;
 /** RFC 8628 §3.5: the polling interval, and its increase after "slow_down". */
@@ -44,7 +44,7 @@ interface RequestOptions {
 function requestOptions({ issuer }: Registration): RequestOptions {
   return {
     signal: AbortSignal.timeout(RESPONSE_MS),
-    // A token on its way through a network needs TLS.
+    // Plain HTTP is allowed only on loopback, because tokens must not cross a network in clear.
     [oauth.allowInsecureRequests]: LOOPBACK.test(URL.parse(issuer)?.hostname ?? ""),
   };
 }
@@ -88,14 +88,14 @@ function tokensOf(response: oauth.TokenEndpointResponse, before: Tokens | null):
   throw new Error("the provider returned no ID token");
 }
 
-/** A provider may list a scope and still deny it to this client. Default ones are then dropped. */
-async function askForCode(
+/** Requests a device code. Drops default scopes if the provider denies them to this client. */
+async function requestCode(
   server: oauth.AuthorizationServer,
   registration: Registration,
 ): Promise<oauth.DeviceAuthorizationResponse> {
   const client = clientOf(registration);
   const supported = server.scopes_supported;
-  // Without it, most providers give no refresh token; some reject what they don't know.
+  // Most providers need `offline_access` for a refresh token, but some reject unknown scopes.
   const offline = (supported?.includes("offline_access") ?? true) ? ["offline_access"] : [];
   const chosen = registration.scopes?.match(/[^\s,]+/g) ?? undefined;
   const scopes = [...signInScopes(supported, chosen)];
@@ -117,8 +117,8 @@ async function askForCode(
   }
 }
 
-/** The tokens, or how long the person still needs. */
-async function askForTokens(
+/** Polls the provider once. Returns the tokens, or the reason to keep waiting. */
+async function pollTokens(
   server: oauth.AuthorizationServer,
   registration: Registration,
   deviceCode: string,
@@ -141,8 +141,8 @@ async function askForTokens(
 }
 
 /**
- * Waits until a person has entered the code, it expires or the signal fires.
- * @throws KVClientError CREDENTIALS in plain words
+ * Waits until the user has entered the code, the code expires or the signal fires.
+ * @throws KVClientError CREDENTIALS with a readable message
  */
 export async function signIn(
   registration: Registration,
@@ -151,14 +151,14 @@ export async function signIn(
 ): Promise<Tokens> {
   try {
     const server = await discover(registration);
-    const device = await askForCode(server, registration);
+    const device = await requestCode(server, registration);
     const { verification_uri: url, verification_uri_complete: complete = url } = device;
     await show({ url: complete, code: device.user_code });
     let interval = device.interval ?? INTERVAL_SECONDS;
     for (;;) {
       await pause(interval * SECOND_MS, signal);
       signal.throwIfAborted();
-      const response = await askForTokens(server, registration, device.device_code);
+      const response = await pollTokens(server, registration, device.device_code);
       if (response === "slow_down") interval += INTERVAL_SECONDS;
       else if (response !== "authorization_pending") return tokensOf(response, null);
     }
@@ -167,7 +167,7 @@ export async function signIn(
   }
 }
 
-/** New tokens without the person. @throws KVClientError CREDENTIALS */
+/** Gets new tokens without user interaction. @throws KVClientError CREDENTIALS */
 export async function renew(registration: Registration, before: Tokens): Promise<Tokens> {
   try {
     const { refreshToken } = before;
@@ -187,7 +187,7 @@ export async function renew(registration: Registration, before: Tokens): Promise
   }
 }
 
-/** Ends the sign-in at the provider, if it can. @throws KVClientError CREDENTIALS */
+/** Revokes the sign-in at the provider, if possible. @throws KVClientError CREDENTIALS */
 export async function revoke(registration: Registration, { refreshToken }: Tokens): Promise<void> {
   try {
     const server = await discover(registration);

@@ -1,6 +1,6 @@
 /**
- * The tokens of `kv login`, one file for each context, mode 0600. They are renewed when they
- * expire, by one process at a time: a provider may end the sign-in if a refresh token comes twice.
+ * Stores the tokens of `kv login`, one file per context, with mode 0600. Only one process at a time
+ * renews them, because a provider may end the sign-in if a refresh token is used twice.
  */
 import { closeSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -14,11 +14,11 @@ type Environment = Readonly<NodeJS.ProcessEnv>;
 
 /** A token is renewed this long before it expires, so that it's still valid when it arrives. */
 const RENEW_BEFORE_MS = 30_000;
-/** Longer than the provider may take for its responses. */
+/** Age at which a renewal lock counts as stale. It exceeds the provider's time limits. */
 const LOCK_MS_MAX = 60_000;
 const LOCK_POLL_MS = 100;
 
-/** @throws KVClientError CREDENTIALS where there is no directory for it */
+/** Returns the path of a saved login. @throws KVClientError CREDENTIALS without a directory */
 export function loginPath(env: Environment, context: string): string {
   const config = contextPath(env);
   if (config !== null) return join(dirname(config), "logins", `${context}.json`);
@@ -29,7 +29,7 @@ function isMissing(error: unknown): boolean {
   return error instanceof Error && "code" in error && error.code === "ENOENT";
 }
 
-/** Returns null if the user isn't signed in. */
+/** Reads a saved login. Returns null if the user isn't signed in. */
 export function readLogin(path: string): SavedLogin | null {
   try {
     const { issuer, clientId, idToken, refreshToken } = JSON.parse(readFileSync(path, "utf8"));
@@ -43,7 +43,7 @@ export function readLogin(path: string): SavedLogin | null {
   }
 }
 
-/** `exp` of a token that its provider has just made, or a node will verify. */
+/** Reads an ID token's expiry time. It doesn't verify the token, because the nodes do. */
 export function expiresAtMs({ idToken }: Tokens): number {
   const [, payload = ""] = idToken.split(".");
   const { exp } = JSON.parse(Buffer.from(payload, "base64url").toString());
@@ -54,7 +54,7 @@ function isFresh(login: SavedLogin): boolean {
   return expiresAtMs(login) - Date.now() > RENEW_BEFORE_MS;
 }
 
-/** Waits for the process that renews now. One that was killed doesn't keep others for ever. */
+/** Runs a task under the token renewal lock. A lock left by a killed process expires. */
 async function withLock<T>(path: string, task: () => Promise<T>): Promise<T> {
   const lock = `${path}.lock`;
   for (;;) {
@@ -75,7 +75,7 @@ async function withLock<T>(path: string, task: () => Promise<T>): Promise<T> {
   }
 }
 
-/** The token for a request. @throws KVClientError CREDENTIALS that says what to do */
+/** Returns a valid token for a request. @throws KVClientError CREDENTIALS with advice */
 export async function currentToken(env: Environment, context: string): Promise<string> {
   const path = loginPath(env, context);
   const saved = readLogin(path);

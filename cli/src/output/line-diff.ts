@@ -1,4 +1,4 @@
-/** What changed between two texts, line by line. Pure. */
+/** Computes the differences between two texts, line by line. Pure. */
 import { diffArrays } from "diff";
 
 export interface DiffLine {
@@ -6,12 +6,12 @@ export interface DiffLine {
   readonly text: string;
 }
 
-/** The search takes the square of it. What differs more is shown as a whole. */
+/** Limit on changed lines, as diffing is quadratic. Beyond it, both texts are shown whole. */
 const CHANGED_LINES_MAX = 4_000;
-/** Unchanged lines around a change. */
+/** The number of unchanged lines that are shown around a change. */
 const CONTEXT_LINES = 3;
 
-/** All lines of both texts. */
+/** Returns all lines of both texts, marked as added, removed or unchanged. */
 export function diffLines(beforeText: string, afterText: string): DiffLine[] {
   const [before, after] = [beforeText.split("\n"), afterText.split("\n")];
   const changes = diffArrays(before, after, { maxEditLength: CHANGED_LINES_MAX }) ?? [
@@ -24,7 +24,7 @@ export function diffLines(beforeText: string, afterText: string): DiffLine[] {
   });
 }
 
-/** Changes with a few lines around them. null stands for lines that were left out. */
+/** Keeps the changed lines and a few around them. Omitted lines are replaced by null. */
 export function withContext(lines: readonly DiffLine[]): (DiffLine | null)[] {
   const isNear = lines.map(() => false);
   lines.forEach(({ type }, at) => {

@@ -25,7 +25,7 @@ async function environmentWith(...items: readonly object[]): Promise<NodeJS.Proc
   return { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_TIMEOUT_MS: "20000" };
 }
 
-test("a list comes as text, JSON, YAML, values or a table", async () => {
+test("a list can be printed as text, JSON, YAML, values or a table", async () => {
   const env = await environmentWith(item("a", "one"), item("b", "two"));
   const run = async (...flags: string[]) => (await kv(["list", ...flags], { env })).out;
   assert.equal(await run(), "a\tone\nb\ttwo\n");
@@ -48,7 +48,7 @@ test("on a terminal, a list is a table that fits, in bold unless colors are unwa
   assert.ok(bold.out.startsWith("\u001b[1mREVISION"));
 });
 
-test("YAML says what JSON says", async () => {
+test("YAML output has the same content as JSON output", async () => {
   const document = {
     ...{ text: "a b: c", date: "2026-01-01", no: "no", number: "1", empty: {}, none: null },
     ...{ list: [{ a: 1, b: [true, "x"] }, [], "- y"], "odd: name": { c: "line\nbreak" } },
@@ -61,7 +61,7 @@ test("YAML says what JSON says", async () => {
   assert.equal(await toYaml({ a: [{ b: "c", d: 1 }] }), "a:\n  - b: c\n    d: 1\n");
 });
 
-test("no key and no value can command a terminal, in any format", async () => {
+test("no key or value can send control sequences to a terminal, in any format", async () => {
   const [key, value] = ["\u009b2J\u202e👩\u200d💻", "a\t\u007f\u2028\r\u001b]52;c;eA==\u0007"];
   const env = await environmentWith(item(key, value));
   const run = async (...flags: string[]) => (await kv(["list", ...flags], { env })).out;
@@ -77,7 +77,7 @@ test("no key and no value can command a terminal, in any format", async () => {
     assert.deepEqual([read.key, read.value], [key, value]);
 });
 
-test("wide characters keep their columns", () => {
+test("table columns stay aligned with double-width characters", () => {
   assert.deepEqual(
     alignColumns(
       [

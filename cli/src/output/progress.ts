@@ -1,18 +1,18 @@
-/** How far a long import or export is: one line that changes on a terminal, else several. */
+/** Shows the progress of an import or export: on one updating line, or as a series of lines. */
 import { fstatSync } from "node:fs";
 import type { Session } from "../session.ts";
 import { type CliStreams, write } from "../streams.ts";
 
-/** Keys between two lines of progress, where no line can be updated. */
+/** The number of keys between two progress lines when the output isn't a terminal. */
 const KEYS_PER_LINE = 100_000;
 const REDRAW_MS = 200;
 const BAR_WIDTH = 20;
-/** Before that, the remaining time would be a guess. */
+/** How long a transfer must have run before its remaining time is estimated. */
 const ESTIMATE_AFTER_MS = 2_000;
 
 export interface Amount {
   readonly keys: number;
-  /** From 0 to 1; null: the total is unknown. */
+  /** The completed fraction from 0 to 1, or null if the total is unknown. */
   readonly share: number | null;
   readonly elapsedMs: number;
 }
@@ -23,7 +23,7 @@ function durationText(ms: number): string {
   return minutes === 0 ? `${seconds} s` : `${minutes} min ${seconds % 60} s`;
 }
 
-/** Pure. */
+/** Formats the progress of a transfer as one line. Pure. */
 export function describeProgress(verb: string, amount: Amount): string {
   return withBar(`${verb} ${amount.keys} keys`, amount);
 }
@@ -38,19 +38,19 @@ export function withBar(text: string, { share, elapsedMs }: Omit<Amount, "keys">
   return `${percent}, ${durationText((elapsedMs / share) * Math.max(0, 1 - share))} left`;
 }
 
-/** Bytes of the file that standard input comes from; null for a pipe. */
+/** Returns the size of the file on standard input, or null for a pipe. */
 export function sizeOfInput({ stdin }: CliStreams): number | null {
   if (!("fd" in stdin) || typeof stdin.fd !== "number") return null;
   const stats = fstatSync(stdin.fd);
   return stats.isFile() ? stats.size : null;
 }
 
-/** Whether progress is one line that changes. */
+/** Reports whether progress is shown as one line that is updated in place. */
 export function drawsProgress({ streams, wantsDocuments }: Session): boolean {
   return streams.stderr.isTTY === true && !wantsDocuments;
 }
 
-/** Replaces that line. */
+/** Replaces the progress line on the terminal. */
 export function drawProgress({ streams }: Session, text: string): Promise<void> {
   return write(streams.stderr, `\r\u001b[K${text}`);
 }
@@ -88,7 +88,7 @@ export class Progress {
     }
   }
 
-  /** The total, which stays. */
+  /** Prints the final total, which stays on the screen. */
   async end(): Promise<void> {
     if (this.isDrawn) await drawProgress(this.#session, "");
     await this.#report();

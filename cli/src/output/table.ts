@@ -6,21 +6,21 @@ const WIDE =
   /[\p{sc=Han}\p{sc=Hangul}\p{sc=Hiragana}\p{sc=Katakana}\uff01-\uff60\p{Emoji_Presentation}]/u;
 const NO_WIDTH = /^[\p{Mn}\p{Cf}]$/u;
 const GAP = 2;
-/** No column is cut further than this: a narrower terminal wraps the lines. */
+/** Minimum width of a truncated column. A narrower terminal wraps the lines instead. */
 const COLUMN_WIDTH_MIN = 8;
 
 function widthOfCharacter(character: string): number {
   return NO_WIDTH.test(character) ? 0 : WIDE.test(character) ? 2 : 1;
 }
 
-/** Columns that a text takes on a terminal. */
+/** Returns the number of terminal columns that a text takes up. */
 export function widthOf(text: string): number {
   let width = 0;
   for (const character of stripVTControlCharacters(text)) width += widthOfCharacter(character);
   return width;
 }
 
-/** The text, or as much of it as fits, with "…" for the rest. */
+/** Truncates a text to a width, and marks the cut with "…". */
 export function cut(text: string, width: number): string {
   if (widthOf(text) <= width) return text;
   let taken = "";
@@ -33,7 +33,7 @@ export function cut(text: string, width: number): string {
   return `${taken}…`;
 }
 
-/** Takes what is missing from the widest columns. */
+/** Narrows the widest columns until the table fits the given width. */
 function shrink(widths: readonly number[], width: number): number[] {
   const fitted = [...widths];
   let excess = widths.reduce((sum, column) => sum + column + GAP, -GAP) - width;
@@ -47,8 +47,8 @@ function shrink(widths: readonly number[], width: number): number[] {
 }
 
 /**
- * Columns as wide as their widest cell, two spaces apart.
- * @param width the terminal's width, or Infinity to cut nothing
+ * Aligns rows in columns that are as wide as their widest cell and two spaces apart.
+ * @param width the terminal's width, or Infinity to truncate nothing
  */
 export function alignColumns(rows: readonly (readonly string[])[], width: number): string[] {
   const columns = Math.max(0, ...rows.map((row) => row.length));

@@ -1,6 +1,6 @@
 /** Prints documents so that no key or value can send commands to a terminal. */
 
-/** Beyond what JSON escapes: terminals obey some of these, and readers of YAML reject others. */
+/** Control characters to escape. Terminals act on some, and YAML parsers reject others. */
 const CONTROLS = /(?!\t)[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\ufffe\uffff]/gu;
 
 function escapeUnit(unit: string): string {
@@ -20,7 +20,7 @@ export async function toYaml(value: unknown): Promise<string> {
   const document = new Document(value, { compat: "yaml-1.1", aliasDuplicateObjects: false });
   visit(document, {
     Scalar(_key, scalar) {
-      // Escapes only work in double quotes.
+      // YAML escapes work only in double-quoted strings.
       const { value: text } = scalar;
       if (typeof text === "string" && escapeControls(text) !== text) scalar.type = "QUOTE_DOUBLE";
     },

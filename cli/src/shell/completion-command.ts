@@ -1,4 +1,4 @@
-/** `kv completion SHELL`, and what the script that it prints asks for at each press of Tab. */
+/** `kv completion SHELL`, and the hidden command that its script runs at each press of Tab. */
 
 import type { KVStoreClient } from "@kvcluster/client";
 import { textOf } from "@kvcluster/client/internal";
@@ -9,7 +9,7 @@ import type { GlobalFlags } from "../settings.ts";
 import { type CliStreams, write } from "../streams.ts";
 import { type Completion, complete, type Wanted } from "./completion.ts";
 
-/** Called by the scripts, not by people. Whatever follows is a command line, not flags of `kv`. */
+/** The hidden command that completion scripts call, followed by the line to complete. */
 export const COMPLETION_REQUEST = "__complete";
 
 const bash = `_kv_complete() {
@@ -56,17 +56,17 @@ complete -c kv -f -a '(__kv_complete)'`;
 
 const scripts: Readonly<Record<string, string>> = { bash, zsh, fish };
 
-/** A press of Tab doesn't wait longer. */
+/** Time limit for fetching completions from the cluster. */
 const TIMEOUT_MS = 1_000;
 const KEYS_MAX = 100;
 /**
- * The shell puts a key on the command line as it is. One with other characters isn't offered, since
- * it could be a command, nor one that would be a flag, such as another endpoint for the token:
- * any client that can write keys could choose what runs here.
+ * Matches the keys that are safe to offer as completions. The shell inserts them unquoted, so any
+ * client that can write keys could otherwise inject a command, or a flag that sends the token to
+ * another endpoint.
  */
 const PLAIN = /^(?!-)[\p{L}\p{N}_.,:@%+=/-]+$/u;
 
-/** One level, as with the directories of a path. */
+/** Lists the keys and directories one level below a prefix. */
 async function listKeys(client: KVStoreClient, prefix: string): Promise<string[]> {
   const pages = client.pages({
     ...{ prefix, delimiter: "/", limit: KEYS_MAX, keysOnly: true, timeoutMs: TIMEOUT_MS },
@@ -103,15 +103,15 @@ async function find(session: Session, wanted: Wanted, typed: string): Promise<re
 }
 
 export interface Completions {
-  /** Words of the program, with what they mean. */
+  /** Completions from the command definitions, each with its description. */
   readonly known: Completion["words"];
-  /** Keys, members, contexts; `:files` alone stands for the names of files. */
+  /** Matching keys, members or contexts. The single entry `:files` means file names. */
   readonly found: readonly string[];
 }
 
 /**
- * Never fails: an error would appear in the middle of the user's input.
- * @param open the session for the flags on the line
+ * Returns completions. Never fails, as an error would appear in the middle of the user's input.
+ * @param open creates the session for the flags on the line
  */
 export async function findCompletions(
   program: Command,

@@ -28,7 +28,7 @@ test("commands, options and their values are completed from their definitions", 
   assert.ok((await completions("")).includes("put"));
 });
 
-test("keys are completed one level at a time, but none that a shell or kv would obey", async () => {
+test("keys are completed one level at a time, except those that could inject a command or a flag", async () => {
   const node = await startBackend("a");
   node.behaviour = (_request, response) => {
     const keys = ["app/name", "app/$(reboot)", "app/a b", "app/;ls", "--endpoints=http:/"];
@@ -44,11 +44,11 @@ test("keys are completed one level at a time, but none that a shell or kv would 
   assert.match(node.received[0] ?? "", /prefix=app%2F&delimiter=%2F/);
 });
 
-test("without a cluster, Tab completes nothing and says nothing", async () => {
+test("without a cluster, Tab completes nothing and prints no error", async () => {
   assert.deepEqual(await completions("get a --endpoints http://127.0.0.1:1 --prefix a"), []);
 });
 
-test("bash takes the script", async () => {
+test("the completion script is valid in bash", async () => {
   const { out } = await kv(["completion", "bash"]);
   const ask = `${out}
     kv() { printf 'user:1\\tmeaning\\nuser:2/\\n'; }

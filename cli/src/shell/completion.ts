@@ -1,14 +1,14 @@
-/** What may follow on a command line, read from the definitions of the commands. Pure. */
+/** Derives completions for a command line from the command definitions. Pure. */
 import type { Command, Option } from "commander";
 
-/** What only a cluster or the configuration knows. */
+/** The kinds of completion that must be looked up in the cluster or the configuration. */
 export type Wanted = "key" | "prefix" | "member" | "context" | "file" | "nothing";
 
 export interface Completion {
-  /** Words and what they mean. */
+  /** The possible next words, each with its description. */
   readonly words: readonly (readonly [word: string, meaning: string])[];
   readonly wanted: Wanted;
-  /** The flags so far, which say where keys are looked for. */
+  /** The flags typed so far, which select the cluster whose keys are completed. */
   readonly flags: Readonly<Record<string, string>>;
 }
 
@@ -64,7 +64,7 @@ function follow(position: Position, word: string): Position {
   return { ...position, arguments: position.arguments + 1 };
 }
 
-/** @param words after `kv`, the last of them as far as it was typed */
+/** Completes a command line. @param words the words after `kv`; the last may be partial */
 export function complete(program: Command, words: readonly string[]): Completion {
   const typed = words.at(-1) ?? "";
   const start: Position = { command: program, arguments: 0, option: null, flags: {} };

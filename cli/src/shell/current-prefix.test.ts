@@ -8,7 +8,7 @@ import { kv, makeDirectory } from "../../testing/cli.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { changePrefix } from "./current-prefix.ts";
 
-test("cd leads into a prefix, back, and to the start", () => {
+test("cd enters a prefix, goes up a level, and returns to the root", () => {
   const path = ["app", "users/", "..", "../web", "v1:", "..", "ключ", "/"];
   const seen: string[] = [];
   path.reduce((from, to) => {
@@ -21,7 +21,7 @@ test("cd leads into a prefix, back, and to the start", () => {
   assert.equal(changePrefix("/registry/", ".."), "/");
 });
 
-test("after cd, the keys of each command are below the prefix, and nothing else is", async () => {
+test("after cd, the prefix is prepended to each command's keys and to no other argument", async () => {
   const node = await startBackend("a");
   const bodies: string[] = [];
   node.behaviour = (request, response, body) => {
@@ -41,7 +41,7 @@ test("after cd, the keys of each command are below the prefix, and nothing else 
     ["list --start n", "GET /v1/kv?start=app%2Fn&end=app0&limit=1000"],
     ["delete --start a --end b --yes", "DELETE /v1/kv?start=app%2Fa&end=app%2Fb"],
     ["delete --all --yes", "DELETE /v1/kv?prefix=app%2F"],
-    // On another cluster, too.
+    // The prefix also applies to a command for another cluster.
     [`delete --all --yes --endpoints ${node.url}`, "DELETE /v1/kv?prefix=app%2F"],
     ["batch put a 1", "POST /v1/batch"],
     ["txn if absent b do put c d", "POST /v1/txn"],
@@ -65,7 +65,7 @@ test("after cd, the keys of each command are below the prefix, and nothing else 
   ]);
 });
 
-test("a deletion without a range isn't one of the whole prefix", async () => {
+test("after cd, a deletion without a range doesn't delete the whole prefix", async () => {
   const { code, err } = await kv(["shell"], { stdin: "cd app\ndelete --yes" });
   assert.equal(code, exitCodes.usage);
   assert.match(err, /give either a key, or/);

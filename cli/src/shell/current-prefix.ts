@@ -5,17 +5,17 @@
 import type { Command } from "commander";
 import { hasPrefixOption, normalizePrefix } from "../prefix-argument.ts";
 
-/** The prefix after `cd`. There needn't be a key that begins with it. */
+/** Returns the current prefix after `cd`. No key needs to exist under it. */
 export function changePrefix(from: string, to = "/"): string {
   if (to === "/") return "";
   let prefix = from;
   let rest = to;
   for (; /^\.\.(\/|$)/u.test(rest); rest = rest.slice(3)) prefix = prefix.replace(/[^/]*.$/su, "");
-  // The last slash may be left out. Who separates the parts of keys with ":" types it.
+  // Appends a slash unless the prefix already ends with a separator, such as ":".
   return prefix + rest + (/([^\W_]|[^ -~])$/u.test(rest) ? "/" : "");
 }
 
-/** The end of all keys that begin with a prefix, whose last character is in ASCII. */
+/** Returns the exclusive end of a prefix's range. Its last character must be ASCII. */
 function endOf(prefix: string): string {
   return prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
 }
@@ -27,7 +27,7 @@ interface RangeFlags {
   readonly all?: boolean;
 }
 
-/** Changes the words and flags of a command as if they had been typed with whole keys. */
+/** Prepends the shell's current prefix to the keys in a command's arguments and flags. */
 export function addPrefix(command: Command, current: string): void {
   if (current === "") return;
   normalizePrefix(command);
@@ -41,12 +41,12 @@ export function addPrefix(command: Command, current: string): void {
   if (hasRange && key === undefined) addToRange(command, current);
 }
 
-/** A command that reads without a range then reads all keys below the prefix. */
+/** Prepends the prefix to a range. A read without a range gets all keys below the prefix. */
 function addToRange(command: Command, current: string): void {
   const { prefix, start, end, all } = command.opts<RangeFlags>();
   const isDeletion = command.options.some(({ long }) => long === "--all");
   for (const [name, key] of Object.entries({ prefix, start, end })) {
-    // Except in `get`, an empty one is a mistake, which the command reports.
+    // An empty bound stays empty, so that the command rejects it. Only `get` allows one.
     if (key !== undefined && (key !== "" || command.name() === "get"))
       command.setOptionValue(name, current + key);
   }

@@ -1,6 +1,6 @@
 /**
- * Lines that a person types at a terminal, with history and completion. While a command runs, the
- * terminal is as the command expects it, so Ctrl-C sends a signal.
+ * Reads lines from a terminal, with history and completion. While a command runs, the terminal is
+ * back in its normal mode, so Ctrl-C sends a signal.
  */
 
 import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -9,16 +9,16 @@ import { createInterface, type Interface } from "node:readline";
 import { contextPath } from "../contexts.ts";
 import type { CliStreams } from "../streams.ts";
 
-/** Lines that a shell begins with. The file has up to twice as many. */
+/** The number of history lines that a new shell loads. The file has up to twice as many. */
 export const HISTORY_MAX = 1_000;
 
-/** null: there is no directory for it. */
+/** Returns the path of the history file, or null if there is no configuration directory. */
 export function historyPath(env: Readonly<NodeJS.ProcessEnv>): string | null {
   const config = contextPath(env);
   return config === null ? null : join(dirname(config), "history");
 }
 
-/** The lines, newest first. */
+/** Reads the shell's history, newest line first. */
 export function readHistory(path: string): readonly string[] {
   if (!existsSync(path)) return [];
   const lines = readFileSync(path, "utf8").split("\n").slice(0, -1);
@@ -28,9 +28,7 @@ export function readHistory(path: string): readonly string[] {
   return recent.reverse();
 }
 
-/**
- * A line that begins with a space is skipped, as in other shells. Values may be secret: mode 0600.
- */
+/** Saves a line unless it begins with a space. The file has mode 0600, as it may hold secrets. */
 export function addToHistory(path: string, line: string): void {
   if (line.trim() === "" || line.startsWith(" ")) return;
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -40,10 +38,10 @@ export function addToHistory(path: string, line: string): void {
 export type Completer = (line: string) => Promise<readonly string[]>;
 
 export interface PromptSettings {
-  /** Newest first. */
+  /** The lines that were entered earlier, newest first. */
   readonly history: readonly string[];
   readonly historyMax: number;
-  /** What the last word of a line may become. */
+  /** Returns the completions for the last word of a line. */
   readonly complete: Completer;
 }
 
@@ -72,7 +70,7 @@ export class Prompt implements Disposable {
       completer: (line: string, reply: (error: null, found: [string[], string]) => void) => {
         complete(line).then(
           (words) => reply(null, [[...words], lastWordOf(line)]),
-          // An error would appear in the middle of the user's input.
+          // Ignores errors, which would appear in the middle of the user's input.
           () => reply(null, [[], line]),
         );
       },
@@ -86,7 +84,7 @@ export class Prompt implements Disposable {
     this.#release();
   }
 
-  /** The next line. null: there is no more, after Ctrl-D. */
+  /** Reads the next line, or returns null after Ctrl-D. */
   async read(prompt: string): Promise<string | null> {
     const pasted = this.#lines.shift();
     if (pasted !== undefined) return pasted;
@@ -115,7 +113,7 @@ export class Prompt implements Disposable {
     this.#take = null;
   }
 
-  /** As in a shell: the line is gone, and the next one begins. */
+  /** Discards the line being typed and starts a new one, as Ctrl-C does in a shell. */
   #clear(): void {
     this.#interface.write(null, { ctrl: true, name: "e" });
     this.#streams.stdout.write("^C\n");

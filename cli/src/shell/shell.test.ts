@@ -8,7 +8,7 @@ import { kv, makeDirectory } from "../../testing/cli.ts";
 import { exitCodes } from "../exit-codes.ts";
 import { runCli } from "../program.ts";
 
-/** Knows one key, `a`, and takes every write. */
+/** Starts a fake node that has one key, `a`, and accepts every write. */
 async function startStore(): Promise<Backend & { readonly tokens: unknown[] }> {
   const node = await startBackend("a");
   const tokens: unknown[] = [];
@@ -25,7 +25,7 @@ async function startStore(): Promise<Backend & { readonly tokens: unknown[] }> {
   return Object.assign(node, { tokens });
 }
 
-test("lines of standard input are commands, up to the first one that fails", async () => {
+test("kv shell runs the lines of standard input as commands, and stops at the first failure", async () => {
   const node = await startStore();
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t" };
   const lines = ["# a comment", "", "kv put 'a b' \"1\"", "get a", "get b", "put c 1"];
@@ -36,7 +36,7 @@ test("lines of standard input are commands, up to the first one that fails", asy
   assert.deepEqual(node.received, ["PUT /v1/kv/a%20b", "GET /v1/kv/a", "GET /v1/kv/b"]);
 });
 
-test("a command can't read the commands behind it", async () => {
+test("a command in kv shell can't read the following commands from standard input", async () => {
   const node = await startStore();
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t" };
   const { code, err } = await kv(["shell"], { env, stdin: "put a -\nput b 1" });
@@ -45,7 +45,7 @@ test("a command can't read the commands behind it", async () => {
   assert.deepEqual(node.received, []);
 });
 
-test("a line for another cluster doesn't get the shell's token", async () => {
+test("a shell command for another cluster doesn't get the shell's token", async () => {
   const [here, elsewhere] = [await startStore(), await startStore()];
   const file = join(makeDirectory(), "token");
   writeFileSync(file, "secret");
@@ -56,7 +56,7 @@ test("a line for another cluster doesn't get the shell's token", async () => {
   assert.deepEqual([here.tokens, elsewhere.tokens], [["Bearer secret"], [undefined]]);
 });
 
-/** A person at a terminal, who types when the shell is ready for it. */
+/** Simulates a user at a terminal, who types whenever the shell shows its prompt. */
 function openTerminal(env: NodeJS.ProcessEnv): {
   readonly type: (text: string) => void;
   readonly shows: (text: string) => Promise<void>;
@@ -108,7 +108,7 @@ test("the prompt names the cluster, completes words and keeps what was typed", a
   assert.equal(readFileSync(history, "utf8"), "get a\n");
 });
 
-test("a shell stays with its context when another terminal chooses one", async () => {
+test("kv shell keeps its context when another terminal switches the current one", async () => {
   const [dev, prod] = [await startStore(), await startStore()];
   const config = join(makeDirectory(), "config.json");
   const contexts = { dev: { endpoints: dev.url }, prod: { endpoints: prod.url } };
@@ -146,7 +146,7 @@ test("Ctrl-C ends the command and not the shell", async () => {
   assert.equal(await ended, exitCodes.ok);
 });
 
-test("a question before a deletion is confirmed at the prompt", async () => {
+test("kv shell asks for the confirmation of a deletion at its prompt", async () => {
   const node = await startStore();
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t", KV_CONFIG: join(makeDirectory(), "config") };
   const { type, shows, ended } = openTerminal(env);

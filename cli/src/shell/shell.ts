@@ -13,7 +13,7 @@ import { wordsOf } from "./words.ts";
 
 type Create = (streams: CliStreams, isJson?: boolean) => Command;
 
-/** How `kv` runs a command. Given, since the shell is one of them. */
+/** The functions that run a `kv` command. They're injected, as the shell is a command too. */
 export interface ShellParts {
   readonly create: Create;
   readonly run: (args: readonly string[], streams: CliStreams, create: Create) => Promise<number>;
@@ -21,15 +21,15 @@ export interface ShellParts {
 
 const STOPPED = 128 + constants.signals.SIGINT;
 
-/** Flags that say which cluster it is, and who asks. */
+/** The flags that select the cluster and the credentials. */
 const connectionFlags: ReadonlySet<string> = new Set([
   ...["context", "endpoints", "reached", "tokenFile", "secretFile", "passwordFile", "user"],
   ...["caFile", "certFile", "keyFile"],
 ]);
 
 /**
- * The flags of the shell for a line with its own. A line that names another cluster inherits
- * nothing that belongs to this one: its token would be sent there.
+ * Returns the shell's flags that a line inherits. A line that names another cluster inherits no
+ * connection flags, so that the shell's token isn't sent there.
  */
 function inherited(shell: GlobalFlags, own: GlobalFlags): GlobalFlags {
   const isElsewhere = own.context !== undefined || own.endpoints !== undefined;
@@ -39,7 +39,7 @@ function inherited(shell: GlobalFlags, own: GlobalFlags): GlobalFlags {
   return Object.fromEntries(flags);
 }
 
-/** Standard input has the next commands, and not what this one reads. */
+/** Returns a stand-in for standard input, because the real one holds the next commands. */
 function noInput(): Readable {
   return new Readable({
     read() {
@@ -62,7 +62,7 @@ class Shell {
     this.#keepContext();
   }
 
-  /** A line is for the cluster in the prompt, also if another terminal has chosen another one. */
+  /** Pins the context that the prompt shows, in case another terminal switches contexts. */
   #keepContext(): void {
     const { shellContext: _before, ...flags } = this.#flags;
     if (flags.reached !== undefined) return;
@@ -70,7 +70,7 @@ class Shell {
     this.#flags = shellContext === null ? flags : { ...flags, shellContext };
   }
 
-  /** Which cluster the next command talks to, and what its keys begin with. */
+  /** The prompt's label: the current cluster and key prefix. */
   get label(): string {
     const { env } = this.#streams;
     const name = this.#flags.reached?.shortName ?? currentContext(this.#flags, env);
@@ -78,12 +78,12 @@ class Shell {
     return `${cluster} ${this.#flags.currentPrefix ?? ""}`.trimEnd();
   }
 
-  /** @returns the exit code; errors were shown */
+  /** Runs one line and prints any error. @returns the exit code */
   async run(line: string, ask: ShellStreams["ask"]): Promise<number> {
     const stopped = new AbortController();
     const others = process.listenerCount("SIGINT");
     const stop = (): void => {
-      // Another listener, such as that of `kv lock`, cleans up and then exits by itself.
+      // If SIGINT has another listener, as in `kv lock`, that listener ends the command.
       if (process.listenerCount("SIGINT") === others + 1) stopped.abort();
     };
     process.on("SIGINT", stop);
@@ -103,7 +103,7 @@ class Shell {
       await write(this.#streams.stderr, `kv: ${error instanceof Error ? error.message : error}\n`);
       return exitCodes.usage;
     }
-    // Examples begin with it.
+    // A leading `kv` is ignored, so that examples can be pasted.
     const args = words[0] === "kv" ? words.slice(1) : words;
     if (args.length === 0) return exitCodes.ok;
     const streams = { ...this.#streams, stdin: noInput(), shell };
@@ -131,7 +131,7 @@ class Shell {
     return program;
   }
 
-  /** What the last word of a line may become. */
+  /** Returns the completions for the last word of a line. */
   async complete(line: string): Promise<readonly string[]> {
     const program = this.#create(this.#streams);
     const words = line.trimStart().split(/\s+/u);
@@ -165,7 +165,7 @@ async function runPrompt(session: Session, shell: Shell): Promise<void> {
   }
 }
 
-/** As with `sh -e`: what follows may depend on what has failed. */
+/** Runs the lines of standard input, and stops at the first failure, like `sh -e`. */
 async function runLines(session: Session, shell: Shell): Promise<void> {
   let number = 0;
   for await (const line of linesOf(session.streams.stdin)) {

@@ -1,10 +1,10 @@
-/** A command line as words, with the quotes of a shell and without its expansions. Pure. */
+/** Splits a command line into words, with a shell's quoting but without its expansions. Pure. */
 import { UsageError } from "../exit-codes.ts";
 
 /** A piece of a word: in single quotes, in double quotes, a quoted character, or plain text. */
 const PIECE = /'([^']*)'|"((?:[^"\\]|\\.)*)"|\\(.)|([^\s'"\\]+)/suy;
 
-/** @returns the words, and none for a comment. @throws UsageError for a quote without its end */
+/** Splits a line into words. A comment has none. @throws UsageError for an unclosed quote */
 export function wordsOf(line: string): readonly string[] {
   const words: string[] = [];
   let at = 0;

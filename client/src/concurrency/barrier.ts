@@ -13,13 +13,13 @@ import type { Store } from "./store.ts";
 export interface BarrierOptions extends LeaseOptions {
   /** The number of participants that opens the barrier. */
   readonly count: number;
-  /** Ends the wait. */
+  /** Aborts the wait at the barrier. */
   readonly signal?: AbortSignal;
 }
 
 const barrierChecks: Checks<BarrierOptions> = { ...leaseChecks, count: countRule };
 
-/** @throws KVClientError; the signal's reason when it fires before the barrier opens */
+/** Waits until the barrier opens. @throws KVClientError, or the signal's reason if it fires */
 export async function waitAtBarrier(
   client: Store,
   name: string,
@@ -55,7 +55,7 @@ async function waitUntilOpen(
     const openedAt = all.find((entry) => entry.keyText() === key)?.modRevision ?? null;
     if (openedAt !== null && openedAt > token) return;
     const waiting = all.filter(({ createRevision }) => createRevision > (openedAt ?? 0));
-    // Only one opening can follow the last one, however many participants write it.
+    // The compare-and-set opens the barrier only once, even if several participants try.
     if (waiting.length >= count) await client.compareAndSet(key, openedAt, { value: "", signal });
   }
 }

@@ -7,24 +7,24 @@ import type { Store } from "./store.ts";
 
 /** Options of `increment`. */
 export interface IncrementOptions extends CallOptions {
-  /** 1 by default; negative to count down. */
+  /** The amount to add: 1 by default, and negative to count down. */
   readonly by?: number;
 }
 
 const wholeRule: Check = (value) => (Number.isSafeInteger(value) ? null : "a whole number");
 export const incrementChecks: Checks<IncrementOptions> = { by: wholeRule };
 
-/** Maximum of the random pause after a conflict. */
+/** Upper limit of the random pause after a conflict. */
 const PAUSE_MS_MAX = 50;
 
-/** @throws KVClientError INVALID_ARGUMENT unless the key has a whole number, before and after */
+/** Adds to a counter. @throws KVClientError INVALID_ARGUMENT unless both values are integers */
 function add(text: string, by: number): number {
   const sum = /^-?\d+$/.test(text) ? Number(text) + by : Number.NaN;
   if (Number.isSafeInteger(sum)) return sum;
   throw invalidArgument(`can't add ${by}: the key must have a whole number below 2^53`);
 }
 
-/** @throws UnknownOutcomeError when it may or may not have been counted */
+/** Increments a key. @throws UnknownOutcomeError if the increment may have taken effect */
 export async function incrementKey(
   client: Store,
   key: Bytes,

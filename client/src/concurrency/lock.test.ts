@@ -1,4 +1,4 @@
-/** How a lock is taken: each step that isn't needed makes every handover slower. */
+/** Tests which requests taking a lock needs, because each extra one slows every handover. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import { type Backend, startBackend } from "../../testing/http/backend.ts";
@@ -9,7 +9,7 @@ const OWN_KEY = "job/7";
 const OWN_WATCH = "/v1/watch?key=job%2F7&only=delete&revision=11";
 
 /**
- * A node with waiters in the queue. A waiter leaves as soon as it's watched.
+ * Starts a fake node with waiters in a lock's queue. Each leaves as soon as it's watched.
  * @param others the revisions at which they joined
  */
 async function startQueue(...others: readonly number[]): Promise<Backend> {
@@ -53,14 +53,14 @@ async function takeLock(node: Backend): Promise<readonly string[]> {
   return received.map((line) => line.replace(/&limit=.*$/, ""));
 }
 
-test("a lock passes to the only one who waits without another question", async () => {
+test("the only waiter gets a released lock without another request", async () => {
   assert.deepEqual(await takeLock(await startQueue(3)), [
     "GET /v1/kv?prefix=job%2F",
     "GET /v1/watch?prefix=job%2F&only=delete&revision=11",
   ]);
 });
 
-test("a waiter behind several others lists the queue at the revision where one left", async () => {
+test("a waiter behind several others lists the queue at the revision at which its predecessor left", async () => {
   assert.deepEqual(await takeLock(await startQueue(3, 5)), [
     "GET /v1/kv?prefix=job%2F",
     "GET /v1/watch?key=job%2F5&only=delete&revision=11",

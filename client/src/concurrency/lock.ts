@@ -42,7 +42,7 @@ export interface Lock extends AsyncDisposable {
 export const lockChecks: Checks<LockOptions> = leaseChecks;
 export const electionChecks: Checks<ElectionOptions> = { ...leaseChecks, value: bytesRule };
 
-/** @throws KVClientError; the signal's reason when it fires before the lock is free */
+/** Waits for a lock and takes it. @throws KVClientError, or the signal's reason if it fires */
 export async function takeLock(
   client: Store,
   name: string,
@@ -64,7 +64,7 @@ export async function takeLock(
 async function waitUntilFirst(client: Store, name: string, waiter: Waiter): Promise<void> {
   const { token, signal } = waiter;
   const ownId = idOf(toKey(waiter.key));
-  /** When the key before this one was deleted. A node lists that revision without a quorum. */
+  /** The revision at which the predecessor left. A node can list it without a quorum. */
   let leftAt: number | null = null;
   while (!signal.aborted) {
     const at = leftAt === null ? {} : { revision: leftAt };
@@ -75,8 +75,8 @@ async function waitUntilFirst(client: Store, name: string, waiter: Waiter): Prom
     );
     const before = earlier.at(-1);
     if (before === undefined) return;
-    // The next in the queue watches all keys. It then sees its own deletion in the right order, and
-    // can take the lock without another request.
+    // The first waiter watches the whole queue. It then also sees a deletion of its own key in
+    // order, and can take the lock without another request.
     const isNext = earlier.length === 1;
     const watched = isNext ? queueRange(name) : { key: before.key };
     const watch = { ...watched, ...resumeAfter(listed), only: "delete", signal } as const;
@@ -91,7 +91,7 @@ async function waitUntilFirst(client: Store, name: string, waiter: Waiter): Prom
   }
 }
 
-/** The leader of an election now, and then whenever it changes; null while there is none. */
+/** Yields the current leader of an election and each new one, or null while there is none. */
 export async function* followLeader(
   client: Store,
   name: string,
@@ -102,7 +102,7 @@ export async function* followLeader(
   let last: Entry | null | undefined;
   for await (const { entries } of followRange(client, queueRange(name), options)) {
     const [leader = null] = inQueueOrder(entries.values());
-    // An unchanged key keeps its entry.
+    // The cache reuses an unchanged key's entry, so the same object means the same leader.
     if (leader === last) continue;
     last = leader;
     yield leader;

@@ -13,18 +13,18 @@ import { pause } from "../pause.ts";
 import { resumeAfter } from "../watch.ts";
 import type { Store } from "./store.ts";
 
-/** Pause before something that failed is tried again. */
+/** Pause before a failed request is retried. */
 const RETRY_MS = 100;
-/** A lock that is released sooner needs no watch. A later watch still misses nothing. */
+/** Delay before a waiter watches its own key, so that short-lived locks need no watch. */
 const WATCH_DELAY_MS = 250;
 /** Time limit for leaving the queue. */
 const LEAVE_TIMEOUT_MS = 2_000;
 
 export interface QueueOptions extends LeaseOptions {
   readonly name: string;
-  /** What others see of who waits here. */
+  /** The value of this waiter's key, which other clients can read. */
   readonly value?: Bytes;
-  /** Called with a signal that fires when the key is lost or the caller's own signal fires. */
+  /** Waits for this waiter's turn. Its signal fires if the key is lost or the caller aborts. */
   readonly wait: (waiter: Waiter, signal: AbortSignal) => Promise<void>;
 }
 
@@ -35,14 +35,14 @@ export interface Waiter {
   readonly token: number;
   /** Fires when the lease has ended or the key has been deleted. */
   readonly signal: AbortSignal;
-  /** Fires the signal, for a caller that has seen that the key is gone. */
+  /** Aborts the waiter's signal. Called when the caller has found that the key is gone. */
   lose(): void;
 }
 
-/** Half characters have no UTF-8, so that different names would have the same keys. */
+/** Validates a name. Lone surrogates are rejected, because distinct names would share keys. */
 export const nameRule: Check = (name) => textRule(name) ?? bytesRule(name);
 
-/** As in etcd, every key with this prefix is in the queue. */
+/** Returns a queue's key range. As in etcd, every key with its prefix is in the queue. */
 export function queueRange(name: string): { readonly prefix: string } {
   return { prefix: `${name}/` };
 }
@@ -109,7 +109,7 @@ export async function leave(lease: Lease): Promise<void> {
   await lease.revoke({ timeoutMs: LEAVE_TIMEOUT_MS }).catch(() => undefined);
 }
 
-/** Repeats what may take effect only once, until its failures are over or the signal fires. */
+/** Retries an idempotent task after transient errors, until it succeeds or the signal fires. */
 async function retry<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T> {
   for (;;) {
     signal.throwIfAborted();
@@ -125,7 +125,7 @@ async function retry<T>(task: () => Promise<T>, signal: AbortSignal): Promise<T>
   }
 }
 
-/** There is no leader, a response was lost, or a watch has missed what the store has forgotten. */
+/** Reports whether an error is transient: no leader, a lost response, or a compacted watch. */
 function isTransient(error: unknown): boolean {
   return (
     error instanceof UnknownOutcomeError ||
@@ -140,7 +140,7 @@ interface OwnPut {
   readonly signal: AbortSignal;
 }
 
-/** Only this waiter writes the key, so if it exists, an earlier attempt has created it. */
+/** Creates the waiter's key. If it exists, an earlier attempt by this waiter created it. */
 async function putOnce(client: Store, { key, value, ...options }: OwnPut): Promise<number> {
   try {
     return (await client.set(key, value, { ...options, ifAbsent: true })).revision;

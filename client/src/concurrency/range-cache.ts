@@ -108,7 +108,7 @@ export class RangeCache implements AsyncDisposable {
     await this.close();
   }
 
-  /** Never throws: what ends the cache is the signal's reason. */
+  /** Applies updates to the cache. Never throws: an error becomes the signal's reason. */
   async #follow(views: AsyncIterable<RangeView>, onChange: OnChange): Promise<void> {
     try {
       for await (const { revision, changes } of views) {
@@ -122,7 +122,7 @@ export class RangeCache implements AsyncDisposable {
   }
 }
 
-/** @throws KVClientError when the range can't be listed */
+/** Lists a range and starts to cache it. @throws KVClientError if the list fails */
 export async function openCache(client: Store, options: CacheOptions): Promise<RangeCache> {
   callOptionsOf(options, cacheChecks);
   const { onChange = () => undefined, signal: callerSignal, timeoutMs, ...range } = options;

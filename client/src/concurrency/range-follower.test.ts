@@ -1,4 +1,4 @@
-/** Caches through watches that have missed what the store has forgotten. */
+/** Tests how a cache recovers when its watch has missed changes that were compacted. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { after, test } from "node:test";
@@ -29,7 +29,7 @@ function list(revision: number, ...items: readonly Item[]): Behaviour {
     void response.end(JSON.stringify({ revision, items: items.map(itemOf) }));
 }
 
-/** A watch that stays open after these changes. */
+/** Returns a fake watch response that sends these changes and then stays open. */
 function watch(
   ...changes: readonly { readonly type: "put" | "delete"; readonly item: Item }[]
 ): Behaviour {
@@ -45,7 +45,7 @@ function watch(
 
 const compacted = reject("REVISION_COMPACTED", { status: 410, retryable: false });
 
-/** Responds to each request with the next behaviour. */
+/** Starts a fake node that handles each request with the next of the given handlers. */
 async function startWith(...behaviours: readonly Behaviour[]): Promise<Backend> {
   const node = await startBackend("a");
   const next = behaviours.values();
@@ -54,7 +54,7 @@ async function startWith(...behaviours: readonly Behaviour[]): Promise<Backend> 
 }
 
 function connect(node: Backend): KVStoreClient {
-  // A request that is sent again would get the response to the next one.
+  // Long timeouts prevent retries, which would consume the next request's scripted response.
   const limits = { readAttemptTimeoutMs: 60_000, timeoutMs: 60_000 };
   const client = new KVStoreClient({ endpoints: node.url, auth: { token: "t" }, limits });
   after(() => client.close());
@@ -69,7 +69,7 @@ function describe({ revision, changes }: RevisionChanges): string {
   return `${revision}: ${texts.join(", ")}`;
 }
 
-test("a cache that has missed something lists again and emits the differences", async () => {
+test("a cache that has missed changes lists again and emits the differences", async () => {
   const delivered: string[] = [];
   const { promise: isOver, resolve } = Promise.withResolvers<void>();
   const onChange = (changes: RevisionChanges): void => {
@@ -102,7 +102,7 @@ test("a cache that has missed something lists again and emits the differences", 
   await cache.close();
 });
 
-test("a cache that can't be kept up to date throws instead of returning what was", async () => {
+test("a cache that can't be kept up to date throws instead of returning stale data", async () => {
   const forbidden = reject("FORBIDDEN", { status: 403, retryable: false });
   const cache = await connect(await startWith(list(10, ["a", 1]), forbidden)).cache();
   if (!cache.signal.aborted) await once(cache.signal, "abort");
@@ -110,7 +110,7 @@ test("a cache that can't be kept up to date throws instead of returning what was
   assert.throws(() => cache.entries(), { code: "FORBIDDEN" });
 });
 
-test("a cache that was closed, or whose listener fails, has ended", async () => {
+test("a cache stops when it's closed or its listener throws", async () => {
   const client = connect(await startWith(list(10, ["a", 1]), watch()));
   const cache = await client.cache();
   assert.equal(cache.get("a")?.modRevision, 1);

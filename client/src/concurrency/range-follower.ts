@@ -13,10 +13,10 @@ import type { KeyRange, ListOptions } from "../requests.ts";
 import { type KeyChange, type RevisionChanges, resumeAfter, type WatchOptions } from "../watch.ts";
 import type { Store } from "./store.ts";
 
-/** By key, see `idOf`. */
+/** The entries of a range, indexed by the string that `idOf` makes of each key. */
 export type Entries = ReadonlyMap<string, Entry>;
 
-/** The range at a revision, and what has changed since the one before. */
+/** A range at one revision, with the changes since the previous view. */
 export interface RangeView extends RevisionChanges {
   readonly entries: Entries;
 }
@@ -24,7 +24,7 @@ export interface RangeView extends RevisionChanges {
 /** Pause before a range is listed again. */
 const RELIST_MS = 500;
 
-/** Bytes have no equality of their own, so a map needs text. */
+/** Converts a key to a string for use in a Map, which would compare byte arrays by identity. */
 export function idOf(key: Uint8Array): string {
   return toBase64(key);
 }
@@ -72,7 +72,7 @@ export interface Listed extends Pick<EntryPage, "revision" | "clusterId"> {
   readonly entries: Entries;
 }
 
-/** All pages of a range, at one revision. */
+/** Reads all pages of a range at one revision. */
 export async function listRange(
   client: Store,
   range: KeyRange,
@@ -87,7 +87,7 @@ export async function listRange(
   return listed;
 }
 
-/** As a watch does, this waits for as long as the cluster is away. */
+/** Lists the range again, and retries for as long as the cluster is unavailable. */
 async function listAgain(client: Store, range: KeyRange, signal: AbortSignal): Promise<Listed> {
   for (;;) {
     try {
@@ -100,7 +100,7 @@ async function listAgain(client: Store, range: KeyRange, signal: AbortSignal): P
   }
 }
 
-/** Carries a change out. @returns the same change, with what was there before */
+/** Applies a change to the entries. @returns the change, with the key's previous entry */
 function apply(entries: Map<string, Entry>, change: KeyChange): KeyChange {
   const id = idOf(change.key);
   const previous = entries.get(id) ?? null;
@@ -109,7 +109,7 @@ function apply(entries: Map<string, Entry>, change: KeyChange): KeyChange {
   return { ...change, previous };
 }
 
-/** What leads from one state to another. */
+/** Returns the changes that turn one set of entries into another. */
 export function differences(from: Entries, to: Entries): readonly KeyChange[] {
   const changes: KeyChange[] = [];
   for (const [id, previous] of from) {
@@ -125,7 +125,7 @@ export function differences(from: Entries, to: Entries): readonly KeyChange[] {
   return changes;
 }
 
-/** In a cluster that has replaced another, the same revision can have another value. */
+/** Compares entries, including values: a recreated cluster may reuse a revision. */
 function isSame(one: Entry, other: Entry): boolean {
   return one.modRevision === other.modRevision && toBase64(one.value) === toBase64(other.value);
 }

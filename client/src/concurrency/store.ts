@@ -7,7 +7,7 @@ import type { CallOptions } from "../options.ts";
 import type { CompareAndSetResult, GetOptions, ListOptions, SetOptions } from "../requests.ts";
 import type { RevisionChanges, WatchOptions } from "../watch.ts";
 
-/** `KVStoreClient` documents each method. */
+/** The client methods that these primitives need. `KVStoreClient` documents each of them. */
 export interface Store {
   get(key: Bytes, options: GetOptions): Promise<Entry | null>;
   set(key: Bytes, value: Bytes, options: SetOptions): Promise<PutResponse>;

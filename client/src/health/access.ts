@@ -9,7 +9,7 @@ function unitsAbove(quota: QuotaInForce, share: number): readonly ("keys" | "byt
   return UNITS.filter((unit) => quota.used[unit] >= share * (quota[unit] ?? Infinity));
 }
 
-/** A quota is almost full from 90% of its keys or bytes on. */
+/** Returns a quota's state. It's almost full at 90% of its keys or bytes. */
 export function quotaState(quota: QuotaInForce): "Full" | "Almost full" | "OK" {
   if (unitsAbove(quota, 1).length > 0) return "Full";
   return unitsAbove(quota, QUOTA_USED_MAX).length > 0 ? "Almost full" : "OK";

@@ -1,7 +1,7 @@
-/** What a backup status proves. Reassuring messages about the archive rest on these rules. */
+/** Rules that interpret a backup status. Messages that call the archive healthy rely on them. */
 import type { BackupProblem, BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 
-/** The first problem that endangers new writes. A failing delete only keeps old objects. */
+/** Returns the first problem that endangers new writes. Failing deletes don't count. */
 export function archivingProblemOf({ shards }: Pick<BackupStatus, "shards">): BackupProblem | null {
   return shards.flatMap(({ problems }) => problems).find(({ task }) => task !== "delete") ?? null;
 }
@@ -13,7 +13,7 @@ export function isArchiving({ isListed, isRestorable, problems }: ShardBackupSta
   );
 }
 
-/** Whether the end of the last period is also the present state, of a store or of one shard. */
+/** Reports whether the archive's last period ends at the current state of a store or shard. */
 export function isUnchanged({
   periods,
   shards,

@@ -1,4 +1,4 @@
-/** Sizes as people read them. */
+/** Formats byte sizes for people. */
 
 export interface ByteUnit {
   readonly name: string;
@@ -10,12 +10,12 @@ const byteUnits: readonly ByteUnit[] = ["KiB", "MiB", "GiB", "TiB"].map((name, a
   bytes: 1_024 ** (at + 1),
 }));
 
-/** The unit in which a size has one to three digits. */
+/** Returns the unit in which a size has one to three digits. */
 export function byteUnitOf(bytes: number): ByteUnit {
   return byteUnits.findLast((unit) => bytes >= 0.9995 * unit.bytes) ?? { name: "B", bytes: 1 };
 }
 
-/** `512 B`, `18.4 GiB` */
+/** Formats a size, such as `512 B` or `18.4 GiB`. */
 export function formatBytes(bytes: number): string {
   const unit = byteUnitOf(bytes);
   const value = bytes / unit.bytes;

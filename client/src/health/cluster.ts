@@ -9,22 +9,22 @@ import type {
 import { type Finding, formatCount, kubectl, logsCommand, sortFindings } from "./finding.ts";
 import { type Operated, operatedBy } from "./operator-managed.ts";
 
-/** As in the alert KVClusterSlowDisk. */
+/** The p99 fsync time above which a disk is slow, as in the alert KVClusterSlowDisk. */
 export const SYNC_P99_MS_MAX = 250;
-/** As in the alert KVClusterDiskAlmostFull. */
+/** The used fraction at which a volume is almost full, as in KVClusterDiskAlmostFull. */
 export const VOLUME_USED_MAX = 0.9;
-/** In log entries, as in the alert KVClusterMemberLagging. */
+/** The lag in log entries above which a member is lagging, as in KVClusterMemberLagging. */
 const LAG_MAX = 5_000;
 /** How many of the latest samples the disk rule considers: a minute at the finest resolution. */
 const RECENT_SAMPLES = 12;
 
-/** What the cluster rules work on. */
+/** The input of the health rules for a cluster. */
 export interface ClusterObservation {
-  /** Preferably the leader's, which also has each member's health and match index. */
+  /** The cluster's status, preferably from the leader, which knows each member's progress. */
   readonly status: ClusterStatus;
   /** The members' recent metrics. Without them, the rules about disks find nothing. */
   readonly history: ClusterHistory;
-  /** From the leader's `NodeStatus`. */
+  /** The pending changes that the leader reports in its `NodeStatus`. */
   readonly pendingChanges?: readonly PendingChange[];
 }
 
@@ -39,20 +39,20 @@ export type MemberState =
   | "Lagging"
   | "Healthy";
 
-/** Measurements are null if they are unknown. */
+/** The health of one member. Measurements are null if they are unknown. */
 export interface MemberHealth {
   readonly name: string;
   readonly role: "Leader" | "Follower" | "Learner";
   readonly state: MemberState;
-  /** Log entries that it is behind. */
+  /** The number of log entries by which the member lags. */
   readonly lag: number | null;
   /** The 99th percentile of the log's fsync time: the median of the recent samples. */
   readonly syncMs: number | null;
-  /** The used share of its volume, from 0 to 1. */
+  /** The used fraction of the member's volume, from 0 to 1. */
   readonly volumeUsed: number | null;
 }
 
-/** The median, so that one slow moment raises no warning. */
+/** Returns the median of the recent samples, so that one slow moment raises no warning. */
 function recentMedian(values: readonly (number | null)[] = []): number | null {
   const recent = values.slice(-RECENT_SAMPLES).filter((value) => value !== null);
   return recent.sort((a, b) => a - b)[Math.floor(recent.length / 2)] ?? null;
@@ -67,7 +67,7 @@ function isReachable({ name, healthy }: ClusterMember, { silent }: ClusterHistor
   return healthy ?? (why === undefined || /responded with|too many queries/.test(why));
 }
 
-/** Compares only indexes that were sampled together: a busy cluster moves on between requests. */
+/** Returns a member's lag, from indexes that were sampled together so that they're comparable. */
 function lagOf({ name, matchIndex }: ClusterMember, observed: ClusterObservation): number | null {
   const { members, silent } = observed.history;
   const current = members.filter((one) => !silent.some((other) => other.name === one.name));

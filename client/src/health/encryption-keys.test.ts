@@ -20,7 +20,7 @@ const status = {
   encryption: { keys, reencryptedKeys: 400, historyRevision: null },
 } as const;
 
-test("each key is shown with its use", () => {
+test("each encryption key is shown with its use", () => {
   assert.deepEqual(describeKeys(status), [
     ["k0", "can be deleted"],
     ["k1", "needed by n1, n3"],
@@ -29,12 +29,12 @@ test("each key is shown with its use", () => {
   ]);
 });
 
-test("the only key is shown, too", () => {
+test("an encryption key is shown even if it's the only one", () => {
   const shown = describeKeys({ keys: 1, sealingKey: "k1", pendingChanges: [] });
   assert.deepEqual(shown, [["k1", "encrypts new values"]]);
 });
 
-test("a rotation is described until no older key is needed", () => {
+test("a key rotation is reported until no older key is needed", () => {
   const textOf = (changes: Partial<typeof status.encryption | object>): string | null =>
     describeRotation({ ...status, encryption: { ...status.encryption, ...changes } });
   assert.equal(textOf({ reencryptedKeys: null }), "Values will be encrypted again with k2 soon.");

@@ -1,19 +1,19 @@
-/** What the encryption keys of a cluster are used for, and how far a rotation is. Pure. */
+/** Describes what a cluster's encryption keys are used for, and a rotation's progress. Pure. */
 import type { ValueEncryption } from "@kvcluster/protocol";
 
 export interface KeyUse {
   readonly id: string;
-  /** `next`: it will encrypt new values once all members have it. `unused`: it can be deleted. */
+  /** The key's use. A `next` key encrypts once all members have it. `unused` can be deleted. */
   readonly use: "active" | "next" | "needed" | "unused";
-  /** Who needs it, or, for the next one, who doesn't have it yet. */
+  /** The members that need the key or, for the next key, those that don't have it yet. */
   readonly members: readonly string[];
 }
 
-/** @param status of the leader: only it knows who needs which key */
+/** Returns each key's use. @param status the leader's, as only it knows who needs which key */
 export function keyUses(status: ValueEncryption): readonly KeyUse[] {
   const { encryption, pendingChanges, sealingKey } = status;
   const awaited = pendingChanges.filter(({ change }) => change === "sealingKey");
-  // With a single key, no node needs another one.
+  // With a single encryption key, no node can need an older one.
   const only = sealingKey === null ? [] : [{ id: sealingKey, neededBy: [] }];
   return (encryption?.keys ?? only).map(({ id, neededBy }) => {
     if (id === sealingKey) return { id, use: "active", members: neededBy };
@@ -36,7 +36,7 @@ export function describeUse({ use, members }: KeyUse): string {
   }
 }
 
-/** How far the rotation is; null when no older key is needed. */
+/** Describes the progress of a key rotation, or returns null if no older key is needed. */
 export function describeRotation(status: ValueEncryption): string | null {
   const { encryption, keys, sealingKey } = status;
   const isNeeded = keyUses(status).some(({ use }) => use === "needed");

@@ -13,13 +13,13 @@ export interface Finding {
   readonly severity: Severity;
   /** What is wrong, as a headline without a final period. */
   readonly message: string;
-  /** What it means for clients. */
+  /** What the problem means for clients. */
   readonly impact: string;
-  /** What to do about it. */
+  /** How to fix the problem. */
   readonly remedy: string;
   /** A command that helps, ready to be copied. */
   readonly command?: string | undefined;
-  /** The name of its page in docs/operations/runbooks. */
+  /** The name of the finding's page in docs/operations/runbooks. */
   readonly runbook?: string;
 }
 

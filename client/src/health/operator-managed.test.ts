@@ -8,9 +8,9 @@ const member: ClusterMember = {
   ...{ peerAddress: "", clientAddress: "" },
 };
 
-test("the members of a KVCluster are known by the addresses that the operator gives them", () => {
+test("an operator-managed cluster is recognized by its members' addresses", () => {
   for (const [peerAddress, owner] of [
-    // operator/src/model/names.ts: memberAddresses
+    // These addresses have the form of `memberAddresses` in operator/src/model/names.ts.
     ["store-0.store-peers.shop.svc:5100", { name: "store", namespace: "shop" }],
     ["a-1-12.a-1-peers.b.svc:5100", { name: "a-1", namespace: "b" }],
     ["store-0.other-peers.shop.svc:5100", null],

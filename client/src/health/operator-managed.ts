@@ -1,4 +1,4 @@
-/** Whether an operator decides which members there are. Pure. */
+/** Detects whether the operator manages a cluster's members. Pure. */
 import type { ClusterMember } from "@kvcluster/protocol";
 
 /** A KVCluster object on Kubernetes. */
@@ -7,10 +7,10 @@ export interface Operated {
   readonly namespace: string;
 }
 
-/** `store-0.store-peers.shop.svc:5100`, as the operator names its pods and their Service. */
+/** Matches the peer addresses that the operator assigns: `store-0.store-peers.shop.svc:5100`. */
 const POD_ADDRESS = /^(.+)-\d+\.\1-peers\.([^.]+)\.svc:\d+$/;
 
-/** null: people add and remove the members themselves. */
+/** Returns the KVCluster that manages these members, or null if they're managed by hand. */
 export function operatedBy(members: readonly ClusterMember[]): Operated | null {
   const [, name, namespace] = POD_ADDRESS.exec(members[0]?.peerAddress ?? "") ?? [];
   return name === undefined || namespace === undefined ? null : { name, namespace };

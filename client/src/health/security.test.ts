@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { CertificateInUse, ClusterSecurity, MemberSecurity } from "@kvcluster/protocol";
 import { certificateHealth, findSecurityProblems } from "./security.ts";
 
-/** A certificate of ten days, five of which are over. */
+/** A certificate that is valid for ten days, five of which have passed. */
 const certificate = {
   port: "client",
   notBefore: "2026-01-01T00:00:00.000Z",
@@ -50,7 +50,7 @@ test("a certificate is checked against its member's clock", () => {
   }
 });
 
-test("a clock that differs from the others is named", () => {
+test("a member whose clock differs from the others is reported", () => {
   const times = ["2026-01-06T00:00:02.000Z", "2026-01-05T23:58:00.000Z"];
   const [first, second] = times.map((time, at) => ({ name: `n${at + 2}`, time }));
   assert.deepEqual(messagesOf({}, first ?? {}, second ?? {}), [
@@ -58,7 +58,7 @@ test("a clock that differs from the others is named", () => {
   ]);
 });
 
-test("an audit log that fails comes before entries that are missing", () => {
+test("a failing audit log is reported before missing audit entries", () => {
   const audit = { entries: 9, lost: 2, isFailing: false, sealed: null };
   assert.deepEqual(messagesOf({ audit }, { name: "n2", audit: { ...audit, isFailing: true } }), [
     "n2 can't write its audit log",
@@ -66,7 +66,7 @@ test("an audit log that fails comes before entries that are missing", () => {
   ]);
 });
 
-test("a new key that waits for members is named with them", () => {
+test("a new encryption key is reported with the members that don't have it yet", () => {
   const pendingChanges = [{ change: "sealingKey", to: "k2", awaited: ["n2"] }] as const;
   const keys = [
     { id: "k1", neededBy: ["n1"] },

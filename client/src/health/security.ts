@@ -4,20 +4,20 @@ import { type KeyUse, keyUses } from "./encryption-keys.ts";
 import { type Finding, formatCount, kubectl, logsCommand, sortFindings } from "./finding.ts";
 import type { Operated } from "./operator-managed.ts";
 
-/** As in the alert KVClusterCertificateExpiring. */
+/** Below this fraction of its lifetime, a certificate alerts (KVClusterCertificateExpiring). */
 const LIFETIME_LEFT_MIN = 0.2;
 /** A certificate that is overdue for renewal becomes critical this long before it expires. */
 const CRITICAL_MS = 7 * 86_400_000;
-/** A member's response can take 2 s, and tokens allow 30 s. */
+/** Tolerated clock skew: above the 2 s that a response can take, below the tokens' 30 s. */
 const CLOCK_SKEW_MS_MAX = 10_000;
 
 export interface CertificateHealth {
   readonly member: string;
   readonly port: CertificateInUse["port"];
   readonly state: "Valid" | "Expires soon" | "Expired" | "Not valid yet" | "Reload failed";
-  /** Milliseconds since 1970. */
+  /** When the certificate expires, in milliseconds since 1970. */
   readonly expiresAt: number;
-  /** By the member's clock. */
+  /** The time until the certificate expires, by the member's clock. */
   readonly remainingMs: number;
   readonly lifetimeMs: number;
   readonly renewals: number;
@@ -103,7 +103,7 @@ function findInCertificate(health: CertificateHealth, operated: Operated | null)
   }
 }
 
-/** Compares each clock with the median. */
+/** Finds the members whose clocks differ from the median of all clocks. */
 function findClockSkew(members: readonly MemberSecurity[]): readonly Finding[] {
   const times = members.map(({ time }) => Date.parse(time)).sort((a, b) => a - b);
   const median = times[Math.floor((times.length - 1) / 2)] ?? 0;

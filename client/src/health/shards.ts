@@ -1,16 +1,16 @@
-/** The health rules of a sharded store, and its ranges and moves in words. */
+/** Health rules for a sharded store, and descriptions of its ranges and moves. */
 import type { JsonKey, KeyBounds, MoveStatus, ShardsResponse } from "@kvcluster/protocol";
 import { formatBytes } from "./bytes.ts";
 import type { Finding } from "./finding.ts";
 
-/** Any writer chooses keys, so they must not control an administrator's terminal. */
+/** Quotes and escapes a key, so that a writer can't control an administrator's terminal. */
 function quote({ key, keyBase64 }: JsonKey): string {
   if (key === undefined) return `base64:${keyBase64}`;
   const escaped = (one: string): string => `\\u{${one.codePointAt(0)?.toString(16)}}`;
   return JSON.stringify(key).replace(/[\p{Cc}\p{Cf}]/gu, escaped);
 }
 
-/** `"a" to "m"`, without the end itself. */
+/** Describes a range as `"a" to "m"`. The end is exclusive. */
 export function describeRange({ start, end }: KeyBounds): string {
   return `${start.key === "" ? "start" : quote(start)} to ${end === null ? "end" : quote(end)}`;
 }
@@ -19,7 +19,7 @@ export function describePartition(partition: JsonKey | null): string {
   return partition === null ? "default partition" : `partition ${quote(partition)}`;
 }
 
-/** The phase, with the progress or the reason for a cancellation. */
+/** Describes a move's phase, with its progress or the reason for its cancellation. */
 export function describePhase(move: MoveStatus): string {
   const { phase, cancelReason, copiedBytes, totalBytes } = move;
   if (cancelReason !== "") return `${phase}, because ${cancelReason}`;
@@ -31,7 +31,7 @@ export function describeMove(move: MoveStatus): string {
   return `${describeRange(move)}, from shard ${from} to ${to} (${reason}): ${describePhase(move)}`;
 }
 
-/** From 0 to 1. */
+/** Returns the fraction of a move's data that has been copied, from 0 to 1. */
 export function copiedShare({ phase, copiedBytes, totalBytes }: MoveStatus): number {
   return totalBytes === 0 ? Number(phase === "purging") : copiedBytes / totalBytes;
 }
@@ -56,7 +56,7 @@ export function findShardProblems({ shards, move, hotspots }: ShardsResponse): r
       runbook: "KVClusterShardUnavailable",
     };
   });
-  // One sample may show only a burst. The alert fires if it lasts.
+  // Hotspots are only advice, because one sample may show a burst. The alert covers lasting ones.
   const imbalances = hotspots.map(
     (hotspot): Finding => ({
       severity: "advice",

@@ -5,14 +5,14 @@ import { Agent, type buildConnector } from "undici";
 import { secure, type TlsSettings } from "./secure.ts";
 
 export interface ConnectionSettings {
-  /** Connections to one endpoint; further requests wait for one of them. */
+  /** Maximum connections to one endpoint. Further requests wait for a free one. */
   readonly connectionsPerEndpointMax: number;
   readonly connectTimeoutMs: number;
-  /** An idle connection is closed after this, before the server does it. */
+  /** How long an idle connection is kept open. It's shorter than the server's limit. */
   readonly idleTimeoutMs: number;
-  /** From the request's last byte to the response's headers. */
+  /** Time limit from the request's last byte to the response's headers. */
   readonly headersTimeoutMs: number;
-  /** Between two pieces of a response's body. */
+  /** Time limit between two chunks of a response's body. */
   readonly bodyIdleTimeoutMs: number;
 }
 
@@ -32,8 +32,8 @@ function connectorOf(connect: Connect, tls: TlsSettings): buildConnector.connect
 }
 
 /**
- * @param connect left out: over TCP or TLS
- * @returns an agent that the caller closes
+ * Creates a connection pool, which the caller must close.
+ * @param connect opens the connections; plain TCP or TLS if omitted
  */
 export function createAgent(
   settings: ConnectionSettings,

@@ -1,6 +1,4 @@
-/**
- * What each response of the API becomes in the client. A response in another form is BAD_RESPONSE.
- */
+/** Decodes each API response into the client's types. A malformed one causes BAD_RESPONSE. */
 import {
   type AccessResponse,
   type AccessRules,
@@ -74,7 +72,7 @@ export interface EntryPage {
   readonly revision: number;
   /** The cluster that the revision belongs to. */
   readonly clusterId: string | null;
-  /** null on the last page. */
+  /** The token that continues the list, or null on the last page. */
   readonly continue: string | null;
   /** The number of keys from this page on. null unless `count` was set. */
   readonly count: number | null;
@@ -100,7 +98,7 @@ function documentOf<T>(schema: JsonSchema<T>, title: string): Decode<T> {
   };
 }
 
-/** A write whose response proves nothing may have taken effect. */
+/** Decodes a write's response. If it's malformed, the write's outcome is unknown. */
 function outcomeOf<T>(schema: JsonSchema<T>, title: string): Decode<T> {
   const decode = decoderOf(schema);
   return (response) => {
@@ -187,7 +185,7 @@ const decodeDeleteDocument: Decode<DeleteResponse> = outcomeOf(
 );
 const decodePageDocument = documentOf(listPageSchema, "ListPage");
 
-/** A 404 says that there was nothing to delete; any other problem on that status is an error. */
+/** Decodes a delete's response. A 404 for a missing key means that nothing was deleted. */
 export function decodeDelete(response: HttpResponse): DeleteResponse {
   if (response.status !== 404) return decodeDeleteDocument(response);
   assertKeyNotFound(response);
@@ -246,7 +244,7 @@ export function decodeTransaction(response: HttpResponse): TransactionResult {
 
 const decodeWatched = decoderOf(watchedRevisionSchema);
 
-/** The data of a `changes` event, or of a `progress` event, which has no changes. */
+/** Decodes a watch's `changes` event, or a `progress` event, which has no changes. */
 export function decodeWatchedRevision(data: string): WatchedRevision {
   const document = decodeWatched(toBytes(data));
   if (document !== null) return document;

@@ -13,13 +13,13 @@ import {
 import { Compile, type Validator } from "typebox/compile";
 import type { HttpResponse } from "./exchange.ts";
 
-/** Gives the document, or null when the bytes are not one of it. */
+/** Decodes bytes into a document, or returns null if they don't match its schema. */
 export type Decoder<T> = (bytes: Uint8Array) => T | null;
 
 const utf8 = new TextDecoder("utf-8", { fatal: true });
 
 export function decoderOf<T>(schema: JsonSchema<T>): Decoder<T> {
-  // Compiled when it is first needed: a run of `kv` needs one or two of them.
+  // The schema is compiled on first use, because a run of `kv` needs only one or two.
   let validator: Validator | null = null;
   return (bytes) => {
     const document = parseJson(bytes);
@@ -32,14 +32,14 @@ function parseJson(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(utf8.decode(bytes));
   } catch {
-    // Not UTF-8 or not JSON. No JSON text decodes to undefined.
+    // The bytes aren't UTF-8 or aren't JSON. Valid JSON never decodes to undefined.
     return undefined;
   }
 }
 
 const decodeProblemBytes: Decoder<Problem> = decoderOf(problemSchema);
 
-/** The problem document of an error response; null when it has none (a proxy's own page). */
+/** Returns an error response's problem document, or null if it has none, as from a proxy. */
 export function decodeProblem(response: Pick<HttpResponse, "headers" | "body">): Problem | null {
   const mediaType = String(response.headers["content-type"] ?? "").split(";")[0];
   return mediaType?.trim().toLowerCase() === PROBLEM_MEDIA_TYPE
@@ -49,7 +49,7 @@ export function decodeProblem(response: Pick<HttpResponse, "headers" | "body">):
 
 export const decodeReadiness: Decoder<Readiness> = decoderOf(readinessSchema);
 
-/** A header that holds a non-negative integer, or null. */
+/** Returns a header's value as a non-negative integer, or null if it isn't one. */
 export function decodeNumberHeader(response: HttpResponse, name: string): number | null {
   const text = response.headers[name];
   return typeof text === "string" && /^\d{1,16}$/.test(text) ? Number(text) : null;

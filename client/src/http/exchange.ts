@@ -1,6 +1,6 @@
 /**
- * One HTTP request and its whole response, over undici, at dispatch level: only there is it known
- * whether a single byte of the request left. Never repeats anything and never throws.
+ * Sends one HTTP request and reads its whole response. It uses undici's dispatch API, the only one
+ * that shows whether any byte was sent. Never retries and never throws.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { QUEUED_MS_MAX } from "@kvcluster/protocol";
@@ -13,7 +13,7 @@ export interface ExchangeRequest {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Uint8Array | null;
-  /** The response is cut off beyond this. */
+  /** Maximum size of the response. A larger one is aborted. */
   readonly responseBytesMax: number;
   /** Fires at the deadline and when the caller gives up. */
   readonly signal: AbortSignal;
@@ -25,13 +25,13 @@ export interface HttpResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Buffer;
-  /** From the call to the response's headers. */
+  /** The time from the call until the response's headers arrived. */
   readonly latencyMs: number;
 }
 
 export type ExchangeOutcome =
   | { readonly type: "response"; readonly response: HttpResponse }
-  /** `sent` false: not one byte of the request left this process, so it had no effect. */
+  /** The request failed. If `sent` is false, no byte left this process, so it had no effect. */
   | { readonly type: "failed"; readonly sent: boolean; readonly error: Error };
 
 /** The request waited too long for a connection: the deadline in its headers is out of date. */
@@ -118,7 +118,7 @@ class ExchangeHandler implements Dispatcher.DispatchHandler {
     this.#settle({ type: "failed", sent: this.#isSent, error: explain(error) });
   }
 
-  /** A request still in the queue has no controller: it is settled now, stopped when it starts. */
+  /** Aborts the request. One that is still queued fails now, and is dropped when it would start. */
   #abort(reason: Error): void {
     if (this.#controller === null) this.fail(reason);
     else this.#controller.abort(reason);
@@ -132,7 +132,7 @@ class ExchangeHandler implements Dispatcher.DispatchHandler {
   }
 }
 
-/** Says what OpenSSL doesn't. */
+/** Adds a likely cause to OpenSSL's cryptic TLS errors. */
 function explain(error: Error): Error {
   const code = "code" in error ? error.code : null;
   if (code === "EPROTO" && error.message.includes("wrong version number")) {

@@ -1,11 +1,11 @@
-/** Asks a node's /readyz whether it serves, and whom it takes for the leader. Never throws. */
+/** Queries a node's /readyz for its readiness and its view of the leader. Never throws. */
 import type { Dispatcher } from "undici";
 import { decodeReadiness } from "./decode-response.ts";
 import { exchange } from "./exchange.ts";
 
 export interface ProbedLeader {
   readonly name: string;
-  /** Base URL, normalised like an endpoint. */
+  /** The node's base URL, normalized like an endpoint. */
   readonly url: string;
 }
 
@@ -19,7 +19,7 @@ export type ProbeOutcome =
     }
   | { readonly type: "unreachable"; readonly reason: string };
 
-/** A readiness response with every sub-check is small. */
+/** Maximum size of a readiness response, which is small even with every sub-check. */
 const PROBE_BYTES_MAX = 65_536;
 
 export async function probeReadiness(
@@ -59,8 +59,8 @@ function toLeader(
 }
 
 /**
- * The origin of an endpoint, `http://host:port`, without a trailing slash; null when it is not an
- * http or https URL or has a path, a query or credentials.
+ * Returns an endpoint's origin, `http://host:port`, without a trailing slash. Returns null if it
+ * isn't an http or https URL, or has a path, a query or credentials.
  */
 export function normalizeEndpoint(text: string): string | null {
   const url = URL.parse(text.includes("://") ? text : `http://${text}`);

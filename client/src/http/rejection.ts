@@ -1,11 +1,11 @@
-/** A response that begins a stream, or says why there is none. */
+/** Converts the response to a rejected streaming request into an error. */
 import type { Dispatcher } from "undici";
 import { KVClientError } from "../errors.ts";
 import { decodeProblem } from "./decode-response.ts";
 
 const PROBLEM_BYTES_MAX = 65_536;
 
-/** The error of a response without a stream. @param what the request, for the message */
+/** Returns the error of a rejected stream request. @param what the request, for the message */
 export async function rejectionOf(
   endpoint: string,
   what: string,

@@ -1,16 +1,15 @@
 /**
- * What is known of one endpoint: requests under way, a latency average that decays, and health.
- * Pure arithmetic over a given time; it never reads a clock and never sends anything.
+ * The state of one endpoint: its pending requests, a decaying latency average, and its health.
+ * Pure: the caller passes in the time, and nothing is sent.
  */
 
 /**
- * From best to worst. `ready`: serves linearizable requests, or nothing is known against it.
- * `unready`: responds that it cannot serve (stale reads and status still work there).
- * `unreachable`: does not respond.
+ * An endpoint's health, best first. `ready`: serves linearizable requests, as far as is known.
+ * `unready`: reports that it can't (stale reads and status work). `unreachable`: doesn't respond.
  */
 export type EndpointHealth = "ready" | "unready" | "unreachable";
 
-/** Why the health is what it is, for status pages and messages. */
+/** An endpoint's health, its reason and its load, for status pages and messages. */
 export interface EndpointView {
   readonly url: string;
   readonly health: EndpointHealth;
@@ -29,9 +28,9 @@ const UNPROVEN_LATENCY_MS = 60_000;
 export interface EndpointSettings {
   /** Time constant with which a latency sample is forgotten. */
   readonly latencyDecayMs: number;
-  /** No endpoint is taken for faster than this, so that in-flight decides between fast ones. */
+  /** Minimum assumed latency, so that pending requests decide between fast endpoints. */
   readonly latencyFloorMs: number;
-  /** After a failure an endpoint is left alone for so long, doubling with each further one. */
+  /** How long an endpoint is avoided after a failure. It doubles with each further failure. */
   readonly ejectionBaseMs: number;
   readonly ejectionMaxMs: number;
 }
@@ -43,7 +42,7 @@ export class Endpoint {
   consecutiveFailures = 0;
   responded = 0;
   failed = 0;
-  /** null: nothing was ever responded. */
+  /** The average latency, or null until the endpoint has responded once. */
   #latencyMs: number | null = null;
   #latencyAtMs = 0;
   /** When the last response arrived, or the first pending request was sent. */
@@ -57,7 +56,7 @@ export class Endpoint {
     this.#settings = settings;
   }
 
-  /** Requests without a response yet. */
+  /** The number of requests that have no response yet. */
   get inFlight(): number {
     return this.#inFlight;
   }
@@ -72,7 +71,7 @@ export class Endpoint {
     this.#progressAtMs = nowMs;
   }
 
-  /** Health at a time: a passive ejection ends by itself, a reported state stays. */
+  /** Returns the health. An ejection after a failure expires, but a checked state stays. */
   health(nowMs: number): EndpointHealth {
     return nowMs < this.#ejectedUntilMs ? "unreachable" : this.#reported;
   }
@@ -81,25 +80,25 @@ export class Endpoint {
     return this.#reason;
   }
 
-  /** The average of the responses, faded with time. */
+  /** Returns the average response latency, which decays over time. */
   #averageMs(nowMs: number): number {
     const kept = Math.exp(-Math.max(0, nowMs - this.#latencyAtMs) / this.#settings.latencyDecayMs);
     return Math.max(this.#settings.latencyFloorMs, (this.#latencyMs ?? 0) * kept);
   }
 
-  /** What a response is expected to take: where requests wait, at least as long as they do. */
+  /** Returns the expected latency. It's at least as long as pending requests have stalled. */
   latencyMs(nowMs: number): number {
     if (this.#inFlight === 0) return this.#averageMs(nowMs);
     if (this.#latencyMs === null) return UNPROVEN_LATENCY_MS;
     return Math.max(this.#averageMs(nowMs), nowMs - this.#progressAtMs);
   }
 
-  /** What one more request is expected to cost here. */
+  /** Returns the expected cost of sending one more request to this endpoint. */
   cost(nowMs: number): number {
     return (this.#inFlight + 1) * this.latencyMs(nowMs);
   }
 
-  /** Peak EWMA: a slow response counts at once, a fast one only gradually (Finagle). */
+  /** Records a latency as a peak EWMA: slow ones count at once, fast ones gradually (Finagle). */
   recordResponse(latencyMs: number, nowMs: number): void {
     const before = this.#averageMs(nowMs);
     const elapsedMs = Math.max(0, nowMs - this.#latencyAtMs);
@@ -113,7 +112,7 @@ export class Endpoint {
     this.#ejectedUntilMs = 0;
   }
 
-  /** A connection was rejected, broke, or gave no response. Doubles the time it is left alone. */
+  /** Records a refused, broken or silent connection, and doubles the endpoint's ejection time. */
   recordFailure(reason: string, nowMs: number): void {
     this.failed += 1;
     const exponent = Math.min(this.consecutiveFailures, 16);
@@ -123,7 +122,7 @@ export class Endpoint {
     this.#reason = reason;
   }
 
-  /** What an active check found; it overrules a passive ejection. */
+  /** Records the result of a health check, which overrides an ejection after failures. */
   report(health: EndpointHealth, reason: string): void {
     this.#reported = health;
     this.#reason = reason;

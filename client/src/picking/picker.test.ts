@@ -53,7 +53,7 @@ test("requests in flight spread over all endpoints", () => {
   assert.ok(picker.view().every((view) => view.inFlight === 0));
 });
 
-test("an endpoint where requests wait without a response is not given more", () => {
+test("an endpoint whose pending requests get no response receives no more", () => {
   const bench = createPicker([A, B]);
   for (const url of [A, B]) {
     bench.picker
@@ -71,7 +71,7 @@ test("an endpoint where requests wait without a response is not given more", () 
   stuck.settle({ type: "abandoned" });
 });
 
-test("a slow response moves traffic away at once, and the memory of it fades", () => {
+test("a slow response moves traffic away at once, and its effect decays over time", () => {
   const bench = createPicker([A, B]);
   bench.picker.pick({ preferLeader: false, avoid: new Set([B]) }).settle({
     type: "responded",
@@ -82,7 +82,7 @@ test("a slow response moves traffic away at once, and the memory of it fades", (
   assert.ok((countPicks(bench, 50).get(A) ?? 0) > 0);
 });
 
-test("a write goes to the leader as long as that is not far dearer than another node", () => {
+test("a write goes to the leader unless the leader is far more loaded than another node", () => {
   const bench = createPicker();
   bench.picker.setLeaders([B]);
   assert.deepEqual([...countPicks(bench, 50, true)], [[B, 50]]);
@@ -92,7 +92,7 @@ test("a write goes to the leader as long as that is not far dearer than another 
   assert.ok(atLeader < 195, "a long queue at the leader lets the others help");
 });
 
-test("reads do not care who leads", () => {
+test("reads don't prefer the leader", () => {
   const bench = createPicker();
   bench.picker.setLeaders([B]);
   assert.equal(countPicks(bench, 300).size, 3);
@@ -107,13 +107,13 @@ test("an unhealthy or already tried leader is not preferred", () => {
   assert.equal(countPicks(bench, 50, true).get(B), undefined);
 });
 
-test("a leader that is not among the endpoints is as good as none", () => {
+test("a leader that isn't among the endpoints is ignored", () => {
   const bench = createPicker();
   bench.picker.setLeaders(["http://elsewhere:1"]);
   assert.equal(bench.picker.leaderUrl, null);
 });
 
-test("a failed endpoint is left alone, longer each time, and comes back by itself", () => {
+test("a failed endpoint is ejected for longer each time, and returns by itself", () => {
   const bench = createPicker([A, B]);
   const fail = (): void => {
     bench.picker
@@ -132,7 +132,7 @@ test("a failed endpoint is left alone, longer each time, and comes back by itsel
   assert.ok((countPicks(bench, 50).get(A) ?? 0) > 0, "no ejection is longer than the maximum");
 });
 
-test("unready endpoints are used before unreachable ones, and only for want of ready ones", () => {
+test("unready endpoints are used only if none is ready, but before unreachable ones", () => {
   const bench = createPicker();
   bench.picker.report(A, "unready", "starting");
   bench.picker.report(B, "unreachable", "rejected");
@@ -144,7 +144,7 @@ test("unready endpoints are used before unreachable ones, and only for want of r
   assert.equal(bench.picker.pick({ preferLeader: false }).health, "unreachable");
 });
 
-test("a positive check ends a passive ejection", () => {
+test("a successful health check ends an endpoint's ejection", () => {
   const bench = createPicker([A, B]);
   bench.picker
     .pick({ preferLeader: false, avoid: new Set([B]) })
@@ -160,13 +160,13 @@ test("when every endpoint was tried, the next attempt may repeat one", () => {
   assert.ok([A, B].includes(picker.pick({ preferLeader: false, avoid: new Set([A, B]) }).url));
 });
 
-test("settling twice is a programming error", () => {
+test("reporting a picked endpoint's outcome twice is a programming error", () => {
   const picked = createPicker().picker.pick({ preferLeader: false });
   picked.settle({ type: "abandoned" });
   assert.throws(() => picked.settle({ type: "abandoned" }), /settled twice/);
 });
 
-test("no endpoint, too many and twice the same are rejected", () => {
+test("an endpoint list that is empty, too long or has duplicates is rejected", () => {
   assert.throws(() => createPicker([]), /at least one/);
   assert.throws(() => createPicker([A, A]), /twice/);
   const many = Array.from({ length: 65 }, (_, i) => `http://n${i}:1`);

@@ -1,7 +1,7 @@
 /**
- * Chooses the endpoint of a request: power of two choices over in-flight × latency among the
- * healthiest endpoints, writes with the leader by preference. Used by the client and by the
- * balancer. It owns no timer and no socket: time and chance are given to it.
+ * Chooses a request's endpoint among the healthiest, by power of two choices over pending requests
+ * × latency. Writes prefer the leader. The client and the balancer both use it. It has no timers or
+ * sockets: the clock and the random numbers are injected.
  */
 import {
   Endpoint,
@@ -12,8 +12,8 @@ import {
 
 export interface PickerSettings extends EndpointSettings {
   /**
-   * A write goes to the leader unless so many times more requests wait there than at the better of
-   * two others: a leader with a long queue lets the others parse and encrypt.
+   * A write goes to the leader unless its queue is this many times longer than that of the better
+   * of two other nodes. The followers then take over parsing and encrypting.
    */
   readonly leaderBias: number;
   readonly endpointsMax: number;
@@ -38,7 +38,7 @@ export interface PickRequest {
 export type AttemptOutcome =
   | { readonly type: "responded"; readonly latencyMs: number }
   | { readonly type: "failed"; readonly reason: string }
-  /** Says nothing about the endpoint: the caller gave up, or the node shed load. */
+  /** The caller gave up or the node shed load, which doesn't affect the endpoint's stats. */
   | { readonly type: "abandoned" };
 
 /** A pending request to an endpoint. `settle` is called exactly once. */
@@ -50,13 +50,13 @@ export interface Picked {
 }
 
 export interface PickerClock {
-  /** Milliseconds of a clock that never goes back. */
+  /** Returns the time of a monotonic clock, in milliseconds. */
   nowMs(): number;
-  /** A number in [0, 1). */
+  /** Returns a random number in [0, 1). */
   random(): number;
 }
 
-/** Whether a path is about the Raft group of whichever node gets it. */
+/** Reports whether a path is about the Raft group of whichever node receives the request. */
 export function isAboutCluster(path: string): boolean {
   return /^\/v1\/(cluster|status|maintenance)\b/.test(path) && !/[?&]shard=/.test(path);
 }
@@ -85,17 +85,17 @@ export class Picker {
     return this.#endpoints.map((endpoint) => endpoint.url);
   }
 
-  /** Of several leaders, the first in the order of the endpoints. */
+  /** The leader's URL. With several leaders, it's the first in the order of the endpoints. */
   get leaderUrl(): string | null {
     return this.#leaders[0] ?? null;
   }
 
-  /** The endpoints are then in several shards, and none is the best one for all keys. */
+  /** Whether the endpoints span several shards, so that no leader is best for all keys. */
   get hasSeveralLeaders(): boolean {
     return this.#leaders.length > 1;
   }
 
-  /** The best endpoint for one more request; it never waits and always finds one. */
+  /** Picks the best endpoint for a request. It never waits, and always finds one. */
   pick(request: PickRequest): Picked {
     const nowMs = this.#clock.nowMs();
     const candidates = this.#candidates(request.avoid ?? new Set(), nowMs);
@@ -109,14 +109,14 @@ export class Picker {
     return this.#take(isLeaderWorthIt ? leader : best, nowMs);
   }
 
-  /** The best health any endpoint has now. */
+  /** Returns the best health that any endpoint currently has. */
   bestHealth(): EndpointHealth {
     const nowMs = this.#clock.nowMs();
     const present = new Set(this.#endpoints.map((endpoint) => endpoint.health(nowMs)));
     return tiers.find((health) => present.has(health)) ?? "unreachable";
   }
 
-  /** The number of endpoints that a further attempt may use without repeating itself. */
+  /** Counts the endpoints that a retry could use without trying one again. */
   countOthers(avoid: ReadonlySet<string>): number {
     const nowMs = this.#clock.nowMs();
     return this.#endpoints.filter(
@@ -124,7 +124,7 @@ export class Picker {
     ).length;
   }
 
-  /** Names the known leaders. Unknown URLs are ignored. */
+  /** Sets the known leaders. Unknown URLs are ignored. */
   setLeaders(urls: readonly string[]): void {
     this.#leaders = this.urls.filter((url) => urls.includes(url));
   }
@@ -141,7 +141,7 @@ export class Picker {
     );
   }
 
-  /** The healthiest endpoints not yet tried; when all were tried, the healthiest of all. */
+  /** Returns the healthiest untried endpoints, or the healthiest of all if all were tried. */
   #candidates(avoid: ReadonlySet<string>, nowMs: number): readonly Endpoint[] {
     const untried = this.#endpoints.filter((endpoint) => !avoid.has(endpoint.url));
     const pool = untried.length > 0 ? untried : this.#endpoints;

@@ -11,7 +11,7 @@ test("a write is repeated only when it certainly had no effect", () => {
   assert.equal(judge("write", { type: "broken" }), "outcomeUnknown");
 });
 
-test("a read is repeated after anything but a final rejection", () => {
+test("a read is retried after any failure except a non-retryable rejection", () => {
   assert.equal(judge("read", { type: "notSent" }), "retry");
   assert.equal(judge("read", { type: "rejected", retryAfterMs: 5 }), "retry");
   assert.equal(judge("read", { type: "broken" }), "retry");
@@ -25,13 +25,13 @@ test("the back-off doubles up to its maximum, half of it random", () => {
   assert.deepEqual([at(20, 0), at(5_000, 1)], [500, 1_000]);
 });
 
-test("Retry-After is a lower bound that is believed up to its maximum", () => {
+test("Retry-After sets the minimum pause, up to a limit", () => {
   const at = (retryAfterMs: number): number =>
     backoffMs({ number: 0, retryAfterMs }, settings, () => 0);
   assert.deepEqual([at(1), at(2_000), at(60_000)], [25, 2_000, 5_000]);
 });
 
-test("the budget allows a burst, then only a share of the traffic", () => {
+test("the retry budget allows a burst of retries, and then only a fraction of the traffic", () => {
   const budget = new RetryBudget({ retryBudgetMax: 3, retryBudgetRatio: 0.5 });
   assert.deepEqual(
     [1, 2, 3, 4].map(() => budget.withdraw()),

@@ -1,28 +1,28 @@
 /**
- * When a failed attempt may be made again, and after how long. Pure.
+ * Decides whether and when a failed attempt is retried. Pure.
  *
- * The rule that matters: a write without an idempotency key is repeated only when it certainly had
- * no effect. A client that repeats one of unknown outcome applies it twice, or reports a
- * compare-and-set with a conflict against itself (the bug of jetcd and of TiDB's client).
+ * A write without an idempotency key is retried only if it certainly had no effect. Retrying one
+ * with an unknown outcome could apply it twice, or make a compare-and-set conflict with itself (a
+ * bug that jetcd and TiDB's client have had).
  */
 
-/** What one attempt came to, as far as repeating it is concerned. */
+/** How an attempt failed, as far as it matters for a retry. */
 export type AttemptFailure =
-  /** Not one byte of the request left: rejected, not resolved, still queued. */
+  /** No byte was sent: the connection was refused, DNS failed, or the request was queued. */
   | { readonly type: "notSent" }
-  /** The server says that it did not carry the request out and that repeating may help. */
+  /** The server didn't execute the request, and a retry may succeed. */
   | { readonly type: "rejected"; readonly retryAfterMs: number | null }
-  /** The server says that it did not carry the request out, and repeating is of no use. */
+  /** The server didn't execute the request, and a retry won't help. */
   | { readonly type: "final" }
-  /** The request left and no trustworthy response came. */
+  /** The request was sent, but no conclusive response arrived. */
   | { readonly type: "broken" };
 
-/** An idempotent write has a key: however often it's sent, it takes effect once. */
+/** The kinds of request. An idempotent write has a key that makes it take effect only once. */
 export type RequestKind = "read" | "idempotentWrite" | "write";
 
 export type RetryVerdict = "retry" | "fail" | "outcomeUnknown";
 
-/** May the request be sent again? Limits and deadlines are the caller's. */
+/** Decides whether a request may be sent again. The caller checks limits and deadlines. */
 export function judge(kind: RequestKind, failure: AttemptFailure): RetryVerdict {
   switch (failure.type) {
     case "notSent":
@@ -38,11 +38,11 @@ export function judge(kind: RequestKind, failure: AttemptFailure): RetryVerdict 
 export interface BackoffSettings {
   readonly backoffBaseMs: number;
   readonly backoffMaxMs: number;
-  /** A server's Retry-After is believed up to this. */
+  /** Maximum pause that a server's Retry-After can impose. */
   readonly retryAfterMaxMs: number;
 }
 
-/** Exponential, half of it random ("equal jitter"), never less than a believable Retry-After. */
+/** Returns an exponential pause with "equal jitter", and at least the capped Retry-After. */
 export function backoffMs(
   retry: { readonly number: number; readonly retryAfterMs: number | null },
   settings: BackoffSettings,
@@ -85,7 +85,7 @@ export class RetryBudget {
     this.#balance = Math.min(retryBudgetMax, this.#balance + retryBudgetRatio);
   }
 
-  /** Takes one retry out; false when there is none left. */
+  /** Takes one retry from the budget. Returns false if none is left. */
   withdraw(): boolean {
     if (this.#balance < 1) return false;
     this.#balance -= 1;

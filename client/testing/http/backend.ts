@@ -1,6 +1,6 @@
 /**
- * A real HTTP server that plays a node: says whether it is ready and who leads, counts what it got,
- * and can reject, stall, break off or die in the middle of a request.
+ * A real HTTP server that fakes a node. It reports its readiness and the leader, records requests,
+ * and can reject them, stall, drop the connection or die in the middle of a request.
  */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
@@ -13,17 +13,17 @@ export interface Backend {
   readonly name: string;
   readonly url: string;
   readonly server: Server;
-  /** `METHOD path` of each request but the checks. */
+  /** `METHOD path` of each request that was received, except health checks. */
   readonly received: string[];
   behaviour: Behaviour;
-  /** What /readyz says; "silent": it never responds. */
+  /** The state that /readyz reports. With "silent", it never responds. */
   readiness: "ready" | "unready" | "silent";
   leader: { name: string; clientAddress: string } | null;
   role: "leader" | "follower";
   checks: number;
-  /** Resolves once `received` has this many. */
+  /** Resolves once the backend has received this many requests. */
   gotRequests(count: number): Promise<void>;
-  /** Closes the listener and every connection: as SIGKILL does. */
+  /** Closes the listener and every connection, as if the process had been killed. */
   kill(): Promise<void>;
 }
 
@@ -32,7 +32,7 @@ export const respondOk: Behaviour = (request, response, body) => {
   response.end(`${request.method} ${request.url} ${body.length}`);
 };
 
-/** The problem document of a node that did nothing. */
+/** Returns a handler that rejects a request, without effect, with a problem document. */
 export function reject(code: string, fields: Record<string, unknown> = {}): Behaviour {
   return (_request, response) => {
     const problem = {

@@ -5,12 +5,12 @@
 import type { Problem } from "@kvcluster/protocol";
 import { PROBLEM_MEDIA_TYPE } from "@kvcluster/protocol";
 
-/** @throws SyntaxError when it's no JSON */
+/** Parses a response without validating its schema. @throws SyntaxError if it isn't JSON */
 export function decodeJson<T>(text: string): T {
   return JSON.parse(text) as T;
 }
 
-/** null when a response has none, such as a proxy's own page. */
+/** Reads a response's problem document. Returns null if it has none, as from a proxy. */
 export async function readProblem(response: Response): Promise<Problem | null> {
   const isProblem = response.headers.get("content-type")?.startsWith(PROBLEM_MEDIA_TYPE) === true;
   return isProblem ? decodeJson<Problem>(await response.text()) : null;

@@ -7,23 +7,23 @@ import { useEffect, useState } from "preact/hooks";
 import { fetchJson } from "./request.ts";
 
 export interface Polled<T> {
-  /** null: no response yet. */
+  /** The latest document, or null before the first response. */
   readonly value: T | null;
-  /** The path of `value`. After a change of the path, it's the previous one for a moment. */
-  readonly responded: string;
+  /** The path that `value` was fetched from. Just after a path change, it's still the old one. */
+  readonly valuePath: string;
   /** When `value` was received, in milliseconds since 1970. */
   readonly at: number;
-  /** Why the last request failed; null: it didn't. */
+  /** The error of the last request, or null if it succeeded. */
   readonly error: KVClientError | null;
-  /** Asks now, for example after a change. */
+  /** Polls again immediately, for example after a change. */
   readonly refresh: () => void;
 }
 
-/** @param path null: nothing is polled */
+/** Polls a path at an interval. @param path null to poll nothing */
 export function usePolled<T>(path: string | null, everyMs: number): Polled<T> {
   const [known, setKnown] = useState<Omit<Polled<T>, "refresh">>({
     value: null,
-    responded: "",
+    valuePath: "",
     at: 0,
     error: null,
   });
@@ -35,7 +35,7 @@ export function usePolled<T>(path: string | null, everyMs: number): Polled<T> {
     const next = async (): Promise<void> => {
       try {
         const value = await fetchJson<T>(path, { signal: left.signal, timeoutMs: 5_000 });
-        setKnown({ value, responded: path, at: Date.now(), error: null });
+        setKnown({ value, valuePath: path, at: Date.now(), error: null });
       } catch (error) {
         if (left.signal.aborted) return;
         if (!(error instanceof KVClientError)) throw error;

@@ -1,19 +1,19 @@
 /**
- * Signs people in at an OpenID provider: the browser goes there and comes back with a code, which
- * only the page that asked for it can exchange for a token (PKCE, RFC 7636). The only file of the
- * console that knows OAuth.
+ * Signs users in at an OpenID provider. The browser is redirected there and returns with a code,
+ * which only the page that requested it can exchange for a token (PKCE, RFC 7636). This is the only
+ * file of the console that uses OAuth.
  */
 import { type SignInIssuer, signInScopes } from "@kvcluster/protocol";
 import * as oauth from "oauth4webapi";
 import { HOME } from "../route.ts";
 import { decodeJson } from "./decode-response.ts";
 
-/** What has to be known when the browser comes back. */
+/** The state of a sign-in that is kept until the browser returns from the provider. */
 interface Attempt extends SignInIssuer {
   readonly state: string;
   readonly nonce: string;
   readonly verifier: string;
-  /** The page that was wanted, with its query. */
+  /** The page to open after the sign-in, with its query. */
   readonly wanted: string;
 }
 
@@ -31,7 +31,7 @@ function redirectUri(): string {
 function optionsOf({ issuer }: SignInIssuer) {
   return {
     signal: AbortSignal.timeout(RESPONSE_MS),
-    // Nodes only name such an issuer if it's on this machine.
+    // Plain HTTP is allowed, because nodes name an http issuer only if it's on this machine.
     [oauth.allowInsecureRequests]: issuer.startsWith("http:"),
   };
 }
@@ -57,13 +57,13 @@ function explain(error: unknown, { name }: SignInIssuer): Error {
   return new Error(`Signing in with ${name} failed: ${why}${advice}`, { cause: error });
 }
 
-/** @returns where the browser has to go, and what to keep until it comes back */
+/** Starts a sign-in. @returns the provider's URL, and the state to keep until the redirect */
 export async function beginSignIn(
   about: SignInIssuer,
   wanted: string,
 ): Promise<{ readonly url: string; readonly attempt: string }> {
   try {
-    // Browsers have no cryptography for others, and a token would be sent to the node in the open.
+    // Without HTTPS, browsers offer no Web Crypto, and the token would be sent unencrypted.
     if (!isSecureContext) throw new Error("the address of this page must begin with https://");
     const { authorization_endpoint: endpoint, scopes_supported: supported } = await discover(about);
     if (endpoint === undefined) throw new Error("it has no authorization endpoint");
@@ -89,7 +89,7 @@ export async function beginSignIn(
   }
 }
 
-/** @param response the query with which the browser came back */
+/** Completes a sign-in. @param reply the query with which the provider redirected back */
 export async function endSignIn(kept: string, reply: URLSearchParams): Promise<SignedIn> {
   const attempt = decodeJson<Attempt>(kept);
   try {

@@ -1,6 +1,6 @@
 /**
- * The one way from the console to a node: sends the token, ends at a deadline, and turns every
- * rejection into a KVClientError. Never repeats a write.
+ * Sends all of the console's requests to a node. It adds the token, enforces a deadline, and turns
+ * every rejection into a KVClientError. Never retries a write.
  */
 import { KVClientError, UnknownOutcomeError } from "@kvcluster/client/browser";
 import { headers as names } from "@kvcluster/protocol";
@@ -9,22 +9,22 @@ import { decodeJson, readProblem } from "./decode-response.ts";
 
 export interface RequestOptions {
   readonly method?: "GET" | "PUT" | "POST" | "PATCH" | "DELETE";
-  /** Sent as JSON. */
+  /** A request body that is sent as JSON. */
   readonly json?: unknown;
-  /** Sent as it is; excludes `json`. */
+  /** A request body that is sent unchanged. It can't be combined with `json`. */
   readonly body?: Uint8Array<ArrayBuffer> | string;
   readonly headers?: Readonly<Record<string, string>>;
   /** Cancels the request when the user leaves the page. */
   readonly signal?: AbortSignal;
-  /** For the whole response. */
+  /** Time limit for receiving the whole response. */
   readonly timeoutMs?: number;
 }
 
 const TIMEOUT_MS_DEFAULT = 10_000;
-/** The node's own deadline comes first, so that it's the node that says what happened. */
+/** Extra time beyond the node's deadline, so that the node's own error can arrive. */
 const RESPONSE_GRACE_MS = 1_000;
 
-/** The node that responded last; null before. Behind a balancer, it changes. */
+/** The name of the node that responded last, or null. Behind a load balancer, it varies. */
 export const respondingNode: Signal<string | null> = signal(null);
 
 let token: string | null = null;
@@ -47,7 +47,7 @@ function isOfToken(code: string): boolean {
   return code === "UNAUTHENTICATED" || code.startsWith("TOKEN_");
 }
 
-/** The error for a response that isn't a success. */
+/** Converts an unsuccessful response to an error. */
 export async function rejectionOf(response: Response, what: string): Promise<KVClientError> {
   const problem = await readProblem(response);
   const code = problem?.code ?? "BAD_RESPONSE";
@@ -76,8 +76,8 @@ function toFailure(cause: unknown, what: string, options: RequestOptions): KVCli
 }
 
 /**
- * A response with a status below 400. Its body isn't read yet.
- * @param path with its query, from `/v1` on
+ * Sends a request. Returns a response with a status below 400, whose body is still unread.
+ * @param path begins with `/v1` and includes the query
  * @throws KVClientError
  */
 export async function send(path: string, options: RequestOptions = {}): Promise<Response> {
@@ -109,7 +109,7 @@ export async function send(path: string, options: RequestOptions = {}): Promise<
   }
 }
 
-/** The document of a response. @throws KVClientError */
+/** Sends a request and returns the response's JSON document. @throws KVClientError */
 export async function fetchJson<T>(path: string, options: RequestOptions = {}): Promise<T> {
   const response = await send(path, options);
   try {

@@ -18,7 +18,7 @@ export function atShard(path: string): string {
   return `${path}${path.includes("?") ? "&" : "?"}shard=${chosenShard()}`;
 }
 
-/** null until the first response, and in a store with one shard. */
+/** Returns the store's shards, or null before the first response and if it has only one. */
 export function useShards(): ShardsResponse | null {
   const everyMs = useRef(REFRESH_MS.sharded);
   const { value } = usePolled<ShardsResponse>("/v1/shards", everyMs.current);

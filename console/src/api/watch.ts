@@ -1,5 +1,5 @@
 /**
- * Changes as they happen. After a failure, a watch continues behind the last revision that it has
+ * Watches keys for changes. After a failure, a watch resumes after the last revision that it
  * received, at whichever node responds next. No change is missed or repeated.
  */
 import {
@@ -27,7 +27,7 @@ const EVENT_CHARS_MAX = 64 * 2 ** 20;
 const SILENCE_MS = 15_000;
 const backoff = { backoffBaseMs: 250, backoffMaxMs: 5_000, retryAfterMaxMs: 5_000 };
 
-/** Pieces of a body; not every browser can iterate over one itself. */
+/** Yields the chunks of a response body, because not every browser can iterate over one. */
 async function* piecesOf(
   body: ReadableStream<Uint8Array>,
   silence: { readonly restart: () => void },
@@ -50,7 +50,7 @@ function toRevision({ name, data }: ServerEvent): WatchedRevision {
   throw new KVClientError(code, { message: `GET /v1/watch: ${detail}`, problem, retryable });
 }
 
-/** One connection, until it ends. */
+/** Yields a watch's changes from one connection, until it ends. */
 async function* connect(
   path: string,
   signal: AbortSignal,
@@ -81,9 +81,9 @@ function isFinal(error: unknown): boolean {
 }
 
 /**
- * All changes of a range, a revision at a time; the first one has none and says where it begins.
- * @param range as the API takes it: `prefix=app%2F`
- * @throws KVClientError when going on is of no use, for example after a compaction
+ * Yields a range's changes, one revision at a time. The first item only marks the start.
+ * @param range as a query string, such as `prefix=app%2F`
+ * @throws KVClientError if the watch can't resume, for example after a compaction
  */
 export async function* watch(
   range: string,

@@ -1,7 +1,6 @@
 /**
- * An editor for JSON, YAML and text. It's loaded when somebody first edits. It lives in a shadow
- * root, where its styles are objects: the page's policy allows no styles that scripts write as
- * text.
+ * An editor for JSON, YAML and text, loaded on first use. It lives in a shadow root with
+ * constructed style sheets, because the Content Security Policy forbids inline styles.
  */
 import { defaultKeymap, history, historyKeymap, indentWithTab } from "@codemirror/commands";
 import { json } from "@codemirror/lang-json";
@@ -21,7 +20,7 @@ import type { Language } from "./highlight.ts";
 
 export interface CodeEditorProps {
   readonly label: string;
-  /** What is there at first. Another `key` begins again. */
+  /** The initial text. To reset the editor, render it with another `key`. */
   readonly text: string;
   readonly language: Language;
   readonly onChange: (text: string) => void;

@@ -1,10 +1,10 @@
-/** Text to read, with line numbers; lines of a difference have a sign and a color instead. */
+/** A read-only view of text with line numbers. Diff lines have a sign and a color instead. */
 import type { JSX } from "preact";
 import { highlight, type Language } from "./highlight.ts";
 
 export interface CodeLine {
   readonly text: string;
-  /** Before the line: its number, or + and − of a difference. */
+  /** The mark before the line: its number, or + or − in a diff. */
   readonly mark: string;
   readonly kind?: "add" | "del";
 }

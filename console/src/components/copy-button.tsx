@@ -1,4 +1,4 @@
-/** Copies a text, and says that it did. */
+/** A button that copies a text to the clipboard and confirms it. */
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 import { Icon } from "./icon.tsx";

@@ -1,18 +1,18 @@
-/** The time that something has left, with a bar. It isn't announced: it changes all the time. */
+/** Shows a remaining time with a bar. Screen readers don't announce its constant changes. */
 import { type Signal, signal } from "@preact/signals";
 import type { JSX } from "preact";
 import { formatDuration } from "./formats.ts";
 
-/** Milliseconds since 1970, every second; shared, so that all countdowns change together. */
+/** The current time in ms since 1970. All countdowns share it, so they tick together. */
 export const clock: Signal<number> = signal(Date.now());
 setInterval(() => {
   if (!document.hidden) clock.value = Date.now();
 }, 1_000);
 
 export interface CountdownProps {
-  /** Milliseconds since 1970, by this machine's clock. */
+  /** When the countdown ends, in milliseconds since 1970 by this machine's clock. */
   readonly endsAt: number;
-  /** How long it is at the most. */
+  /** The full duration, which corresponds to a full bar. */
   readonly ofMs: number;
   readonly isLate?: boolean;
 }

@@ -1,6 +1,6 @@
 /**
- * A table of any length: only the rows that can be seen exist. Rows are of one height and may still
- * be on their way. Arrows move the selection and Enter opens it.
+ * A virtualized table, which renders only the visible rows. All rows have the same height, and some
+ * may still be loading. Arrow keys move the selection, and Enter opens it.
  */
 import {
   elementScroll,
@@ -23,12 +23,12 @@ export interface DataTableProps<Row> {
   readonly label: string;
   readonly columns: readonly Column<Row>[];
   readonly count: number;
-  /** undefined: not here yet; the row is shown as a gray bar. */
+  /** Returns a row, or undefined if it's still loading. Such a row is shown as a gray bar. */
   readonly rowAt: (index: number) => Row | undefined;
   readonly keyOf: (row: Row) => string;
-  /** The rows that are seen, and some around them: load what is missing. */
+  /** Called with the range of rendered rows, so that the caller can load missing ones. */
   readonly onRange?: (first: number, last: number) => void;
-  /** null: none. */
+  /** The index of the selected row, or null if none is selected. */
   readonly selected: number | null;
   readonly onSelect: (index: number) => void;
   readonly onOpen?: (index: number) => void;
@@ -46,7 +46,7 @@ const HEAD_HEIGHT = 28;
 
 type Rows = Virtualizer<HTMLDivElement, HTMLTableRowElement>;
 
-/** The virtualizer lives as long as the table; Preact draws when it says that rows have changed. */
+/** Creates the table's virtualizer, and renders again whenever its visible rows change. */
 function useRows(count: number): readonly [Rows, { readonly current: HTMLDivElement | null }] {
   const container = useRef<HTMLDivElement>(null);
   const [, redraw] = useReducer((version: number, _: null) => version + 1, 0);

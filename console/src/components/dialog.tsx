@@ -1,6 +1,6 @@
 /**
- * Asks before something happens that can't be taken back at once. The browser's own dialog keeps
- * the focus inside, closes with Escape and gives the focus back.
+ * A confirmation dialog for actions that are hard to undo. It uses the native `<dialog>`, which
+ * traps the focus, closes on Escape and then restores the focus.
  */
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
@@ -9,16 +9,16 @@ import { messageOf } from "../api/error-message.ts";
 
 export interface DialogProps {
   readonly title: string;
-  /** What will happen, and to whom. */
+  /** The dialog's body, which explains what will happen. */
   readonly children: ComponentChildren;
-  /** The button that does it, named after what it does: `Remove node-3`. Left out: none. */
+  /** The label of the confirm button, such as `Remove node-3`. If omitted, there is no button. */
   readonly confirm?: string;
-  /** It destroys something. */
+  /** Whether the action is destructive. */
   readonly isDangerous?: boolean;
-  /** False while something that it needs isn't filled in. */
+  /** Whether the action can be confirmed. False while a required field is empty. */
   readonly isReady?: boolean;
   /**
-   * The dialog closes when it has succeeded; else it shows why not.
+   * Runs the action. The dialog closes if it succeeds, and otherwise shows the error.
    * @param isOpen false as soon as the user cancels; `onClose` is called a moment later
    */
   readonly onConfirm?: (isOpen: () => boolean) => Promise<void>;

@@ -1,4 +1,4 @@
-/** A line of text with its label. */
+/** A single-line text input with its label. */
 import type { JSX } from "preact";
 
 interface FieldProps {

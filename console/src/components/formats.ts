@@ -1,4 +1,4 @@
-/** Numbers, sizes and times as people read them. Pure. */
+/** Formats numbers, sizes and times for people. Pure. */
 
 export { byteUnitOf, formatBytes } from "@kvcluster/client/health";
 
@@ -11,17 +11,17 @@ function twoDigits(value: number): string {
   return String(value).padStart(2, "0");
 }
 
-/** 4,812,907 */
+/** Formats a count with thousands separators: 4,812,907. */
 export function formatCount(value: number): string {
   return value.toLocaleString("en-US");
 }
 
-/** `0.4`, `3.1`, `48`: milliseconds, as exact as people read them. */
+/** Formats milliseconds with a precision that suits their size: `0.4`, `3.1`, `48`. */
 export function formatMs(value: number): string {
   return value < 9.95 ? String(Math.round(value * 10) / 10) : formatCount(Math.round(value));
 }
 
-/** `12 s`, `2 min 03 s`, `22 min`, `1 h 12 min`, `3 d 4 h`: at most two units. */
+/** Formats a duration with at most two units: `12 s`, `2 min 03 s`, `1 h 12 min`, `3 d 4 h`. */
 export function formatDuration(ms: number): string {
   if (ms < minute) return `${Math.floor(ms / SECOND)} s`;
   const minutes = Math.floor(ms / minute);
@@ -36,18 +36,18 @@ export function formatDuration(ms: number): string {
   return `${Math.floor(ms / large)} ${unit}${rest === 0 ? "" : ` ${rest} ${part}`}`;
 }
 
-/** Pods are known by long names, of which the end says most: `shop/checkout` is enough. */
+/** Shortens a service account's subject to its namespace and name, such as `shop/checkout`. */
 export function formatSubject(subject: string): string {
   return subject.replace(/^system:serviceaccount:([^:]+):/, "$1/");
 }
 
-/** `03:06:41` on this machine's clock. */
+/** Formats a time as `03:06:41`, in the local time zone. */
 export function formatTime(atMs: number): string {
   const at = new Date(atMs);
   return [at.getHours(), at.getMinutes(), at.getSeconds()].map(twoDigits).join(":");
 }
 
-/** `2026-03-01 03:06:41` on this machine's clock. */
+/** Formats a time as `2026-03-01 03:06:41`, in the local time zone. */
 export function formatDateTime(atMs: number): string {
   const at = new Date(atMs);
   const date = [at.getFullYear(), at.getMonth() + 1, at.getDate()].map(twoDigits).join("-");

@@ -1,10 +1,10 @@
-/** Splits lines of JSON or YAML into parts to color. Forgiving: a value may be cut off. Pure. */
+/** Splits lines of JSON or YAML into tokens to highlight. It tolerates truncated values. Pure. */
 
 export type Language = "json" | "yaml" | "text";
 
 export interface Part {
   readonly text: string;
-  /** k: key, s: string, v: other value, p: punctuation; empty: as it is. */
+  /** The token's kind: k for key, s for string, v for other value, p for punctuation, or empty. */
   readonly kind: "k" | "s" | "v" | "p" | "";
 }
 

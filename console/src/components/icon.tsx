@@ -1,4 +1,4 @@
-/** Icons, drawn in the color of the text. They never stand for a word alone, except on buttons. */
+/** Icons in the color of the text. Except on buttons, they always accompany a word. */
 import type { JSX } from "preact";
 
 export type IconName =

@@ -1,4 +1,4 @@
-/** Parts that are loaded when they are first shown, so that the first page comes fast. */
+/** Loads components when they're first shown, so that the first page loads quickly. */
 import type { ComponentType, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { messageOf } from "../api/error-message.ts";
@@ -6,7 +6,7 @@ import { messageOf } from "../api/error-message.ts";
 type Part<Props> = { readonly type: "here"; readonly Shown: ComponentType<Props> };
 type Loaded<Props> = Part<Props> | { readonly type: "failed"; readonly why: string };
 
-/** Gray bars, which appear only if it takes long enough to be noticed. */
+/** Gray placeholder bars, which appear only if loading takes noticeably long. */
 export function Skeleton(): JSX.Element {
   return (
     <div class="loading" role="status">
@@ -18,7 +18,7 @@ export function Skeleton(): JSX.Element {
   );
 }
 
-/** @param load `() => import("./part.tsx").then(({ Part }) => Part)` */
+/** Loads a component on demand. @param load `() => import("./a.tsx").then(({ A }) => A)` */
 export function lazy<Props extends object>(
   load: () => Promise<ComponentType<Props>>,
 ): (props: Props) => JSX.Element {

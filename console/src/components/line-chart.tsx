@@ -1,6 +1,6 @@
 /**
- * Lines over time. All charts of a page share one crosshair, and the legend shows the metrics under
- * it. Lines differ in color and in form, so they can be told apart without colors.
+ * A line chart over time. All charts of a page share one crosshair, and the legend shows the values
+ * under it. Lines differ in color and dashes, so they're distinguishable without color.
  */
 import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -10,17 +10,17 @@ import { themeChanges } from "../shell/theme.ts";
 export interface ChartLine {
   readonly name: string;
   readonly values: readonly (number | null)[];
-  /** It needs attention. */
+  /** Whether the line is highlighted as a warning. */
   readonly isWarning?: boolean;
 }
 
 export interface LineChartProps {
   readonly title: string;
   readonly unit: string;
-  /** Seconds since 1970. */
+  /** The time of each sample, in seconds since 1970. */
   readonly at: readonly number[];
   readonly lines: readonly ChartLine[];
-  /** Of the whole range, in seconds since 1970: it may be longer than what is known. */
+  /** The start of the time axis, in seconds since 1970. It may be before the first sample. */
   readonly from: number;
   readonly to: number;
   readonly format: (value: number) => string;
@@ -43,7 +43,7 @@ function formOf({ isWarning }: ChartLine, at: number): (typeof forms)[number] | 
 const PLOT_HEIGHT = 150;
 const labelStepsMinutes = [1, 2, 5, 10, 20, 30, 60, 180, 360, 720, 1_440, 2_880, 10_080, 20_160];
 
-/** A token's color as the browser computes it: a canvas knows no variables. */
+/** Returns a function that resolves CSS color variables, which a canvas can't use. */
 function colorsIn(container: HTMLElement): (token: string) => string {
   const probe = document.createElement("span");
   container.append(probe);
@@ -62,7 +62,7 @@ function twoDigits(value: number): string {
   return String(value).padStart(2, "0");
 }
 
-/** `14:05`, or `17 Dec` where days matter more. */
+/** Formats an axis label as `14:05`, or as `17 Dec` if the chart spans days. */
 function formatMoment(seconds: number, spanSeconds: number): string {
   const at = new Date(seconds * 1_000);
   return spanSeconds > 2 * 86_400
@@ -84,12 +84,12 @@ function optionsOf(
   return {
     width: container.clientWidth,
     height: PLOT_HEIGHT,
-    // Space for half a label at the right end.
+    // Leaves space for half of the last axis label at the right edge.
     padding: [6, 16, 0, 0],
     legend: { show: false },
     cursor: {
       sync: { key: "console", setSeries: false },
-      // The charts share their time, but not their units.
+      // The crosshair is shared only on the time axis, because the charts' units differ.
       y: false,
       points: { size: 6 },
       drag: { x: false, y: false },

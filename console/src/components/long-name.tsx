@@ -1,7 +1,7 @@
 /** A name that is cut in its middle if it doesn't fit: long keys often differ at the end. */
 import type { JSX } from "preact";
 
-/** Of the end that always stays. */
+/** The number of trailing characters that are always shown. */
 const END_CHARS = 12;
 
 export function LongName({ text }: { text: string }): JSX.Element {

@@ -1,4 +1,4 @@
-/** Chooses the shard whose members a page shows. Nothing in an unsharded store. */
+/** Lets the user pick the shard whose members a page shows. Hidden in an unsharded store. */
 import type { ShardsResponse } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { chosenShard } from "../api/shards.ts";

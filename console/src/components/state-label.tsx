@@ -1,4 +1,4 @@
-/** A state: always a color with an icon and a word. */
+/** A label for a state, which always has a color, an icon and a word. */
 import type { JSX } from "preact";
 import { Icon } from "./icon.tsx";
 import type { Tone } from "./status-sentence.tsx";

@@ -1,4 +1,4 @@
-/** What is true now, in one sentence at the top of a page. Screen readers hear when it changes. */
+/** The one-sentence status at the top of a page. Screen readers announce its changes. */
 import type { ComponentChildren, JSX } from "preact";
 import { Icon } from "./icon.tsx";
 
@@ -7,7 +7,7 @@ export type Tone = "ok" | "warn" | "bad";
 export interface StatusSentenceProps {
   readonly tone: Tone;
   readonly sentence: string;
-  /** A few metrics beside it: `<span>Revision <b>42</b></span>`. */
+  /** A few metrics to show beside the sentence: `<span>Revision <b>42</b></span>`. */
   readonly children?: ComponentChildren;
 }
 

@@ -1,4 +1,4 @@
-/** The console as a whole: the sign-in, or the header and the page of the address. */
+/** The console's root component: the sign-in form, or the header and the current page. */
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
 import { respondingNode } from "../api/request.ts";

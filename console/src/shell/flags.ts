@@ -1,7 +1,7 @@
 /** Pages with something that needs attention: the navigation marks them. */
 import { type Signal, signal } from "@preact/signals";
 
-/** Names of pages. */
+/** The names of the pages that are marked as needing attention. */
 export const flags: Signal<ReadonlySet<string>> = signal(new Set<string>());
 
 export function flagPage(page: string, isFlagged: boolean): void {

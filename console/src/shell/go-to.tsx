@@ -1,4 +1,4 @@
-/** A box to go anywhere from anywhere: `/`, a few letters, Enter. */
+/** A quick navigation box for pages and keys: press `/`, type a few letters, and press Enter. */
 
 import type { ListPage } from "@kvcluster/protocol";
 import { type Signal, signal, useSignal } from "@preact/signals";
@@ -22,8 +22,8 @@ interface Destination {
 }
 
 const KEYS_MAX = 8;
-/** Typing goes on meanwhile. */
-const REST_MS = 150;
+/** How long typing must pause before matching keys are fetched. */
+const DEBOUNCE_MS = 150;
 
 function pagesLike(text: string): readonly Destination[] {
   const wanted = text.toLowerCase();
@@ -42,7 +42,7 @@ async function keysLike(text: string, signal: AbortSignal): Promise<readonly Des
   );
 }
 
-/** Pages at once, keys a moment later. */
+/** Returns the matching pages at once, and the matching keys once they're fetched. */
 function useDestinations(text: string): readonly Destination[] {
   const keys = useSignal<readonly Destination[]>([]);
   useEffect(() => {
@@ -53,11 +53,11 @@ function useDestinations(text: string): readonly Destination[] {
           keys.value = found;
         },
         () => {
-          // Not allowed there, or the node is unreachable: the pages remain.
+          // If keys can't be listed, the box still offers the matching pages.
           if (!left.signal.aborted) keys.value = [];
         },
       );
-    }, REST_MS);
+    }, DEBOUNCE_MS);
     return () => {
       clearTimeout(timer);
       left.abort();

@@ -1,4 +1,4 @@
-/** The bar at the top: where one is, where one can go. */
+/** The bar at the top of the console, with the cluster's name and the navigation. */
 import type { JSX } from "preact";
 import { respondingNode } from "../api/request.ts";
 import { Icon } from "../components/icon.tsx";
@@ -9,7 +9,7 @@ import { openGoTo } from "./go-to.tsx";
 import { offeredPages } from "./pages.ts";
 import { switchTheme } from "./theme.ts";
 
-/** `prod-0` is of `prod`; nodes that are called `node-1` say nothing. */
+/** Derives the cluster's name from a node's: `prod` from `prod-0`. `node-1` gives a default. */
 export function clusterNameOf(nodeName: string | null): string {
   const [, name = ""] = /^(.+)-\d+$/.exec(nodeName ?? "") ?? [];
   return name === "" || name === "node" ? "KVCluster" : name;

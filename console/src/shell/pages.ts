@@ -6,15 +6,15 @@ import { lazy } from "../components/lazy.tsx";
 import { may } from "../session.ts";
 
 export interface Page {
-  /** In the address: `/console/cluster`. */
+  /** The page's name in the URL, such as `cluster` in `/console/cluster`. */
   readonly name: string;
   readonly title: string;
   readonly icon: IconName;
-  /** Who lacks it is not offered the page; a token needs it on some key at least. null: nothing. */
+  /** The verb that a user needs on at least one key to be offered the page, or null for none. */
   readonly needs: Verb | null;
-  /** What it needs beside that. */
+  /** Further verbs that the page needs. */
   readonly alsoNeeds?: readonly Verb[];
-  /** Its address works, but nothing leads there. */
+  /** Hides the page from the navigation. Its URL still works. */
   readonly isUnfinished?: true;
   readonly Shown: (props: object) => JSX.Element;
 }
@@ -67,7 +67,7 @@ export const pages: readonly Page[] = [
   },
 ];
 
-/** What the person is offered. */
+/** Returns the pages that the user's permissions allow. */
 export function offeredPages(): readonly Page[] {
   return pages.filter(
     ({ needs, alsoNeeds = [], isUnfinished }) =>

@@ -1,4 +1,4 @@
-/** Asks for a token. The page that was wanted stays in the address and follows. */
+/** The sign-in form. The requested page stays in the URL, and opens after the sign-in. */
 
 import type { SignInIssuer } from "@kvcluster/protocol";
 import { useSignal } from "@preact/signals";
@@ -17,7 +17,7 @@ function Issuers(): JSX.Element | null {
       (found) => {
         issuers.value = found;
       },
-      // A token works all the same.
+      // If the providers can't be fetched, the user can still sign in with a token.
       () => undefined,
     );
   }, [issuers]);

@@ -1,7 +1,7 @@
 /** The light or dark theme. It follows the system until the user chooses one. */
 import { type Signal, signal } from "@preact/signals";
 
-/** Changes when colors do: what is drawn by scripts has to be drawn again. */
+/** Counts theme changes, so that scripts know when to redraw a canvas. */
 export const themeChanges: Signal<number> = signal(0);
 
 const THEME_NAME = "kvcluster.theme";
@@ -24,7 +24,7 @@ export function switchTheme(): void {
   const chosen = localStorage.getItem(THEME_NAME);
   const system: Theme = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
   const next: Theme = (isTheme(chosen) ? chosen : system) === "dark" ? "light" : "dark";
-  // What the system has anyway needs no choice: the page follows it again.
+  // Choosing the system's theme clears the stored choice, so the page follows the system again.
   if (next === system) localStorage.removeItem(THEME_NAME);
   else localStorage.setItem(THEME_NAME, next);
   document.documentElement.dataset["theme"] = next;

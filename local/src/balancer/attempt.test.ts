@@ -9,7 +9,7 @@ import { respondOk, startBackend } from "../../../client/testing/http/backend.ts
 import { Attempt, type AttemptEnd } from "./attempt.ts";
 import { type RequestBody, takeBody } from "./body.ts";
 
-/** Dispatches a streamed write. `ended` resolves if it brings no response. */
+/** Dispatches a streamed write. `ended` resolves if the attempt ends without a response. */
 function dispatchWrite(connection: Client, url: string, source: RequestBody) {
   const { promise: ended, resolve } = Promise.withResolvers<AttemptEnd>();
   const owner = {
@@ -27,7 +27,7 @@ function dispatchWrite(connection: Client, url: string, source: RequestBody) {
   return { attempt, body, ended };
 }
 
-test("attempts that end while they wait for a connection don't close it", async (t) => {
+test("an attempt that ends while it waits for a connection doesn't close that connection", async (t) => {
   const node = await startBackend("a");
   const sockets = new Set<unknown>();
   const stall = Promise.withResolvers<void>();

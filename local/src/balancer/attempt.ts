@@ -1,7 +1,7 @@
 /**
- * One attempt at one node: passes the response to the client as it streams in, both ways with back
- * pressure, or reports why there is none. A response "503, try again" is held back until it
- * is known whether the request may be tried elsewhere.
+ * One attempt to proxy a request to one node. It streams both ways with back pressure, or reports
+ * why there is no response. A retryable 503 is held back until it's known whether the request may
+ * be retried on another node.
  */
 import type { IncomingHttpHeaders, ServerResponse } from "node:http";
 import { Readable } from "node:stream";
@@ -13,26 +13,26 @@ import { clientHeaders } from "./headers.ts";
 
 /** Why an attempt brought no response for the client. */
 export type AttemptEnd =
-  /** `sent` false: not one byte left. */
+  /** The attempt failed. If `sent` is false, no byte of the request was sent. */
   | { readonly type: "failed"; readonly sent: boolean; readonly error: Error }
-  /** The node says that it did nothing and that trying again may help. */
+  /** The node rejected the request without effect, and a retry may succeed. */
   | { readonly type: "rejected"; readonly relay: () => void };
 
 export interface AttemptOwner {
   readonly response: ServerResponse;
-  /** Longest rejection that is read; 0 when a rejection would be passed on anyway. */
+  /** Maximum size of a rejection that is buffered, or 0 if it would be forwarded anyway. */
   readonly problemBytesMax: number;
-  /** Exactly once, unless the response reached the client or the client went away. */
+  /** Called exactly once, unless the response reached the client or the client disconnected. */
   attemptEnded(attempt: Attempt, end: AttemptEnd): void;
-  /** The node ends the connection with this response, as it does when it is about to stop. */
+  /** Called if the node closes the connection with its response, as when it's about to stop. */
   connectionEnds(attempt: Attempt): void;
-  /** The response is passed on, to its end or until a side broke off. */
+  /** Called when the response has been forwarded completely, or either side has disconnected. */
   responseEnded(attempt: Attempt): void;
 }
 
 export interface AttemptRequest {
   readonly kind: RequestKind;
-  /** The attempt destroys a streamed body when it fails. */
+  /** The request's body. If it's a stream, the attempt destroys it on failure. */
   readonly body: UpstreamBody;
 }
 
@@ -60,19 +60,19 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#owner = owner;
   }
 
-  /** The response's head has been passed on: from here the request belongs to this node. */
+  /** Whether the response's headers were forwarded, after which no other node can be tried. */
   get isResponding(): boolean {
     return this.#isResponding;
   }
 
-  /** Ends the attempt: the client went away, or the node stopped responding. */
+  /** Ends the attempt because the client has disconnected or the node has stopped responding. */
   cancel(reason: Error): void {
     this.#cancelled = reason;
     if (this.#controller === null) this.onResponseError(null, reason);
     else this.#controller.abort(reason);
   }
 
-  /** The client's doing, so nothing is held against the node. */
+  /** Ends the attempt on the client's behalf, without counting a failure against the node. */
   abandon(): void {
     this.#settle({ type: "abandoned" });
     this.#isOver = true;
@@ -82,11 +82,11 @@ export class Attempt implements Dispatcher.DispatchHandler {
   /** Drops a request by throwing, because `controller.abort` also closes the connection. */
   onRequestStart(controller: Dispatcher.DispatchController): void {
     if (this.#cancelled !== null) throw this.#cancelled;
-    // undici would send a request again when its connection closed under it: not ours to allow.
+    // Prevents undici from resending a request by itself after its connection has closed.
     if (this.#controller !== null) throw new Error("the connection closed before the response");
     const queuedMs = performance.now() - this.#startedMs;
     if (this.#request.kind === "write" && queuedMs > QUEUED_MS_MAX) {
-      // The queue time in its headers is out of date. Without a controller it counts as not sent.
+      // The elapsed time in the write's headers is outdated, so it's dropped and counts as unsent.
       throw new Error(`waited ${Math.round(queuedMs)} ms for a connection`);
     }
     this.#controller = controller;
@@ -165,13 +165,13 @@ export class Attempt implements Dispatcher.DispatchHandler {
       this.#owner.response.end(body);
       this.#owner.responseEnded(this);
     };
-    // The response to HEAD has no body that says why, but reads may always be tried elsewhere.
+    // A HEAD response has no body with the reason, but a read can always be retried elsewhere.
     const isHead = this.#owner.response.req.method === "HEAD";
     const isRejection = isHead || (problem?.retryable === true && problem.outcome === undefined);
     const reason = problem?.code ?? `status ${held.status}`;
     const speaksOfNode = problem === null ? !isHead : concernsNode(problem.code);
     this.#settle(speaksOfNode ? { type: "failed", reason } : { type: "abandoned" });
-    // Every other node would need the same shard.
+    // SHARD_UNAVAILABLE isn't retried, because every other node would need the same shard.
     if (isRejection && problem?.code !== "SHARD_UNAVAILABLE")
       this.#owner.attemptEnded(this, { type: "rejected", relay });
     else relay();

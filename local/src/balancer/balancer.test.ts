@@ -45,7 +45,7 @@ test("bodies larger than the buffer are streamed whole, both ways", async () => 
   assert.ok(Buffer.from(await response.arrayBuffer()).equals(body));
 });
 
-test("a response is passed on while it is still being made", async () => {
+test("a response is forwarded while the node is still writing it", async () => {
   const a = await startBackend("a");
   let finish = (): void => assert.fail("nothing was requested");
   a.behaviour = (_request, response) => {
@@ -61,14 +61,14 @@ test("a response is passed on while it is still being made", async () => {
   assert.equal(Buffer.from((await reader.read()).value ?? []).toString(), "last");
 });
 
-test("reads spread, writes go to the leader and follow it when it moves", async () => {
+test("reads are spread over the nodes, and writes follow the current leader", async () => {
   const nodes = [await startBackend("a"), await startBackend("b"), await startBackend("c")];
   const [a, b, c] = nodes as [Backend, Backend, Backend];
   lead(b, nodes);
   const balancer = await startBalancer(nodes);
   for (let i = 0; i < 10; i += 1) await fetch(`${balancer.address}/v1/kv/k`, { method: "PUT" });
   assert.deepEqual([a.received.length, b.received.length, c.received.length], [0, 10, 0]);
-  // At the same time: one after the other, a node that was slow once may get none of them.
+  // The reads are concurrent. Sequential ones might all avoid a node that was slow once.
   await Promise.all(Array.from({ length: 60 }, () => fetch(`${balancer.address}/v1/kv/k`)));
   for (const node of nodes) assert.ok(node.received.includes("GET /v1/kv/k"), node.name);
   await fetch(`${balancer.address}/v1/cluster`);
@@ -80,7 +80,7 @@ test("reads spread, writes go to the leader and follow it when it moves", async 
   assert.equal(c.received.length - before, 10);
 });
 
-test("with shards, writes spread, and only shard 0 gets requests about members", async () => {
+test("with shards, writes are spread over the nodes, and only shard 0 gets requests about members", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   for (const node of [a, b]) lead(node, [node]);
   const balancer = await startBalancer([a, b], { checkTimeoutMs: 30_000 }, [b]);
@@ -101,7 +101,7 @@ test("SHARD_UNAVAILABLE is passed on without trying another node", async () => {
   assert.equal(a.received.length + b.received.length, 1);
 });
 
-test("a dead node costs no request: reads and writes go to the living one", async () => {
+test("a dead node fails no request: reads and writes go to the live node", async () => {
   const { a, b, balancer } = await startPair();
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);
@@ -116,7 +116,7 @@ test("a dead node costs no request: reads and writes go to the living one", asyn
   );
 });
 
-test("a node that comes back is used again", async () => {
+test("a node that recovers gets requests again", async () => {
   const { a, b, balancer } = await startPair();
   await a.kill();
   await until("a is seen gone", () =>
@@ -130,7 +130,7 @@ test("a node that comes back is used again", async () => {
   assert.equal(revived.received.length, 1);
 });
 
-test("a write that broke in the middle is not repeated: its outcome is unknown", async () => {
+test("a write whose connection broke isn't retried, because its outcome is unknown", async () => {
   const { a, b, balancer } = await startPair();
   for (const node of [a, b]) node.behaviour = (request) => request.socket.destroy();
   for (const method of ["PUT", "POST", "DELETE", "PATCH"]) {
@@ -147,7 +147,7 @@ test("a write that broke in the middle is not repeated: its outcome is unknown",
   }
 });
 
-test("a read that broke in the middle is served by another node", async () => {
+test("a read whose connection broke is served by another node", async () => {
   const { a, b, balancer } = await startPair();
   a.behaviour = (request) => request.socket.destroy();
   for (let i = 0; i < 10; i += 1) {
@@ -157,7 +157,7 @@ test("a read that broke in the middle is served by another node", async () => {
   assert.equal(b.received.length, 10);
 });
 
-test("a read that breaks everywhere is reported as such", async () => {
+test("a read whose connection breaks on every node fails with an error", async () => {
   const { a, b, balancer } = await startPair();
   for (const node of [a, b]) node.behaviour = (request) => request.socket.destroy();
   const response = await fetch(`${balancer.address}/v1/kv/k`);
@@ -165,7 +165,7 @@ test("a read that breaks everywhere is reported as such", async () => {
   assert.equal((await problemOf(response))["code"], "NODE_LOST");
 });
 
-test("a response that breaks off is broken off, not completed", async () => {
+test("a response that the node aborts is aborted for the client too, instead of looking complete", async () => {
   const a = await startBackend("a");
   a.behaviour = (_request, response) => {
     response.writeHead(200, { "content-length": "100" });
@@ -176,7 +176,7 @@ test("a response that breaks off is broken off, not completed", async () => {
   await assert.rejects(response.text());
 });
 
-test("a 503 of a node that did nothing is tried elsewhere, writes with their body", async () => {
+test("a retryable 503 is retried on another node, including a write with its body", async () => {
   const { a, b, balancer } = await startPair();
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);
@@ -199,7 +199,7 @@ test("a 503 that is not retryable, or of unknown outcome, is passed on as it is"
   }
 });
 
-test("a 503 without a problem document proves nothing, so the write is not repeated", async () => {
+test("a write isn't retried after a 503 without a problem document", async () => {
   const { a, b, balancer } = await startPair();
   for (const node of [a, b]) {
     node.behaviour = (_request, response) => {
@@ -232,7 +232,7 @@ test("a streamed body that has begun is not sent again", async () => {
   assert.equal(a.received.length + b.received.length, 1);
 });
 
-test("a streamed body whose node rejects the connection goes to another", async () => {
+test("a streamed body goes to another node if the first refuses the connection", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   lead(a, [a, b]);
   const balancer = await startBalancer([a, b], {
@@ -247,7 +247,7 @@ test("a streamed body whose node rejects the connection goes to another", async 
   assert.equal(await response.text(), "PUT /v1/kv/k 100");
 });
 
-test("a slow node gets less, and is not waited for by those who come after", async () => {
+test("a slow node gets fewer requests, and doesn't delay later ones", async () => {
   const { a, b, balancer } = await startPair();
   const held: (() => void)[] = [];
   a.behaviour = (_request, response) => held.push(() => response.end("late"));
@@ -261,8 +261,8 @@ test("a slow node gets less, and is not waited for by those who come after", asy
   await Promise.all(waiting.map(async (response) => (await response).text()));
 });
 
-test("a node that stops responding is found out, and what waits for it is not held", async () => {
-  // Of the node that comes back: this process, which both are part of, may stand still for a while.
+test("an unresponsive node is detected, and its pending requests are failed or retried", async () => {
+  // A generous check timeout keeps a pause of this process from failing the node that recovers.
   const { a, b, balancer } = await startPair({ checkTimeoutMs: 500 });
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);
@@ -273,7 +273,7 @@ test("a node that stops responding is found out, and what waits for it is not he
   const read = fetch(`${balancer.address}/v1/kv/r`);
   await until("the read arrived", () => a.received.length + b.received.length === 2);
   b.behaviour = respondOk;
-  // Both stop responding; the read is served again by the one that comes back.
+  // Both nodes stop responding. The read is retried on the one that recovers.
   a.readiness = "silent";
   const problem = await problemOf(await write);
   assert.equal(problem["code"], "OUTCOME_UNKNOWN");
@@ -284,7 +284,7 @@ test("a node that stops responding is found out, and what waits for it is not he
   assert.equal(await (await read).text(), "GET /v1/kv/r 0");
 });
 
-test("without any node: 503 at once, with a document that says so", async () => {
+test("with no node available, the balancer responds at once with a 503 problem document", async () => {
   const { a, b, balancer } = await startPair();
   await Promise.all([a.kill(), b.kill()]);
   await until("both are seen gone", () =>
@@ -301,7 +301,7 @@ test("without any node: 503 at once, with a document that says so", async () => 
   assert.equal((await fetch(`${balancer.address}/readyz`)).status, 503);
 });
 
-test("nodes that response but are not ready still get what only they can respond", async () => {
+test("nodes that are reachable but not ready still get requests if no node is ready", async () => {
   const { a, b, balancer } = await startPair();
   a.readiness = "unready";
   b.readiness = "unready";

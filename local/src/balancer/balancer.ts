@@ -1,7 +1,7 @@
 /**
  * The load balancer of the local cluster: an HTTP/1.1 reverse proxy that spreads requests over the
- * nodes by power of two choices, sends writes to the leader by preference, and leaves out nodes
- * that do not respond. Holds no state that matters: it can be killed and started at any time.
+ * nodes by power of two choices, prefers the leader for writes, and skips unresponsive nodes. It's
+ * stateless, so it can be killed and restarted at any time.
  */
 import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
@@ -36,20 +36,20 @@ import {
 
 export interface BalancerOptions {
   readonly host: string;
-  /** 0: any free port. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
   /** Base URLs of the nodes. */
   readonly nodes: readonly string[];
-  /** Those of `nodes` that aren't in shard 0. They get no requests about the cluster itself. */
+  /** The URLs of the nodes that aren't in shard 0. They get no requests about the cluster. */
   readonly otherShards?: readonly string[];
-  /** null or left out: clients use plain HTTP. */
+  /** The TLS certificate for clients. If it's null or omitted, they use plain HTTP. */
   readonly certificate?: CertificatePair | null;
-  /** Without it, the balancer issues no tokens. */
+  /** Exchanges the console's sign-in codes for tokens. If omitted, no tokens are issued. */
   readonly signIn?: ConsoleSignIn;
   readonly limits?: Partial<BalancerLimits>;
 }
 
-/** `GET /balancer/status` */
+/** The response to `GET /balancer/status`. */
 export interface BalancerStatus {
   readonly address: string;
   readonly requestsUnderWay: number;
@@ -61,7 +61,7 @@ export interface BalancerStatus {
   readonly totals: Readonly<ProxyCounters>;
 }
 
-/** Connection-level errors of a client, before there is a request. */
+/** Maps the HTTP parser's errors, which occur before there is a request, to error codes. */
 const parserErrors: Readonly<Record<string, ErrorCode>> = {
   HPE_HEADER_OVERFLOW: "HEADERS_TOO_LARGE",
   ERR_HTTP_REQUEST_TIMEOUT: "REQUEST_TIMEOUT",
@@ -90,7 +90,7 @@ export class Balancer {
   #arrivalBeat: NodeJS.Timeout | null = null;
   #requests = 0;
 
-  /** @throws RangeError when a node's URL is none */
+  /** @throws RangeError if a node's URL is invalid */
   constructor(options: BalancerOptions) {
     this.#options = options;
     this.#limits = { ...defaultBalancerLimits, ...options.limits };
@@ -121,7 +121,7 @@ export class Balancer {
     await this.#health.start();
   }
 
-  /** Base URL, once it listens. */
+  /** The balancer's base URL, once it's listening. */
   get address(): string {
     const bound = this.#server.address();
     const port = bound !== null && typeof bound === "object" ? bound.port : this.#options.port;
@@ -145,7 +145,7 @@ export class Balancer {
     };
   }
 
-  /** Takes no new connection, lets requests under way end within a grace, then closes all. */
+  /** Stops listening, gives pending requests a grace period, and then closes all connections. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#server.closeIdleConnections();
@@ -187,7 +187,7 @@ export class Balancer {
   #onRequest(request: IncomingMessage, response: ServerResponse): void {
     this.#counters.requests += 1;
     if (!this.#server.listening) response.shouldKeepAlive = false;
-    if (this.#respondToOwn(request, response)) return;
+    if (this.#serveOwnRoute(request, response)) return;
     if (!isPassedMethod(request.method)) {
       sendProblem(response, { code: "METHOD_NOT_ALLOWED", detail: `method ${request.method}` });
       return;
@@ -203,7 +203,7 @@ export class Balancer {
     }
     const coding = request.headers["transfer-encoding"];
     if (coding !== undefined && coding.toLowerCase() !== "chunked") {
-      // It would reach the node as if the coded bytes were the value.
+      // Rejects other transfer codings, as the node would store the encoded bytes as the value.
       const detail = "Transfer-Encoding other than chunked is not accepted";
       response.shouldKeepAlive = false;
       sendProblem(response, { code: "UNSUPPORTED_ENCODING", detail });
@@ -218,11 +218,11 @@ export class Balancer {
     this.#requests += 1;
     response.once("close", () => {
       this.#requests -= 1;
-      // While closing, a connection that kept alive has nothing left to wait for.
+      // During shutdown, a keep-alive connection is closed as soon as its request has ended.
       if (!this.#server.listening) this.#server.closeIdleConnections();
     });
-    // Requests that a client pipelines take effect in their order. Until the responses before it
-    // are written, a response has no socket.
+    // Pipelined requests must take effect in order, so each waits for its response to get the
+    // socket. That happens once the earlier responses are written.
     if (response.socket === null) response.once("socket", () => this.#proxy(request, response));
     else this.#proxy(request, response);
   }
@@ -242,8 +242,8 @@ export class Balancer {
     }).start();
   }
 
-  /** The balancer's own routes: its life, whether it has a node to offer, and its stats. */
-  #respondToOwn(request: IncomingMessage, response: ServerResponse): boolean {
+  /** Serves the balancer's own routes: liveness, readiness and stats. */
+  #serveOwnRoute(request: IncomingMessage, response: ServerResponse): boolean {
     const { signIn } = this.#options;
     if (signIn !== undefined && request.method === "POST" && request.url === SIGN_IN_PATH) {
       // The client disconnected while it sent the code, so no response is needed.
@@ -303,8 +303,8 @@ function toOrigin(url: string): string {
 }
 
 /**
- * Whether a response is under way, or awaited for a request that arrived whole: bytes between them
- * would be taken for that response, and a rejection for a write that takes effect.
+ * Reports whether a response is being sent, or is due for a fully received request. An error
+ * written now would be mistaken for that response, even if the write takes effect.
  */
 function isResponding(socket: Socket): boolean {
   const response: unknown = Reflect.get(socket, "_httpMessage");
@@ -312,7 +312,7 @@ function isResponding(socket: Socket): boolean {
   return response.headersSent || response.req.complete;
 }
 
-/** What is not an HTTP request gets one problem document and is closed. */
+/** Responds to invalid HTTP with one problem document, and closes the connection. */
 function rejectConnection(error: NodeJS.ErrnoException, socket: Socket): void {
   const isShakingHands = Reflect.get(socket, "secureConnecting") === true;
   if (error.code === "ECONNRESET" || !socket.writable || isShakingHands || isResponding(socket)) {

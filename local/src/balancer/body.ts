@@ -1,7 +1,6 @@
 /**
- * The body of a request on its way through the balancer. A short one is read first and can be sent
- * any number of times; a long one is streamed, and can be sent again only until its first byte
- * left.
+ * A request's body in the balancer. A short one is buffered and can be sent any number of times. A
+ * long one is streamed, and can't be resent once its first byte has been sent.
  */
 import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
@@ -9,9 +8,9 @@ import { Readable } from "node:stream";
 export type UpstreamBody = Buffer | Readable | null;
 
 export interface RequestBody {
-  /** False once a byte of a streamed body was read. */
+  /** Whether the body can still be sent. False once a byte of a streamed body was read. */
   canSend(): boolean;
-  /** What an attempt sends. */
+  /** Returns the body for one attempt. */
   open(): UpstreamBody;
 }
 
@@ -24,15 +23,15 @@ function isBodiless(request: IncomingMessage): boolean {
   return isEmpty && request.headers["transfer-encoding"] === undefined;
 }
 
-/** The length of a body short enough to be read first, or null. */
+/** Returns the length of a body that is short enough to buffer, or null. */
 function shortLength(request: IncomingMessage, bytesMax: number): number | null {
   const length = Number(request.headers["content-length"] ?? Number.NaN);
   return Number.isSafeInteger(length) && length <= bytesMax ? length : null;
 }
 
 /**
- * Calls `then` with the body, at once or when a short one has arrived; never when the client goes
- * away before that.
+ * Calls `then` with the body: at once for a long one, and after a short one has been buffered. It
+ * isn't called if the client disconnects first.
  */
 export function takeBody(
   request: IncomingMessage,
@@ -60,7 +59,7 @@ function collect(request: IncomingMessage, then: (body: RequestBody) => void): v
 
 function streamed(request: IncomingMessage): RequestBody {
   let isStarted = false;
-  /** A stream per attempt: a failed one destroys its stream, even if it never read from it. */
+  /** Each attempt gets its own stream, because a failed attempt destroys it even if it's unread. */
   const open = (): Readable => {
     const onData = (chunk: Buffer): void => {
       if (!body.push(chunk)) request.pause();
@@ -75,8 +74,8 @@ function streamed(request: IncomingMessage): RequestBody {
     const body = new Readable({
       // Deferred, because undici calls `read(0)` just before the attempt may drop the request.
       read: () => queueMicrotask(pull),
-      // The response may come before the body's end (413). The rest is read and forgotten, so that
-      // the client gets the response and can use its connection again.
+      // The response may come before the body's end (413). The rest is read and discarded, so that
+      // the client gets the response and can reuse its connection.
       destroy: (error, done) => {
         request.off("data", onData).off("end", onEnd);
         if (isStarted) request.resume();

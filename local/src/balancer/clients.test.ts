@@ -1,4 +1,4 @@
-/** What ordinary clients see that repeat nothing themselves. */
+/** Tests the balancer with ordinary HTTP clients, which don't retry. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -20,7 +20,7 @@ function healthOf(balancer: Balancer, { url }: Backend): string | undefined {
 }
 
 test("a node that takes no new connections finishes its requests", async () => {
-  // It rejects connections. On a busy machine, it might seem silent before.
+  // The node must count as refusing connections, not as silent, even on a busy machine.
   const { a, b, balancer } = await startPair({ silentChecksMax: 1_000 });
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);
@@ -62,7 +62,7 @@ test("a leader that misses a check gets no more writes", async () => {
   await until("a is back", () => healthOf(balancer, a) === "ready");
 });
 
-test("a node whose connections are all in use is not taken for a silent one", async () => {
+test("a node whose connections are all in use isn't mistaken for an unresponsive one", async () => {
   const a = await startBackend("a");
   const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
   a.behaviour = (...exchange) => void finished.then(() => respondOk(...exchange));
@@ -70,7 +70,7 @@ test("a node whose connections are all in use is not taken for a silent one", as
   const count = upstreamConnections.connectionsPerEndpointMax;
   const responses: Promise<Response>[] = [];
   while (responses.length < count) {
-    // Not all at once: a busy machine would take too long to accept them.
+    // Requests are sent in groups, because a busy machine would be slow to accept all at once.
     for (let i = 0; i < 64; i += 1) responses.push(fetch(`${balancer.address}/v1/kv/k`));
     await a.gotRequests(responses.length);
   }
@@ -81,7 +81,7 @@ test("a node whose connections are all in use is not taken for a silent one", as
   for (const response of await Promise.all(responses)) assert.equal(response.status, 200);
 });
 
-test("HEAD is tried elsewhere where GET would be", async () => {
+test("HEAD is retried on another node whenever GET would be", async () => {
   const { a, b, balancer } = await startPair();
   a.behaviour = reject("OVERLOADED");
   b.behaviour = respondOk;
@@ -118,7 +118,7 @@ test("writes that a client pipelines reach the nodes one after the other", async
   socket.destroy();
 });
 
-test("requests that a client sends ahead count as under way", async () => {
+test("pipelined requests count toward the limit of pending requests", async () => {
   const a = await startBackend("a");
   a.behaviour = () => undefined;
   const balancer = await startBalancer([a], { requestsMax: 10 });

@@ -8,11 +8,11 @@ import { pipeline } from "node:stream";
 export interface EtcdRelayOptions {
   readonly host: string;
   readonly port: number;
-  /** The port of a node that is ready; null: there's none. */
+  /** Returns the port of a ready node, or null if there is none. */
   readonly choose: () => number | null;
 }
 
-/** More than clients of a laptop open, and few enough for the file descriptors of a process. */
+/** Maximum connections: ample for a laptop, and within a process's file descriptor limit. */
 const CONNECTIONS_MAX = 1000;
 
 export class EtcdRelay {
@@ -26,7 +26,7 @@ export class EtcdRelay {
     this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
-  /** @throws the listener's error, for example EADDRINUSE */
+  /** Starts listening. @throws the listener's error, for example EADDRINUSE */
   async start(): Promise<void> {
     const { host, port } = this.#options;
     await new Promise<void>((resolve, reject) => {
@@ -34,7 +34,7 @@ export class EtcdRelay {
     });
   }
 
-  /** Its clients are cut off: the nodes end with the relay. */
+  /** Closes the relay and disconnects its clients at once, because the nodes stop too. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const client of this.#clients) client.destroy();
@@ -50,7 +50,7 @@ export class EtcdRelay {
     this.#clients.add(client);
     client.once("close", () => this.#clients.delete(client));
     const node = connect({ host: this.#options.host, port });
-    // An end of either side ends both. What was wrong, the client finds out by itself.
+    // If either side closes, both are closed. Errors are ignored, as the client notices them.
     pipeline(client, node, client, () => undefined);
   }
 }

@@ -16,7 +16,7 @@ const hopByHop: ReadonlySet<string> = new Set([
   "expect",
 ]);
 
-/** Replaced by the balancer's own view of the client. */
+/** Headers that the balancer replaces with its own information about the client. */
 const replaced: ReadonlySet<string> = new Set([
   "host",
   "x-forwarded-for",
@@ -25,22 +25,22 @@ const replaced: ReadonlySet<string> = new Set([
   names.elapsedMs,
 ]);
 
-/** Further headers that a Connection header declares to be of this connection only. */
+/** Returns the additional hop-by-hop headers that a Connection header names. */
 function namedByConnection(connection: string | undefined): ReadonlySet<string> | null {
   if (connection === undefined || /^(keep-alive|close)$/i.test(connection)) return null;
   return new Set(connection.split(",").map((name) => name.trim().toLowerCase()));
 }
 
 export interface ClientRequest {
-  /** Name, value, name, value… as they came. */
+  /** The headers as they were received, alternating between names and values. */
   readonly rawHeaders: readonly string[];
   readonly headers: IncomingHttpHeaders;
   readonly remoteAddress: string;
-  /** Since the request's first bytes may have reached this machine. */
+  /** The longest time since the request's first bytes may have reached this machine. */
   readonly sinceArrivalMs: number;
 }
 
-/** The headers for the node, in the flat form that undici takes. */
+/** Returns the headers to send to the node, in the flat form that undici takes. */
 export function upstreamHeaders(request: ClientRequest): string[] {
   const { rawHeaders, headers, remoteAddress, sinceArrivalMs } = request;
   const named = namedByConnection(headers.connection);
@@ -55,13 +55,13 @@ export function upstreamHeaders(request: ClientRequest): string[] {
   const chain = forwardedFor === undefined ? remoteAddress : `${forwardedFor}, ${remoteAddress}`;
   passed.push("x-forwarded-for", chain, "x-forwarded-proto", "http");
   const elapsedMs = Number(headers[names.elapsedMs] ?? 0) + sinceArrivalMs;
-  // What is no number is the node's to reject.
+  // An invalid number is forwarded as NaN, so that the node rejects it.
   passed.push(names.elapsedMs, String(Math.ceil(elapsedMs)));
   if (headers.host !== undefined) passed.push("x-forwarded-host", headers.host);
   return passed;
 }
 
-/** The headers for the client, from a node's response. */
+/** Returns the headers of a node's response that are forwarded to the client. */
 export function clientHeaders(headers: IncomingHttpHeaders): Record<string, string | string[]> {
   const named = namedByConnection(headers.connection);
   const passed: Record<string, string | string[]> = {};

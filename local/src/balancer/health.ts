@@ -22,7 +22,7 @@ export interface NodeHealth {
 export interface HealthCheckerParts {
   readonly picker: Picker;
   readonly limits: BalancerLimits;
-  /** The node at this URL is silent: what waits for it should not. */
+  /** Called when a node is unresponsive, so that its pending requests can be ended. */
   readonly onSilent: (url: string) => void;
 }
 
@@ -37,7 +37,7 @@ const notYet: ProbeOutcome = { type: "unreachable", reason: "not checked yet" };
 
 export class HealthChecker {
   readonly #parts: HealthCheckerParts;
-  /** A separate pool, or the checks of a busy node would queue behind requests. */
+  /** Health checks have their own pool, so that they don't queue behind a busy node's requests. */
   readonly #agent: Agent = createAgent(checkConnections, {});
   readonly #nodes = new Map<string, Checked>();
   #timer: NodeJS.Timeout | null = null;
@@ -56,7 +56,7 @@ export class HealthChecker {
     this.#timer = setInterval(() => this.#checkAll(), this.#parts.limits.checkIntervalMs);
   }
 
-  /** Resolves when no check is under way; none begins afterwards. */
+  /** Stops the health checks, and resolves when none is running. */
   async stop(): Promise<void> {
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#timer = null;
@@ -64,7 +64,7 @@ export class HealthChecker {
     await this.#agent.destroy();
   }
 
-  /** Checks a node unless a check is under way; a request has just failed there. */
+  /** Checks a node right after a request to it has failed, unless a check is already running. */
   checkNow(url: string): Promise<void> {
     const node = this.#nodes.get(url);
     if (node === undefined) return Promise.resolve();
@@ -74,7 +74,7 @@ export class HealthChecker {
     return node.checking;
   }
 
-  /** The last finding for each node. */
+  /** Returns the result of the last health check of each node. */
   findings(): readonly NodeHealth[] {
     return [...this.#nodes].map(([url, { outcome }]) => ({ url, outcome }));
   }
@@ -95,18 +95,18 @@ export class HealthChecker {
       outcome.type === "unreachable" && performance.now() - startedMs >= limits.checkTimeoutMs;
     node.silentChecks = isSilent && !this.#hasResponded(url, node) ? node.silentChecks + 1 : 0;
     if (isSilent && node.silentChecks < limits.silentChecksMax) {
-      // It may be frozen: another node is the better choice, also for writes if this one leads.
+      // A node that missed a check may be frozen, so others are preferred, even if it's the leader.
       if (node.silentChecks > 0) picker.report(url, "unready", "did not respond to a check");
       return;
     }
     node.outcome = outcome;
     picker.report(url, outcome.type, describe(outcome));
     picker.setLeaders(leadersAmong(this.findings()));
-    // A node that rejects connections may still finish its requests, or their connections break.
+    // Only a silent node's requests are ended. One that refuses connections may still finish them.
     if (isSilent) onSilent(url);
   }
 
-  /** Did any request get a response there since the check before? */
+  /** Reports whether the node has responded to any request since the previous check. */
   #hasResponded(url: string, node: Checked): boolean {
     const view = this.#parts.picker.view().find((endpoint) => endpoint.url === url);
     const responded = view?.responded ?? 0;

@@ -22,7 +22,7 @@ test("requests beyond the limit are rejected at once", async () => {
   assert.equal(await (await first).text(), "ok");
 });
 
-test("the retry budget ends repetition", async () => {
+test("the balancer stops retrying when its retry budget is used up", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   for (const node of [a, b]) node.behaviour = reject("OVERLOADED");
   const balancer = await startBalancer([a, b], { retryBudgetMax: 2, retryBudgetRatio: 0 });
@@ -30,7 +30,7 @@ test("the retry budget ends repetition", async () => {
   assert.equal(a.received.length + b.received.length, 7);
 });
 
-test("a client that goes away takes its request with it", async () => {
+test("a client's disconnect cancels its request to the node", async () => {
   const a = await startBackend("a");
   const broken = new Promise<void>((resolve) => {
     a.behaviour = (_request, response) => response.once("close", resolve);
@@ -56,7 +56,7 @@ async function sendRaw(balancer: Balancer, text: string): Promise<string> {
   return response;
 }
 
-test("a write of HTTP/1.0 without a length is rejected instead of storing nothing", async () => {
+test("an HTTP/1.0 write without a length is rejected instead of storing an empty value", async () => {
   const a = await startBackend("a");
   const balancer = await startBalancer([a]);
   const response = await sendRaw(balancer, "PUT /v1/kv/k HTTP/1.0\r\n\r\nvalue");
@@ -64,7 +64,7 @@ test("a write of HTTP/1.0 without a length is rejected instead of storing nothin
   assert.deepEqual(a.received, []);
 });
 
-test("what is not HTTP, not a path or not a method is rejected with a document", async () => {
+test("invalid HTTP, paths and methods are rejected with a problem document", async () => {
   const a = await startBackend("a");
   const balancer = await startBalancer([a]);
   assert.match(await sendRaw(balancer, "nonsense\r\n\r\n"), /^HTTP\/1.1 400 [\s\S]*BAD_REQUEST/);
@@ -117,7 +117,7 @@ test("the status page shows nodes, leader and totals", async () => {
   assert.equal(status.totals.requests, 2);
 });
 
-test("closing lets a request under way end, and cuts off what takes too long", async () => {
+test("closing the balancer lets pending requests finish, and aborts those that take too long", async () => {
   const a = await startBackend("a");
   let release = (): void => {};
   a.behaviour = (_request, response) => {

@@ -19,7 +19,7 @@ import { upstreamHeaders } from "./headers.ts";
 import { sendProblem } from "./responses.ts";
 import type { BalancerLimits } from "./settings.ts";
 
-/** Stats since start. */
+/** The proxy's counters since the balancer started. */
 export interface ProxyCounters {
   requests: number;
   retried: number;
@@ -29,7 +29,7 @@ export interface ProxyCounters {
   clientsGone: number;
 }
 
-/** What every request shares. */
+/** The state and dependencies that all proxied requests share. */
 export interface ProxyParts {
   readonly dispatcher: Dispatcher;
   readonly picker: Picker;
@@ -39,9 +39,9 @@ export interface ProxyParts {
   readonly budget: RetryBudget;
   readonly counters: ProxyCounters;
   readonly arrivals: ArrivalClock;
-  /** Attempts under way, by node: to be ended when the node is found gone. */
+  /** The pending attempts by node, so that they can be ended if the node stops responding. */
   readonly underWay: Map<string, Set<Attempt>>;
-  /** A connection failed or ends there: check the node now. */
+  /** Triggers a health check of a node whose connection has failed or is being closed. */
   readonly onSuspect: (url: string) => void;
 }
 
@@ -62,7 +62,7 @@ export class ProxiedRequest implements AttemptOwner {
   readonly #parts: ProxyParts;
   readonly #kind: RequestKind;
   readonly #startedMs = performance.now();
-  /** The longest time that the request may have waited to be read here. */
+  /** The longest time that the request may have waited before the balancer read it. */
   readonly #waitedMs: number;
   readonly #isAboutCluster: boolean;
   /** The nodes that were tried, and those that must not get the request. */
@@ -89,7 +89,7 @@ export class ProxiedRequest implements AttemptOwner {
     });
   }
 
-  /** Only a rejection that could be tried elsewhere is worth holding back. */
+  /** How much of a rejection to buffer: nothing unless the request could be retried elsewhere. */
   get problemBytesMax(): number {
     return this.#mayTryElsewhere() && this.#isYoung() ? this.#parts.limits.problemBytesMax : 0;
   }
@@ -109,7 +109,7 @@ export class ProxiedRequest implements AttemptOwner {
     }
   }
 
-  /** New connections would arrive while the node closes its listener, and some would be lost. */
+  /** Checks a stopping node at once, as new connections to its closing listener could be lost. */
   connectionEnds(attempt: Attempt): void {
     this.#parts.onSuspect(attempt.picked.url);
   }
@@ -118,7 +118,7 @@ export class ProxiedRequest implements AttemptOwner {
     this.#forget(attempt);
   }
 
-  /** Writes; and reads about the cluster, of which the leader knows most. */
+  /** Whether the request should go to the leader: writes, and reads about the cluster. */
   #prefersLeader(): boolean {
     if (this.#parts.picker.hasSeveralLeaders && !this.#isAboutCluster) return false;
     return this.#kind === "write" || this.#request.url?.startsWith("/v1/cluster") === true;
@@ -210,7 +210,7 @@ export class ProxiedRequest implements AttemptOwner {
   }
 }
 
-/** True for a method that the balancer passes on. */
+/** Reports whether the balancer forwards requests with this method. */
 export function isPassedMethod(method: string | undefined): boolean {
   return passedMethods.some((passed) => passed === method);
 }

@@ -10,7 +10,7 @@ import {
   problemType,
 } from "@kvcluster/protocol";
 
-/** Name in X-KV-Node of responses that no node gave. */
+/** The X-KV-Node value of responses that come from the balancer instead of a node. */
 export const BALANCER_NAME = "balancer";
 
 export interface OwnProblem {
@@ -18,7 +18,7 @@ export interface OwnProblem {
   readonly detail: string;
 }
 
-/** A problem document of the balancer's own. A write of unknown outcome always says so. */
+/** Builds a problem document for a balancer error. It always flags an unknown write outcome. */
 export function buildProblem({ code, detail }: OwnProblem, requestId: string): Problem {
   const { status, title, retryable } = errorInfo(code);
   return {

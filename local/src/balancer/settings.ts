@@ -7,36 +7,32 @@ import {
 import { NODES_MAX, SHARDS_MAX } from "../launch-settings.ts";
 
 export interface BalancerLimits {
-  /** Requests under way; further ones get 503 OVERLOADED at once. */
+  /** Maximum number of requests in flight. Further ones get 503 OVERLOADED at once. */
   readonly requestsMax: number;
-  /** Connections of clients; further ones are closed at once. */
+  /** Maximum number of client connections. Further ones are closed at once. */
   readonly clientConnectionsMax: number;
-  /**
-   * A body up to this is read before it is sent, so that it can be sent again; longer: streamed.
-   */
+  /** Size of the largest body that is buffered for retries. Longer bodies are streamed. */
   readonly bufferedBodyBytesMax: number;
-  /** A response "503, try again" up to this is read to decide; a longer one is passed on. */
+  /** Size of the largest 503 body that is read to decide on a retry. Longer ones are relayed. */
   readonly problemBytesMax: number;
-  /** Attempts at one request, the first included. */
+  /** Maximum number of attempts per request, including the first. */
   readonly attemptsMax: number;
-  /** A rejected request is tried elsewhere only while it is younger than this. */
+  /** How long after its arrival a rejected request may be retried on another node. */
   readonly retryWindowMs: number;
   readonly retryBudgetMax: number;
   readonly retryBudgetRatio: number;
   readonly checkIntervalMs: number;
   readonly checkTimeoutMs: number;
-  /**
-   * Checks without a response, in a row, until a node counts as gone. A rejection counts at once.
-   */
+  /** Health check timeouts in a row until a node counts as down. One rejection is enough. */
   readonly silentChecksMax: number;
-  /** A client must send its headers within this, and its whole request within the next. */
+  /** Time limits for receiving a client's headers, and its whole request. */
   readonly clientHeadersTimeoutMs: number;
   readonly clientRequestTimeoutMs: number;
   readonly clientIdleTimeoutMs: number;
-  /** Nothing moved on a connection for so long: its client reads no response. */
+  /** How long a connection may stall because its client doesn't read the response. */
   readonly clientStallTimeoutMs: number;
   readonly headerBytesMax: number;
-  /** How long requests under way may take once the balancer is asked to close. */
+  /** How long requests in flight may take once the balancer starts closing. */
   readonly closeGraceMs: number;
 }
 
@@ -56,14 +52,14 @@ export const defaultBalancerLimits: BalancerLimits = {
   clientRequestTimeoutMs: 60_000,
   clientIdleTimeoutMs: 65_000,
   clientStallTimeoutMs: 120_000,
-  // Above the nodes' own limit, so that it is the node that rejects and says why.
+  // Higher than the nodes' limit, so that the node rejects the request and gives the reason.
   headerBytesMax: 49_152,
   closeGraceMs: 5_000,
 };
 
-/** Connections to the nodes. A node's longest request deadline is 60 s; it responds before this. */
+/** Connections to the nodes. The response timeout exceeds a node's longest deadline, 60 s. */
 export const upstreamConnections: ConnectionSettings = {
-  // A flood can hold 1,024 of them, with rejections that the node delays.
+  // A flood of rejected requests, which the node delays, can occupy 1,024 connections.
   connectionsPerEndpointMax: 1_536,
   connectTimeoutMs: 1_000,
   idleTimeoutMs: 20_000,

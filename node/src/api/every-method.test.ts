@@ -1,6 +1,6 @@
 /**
  * Tries each way in which one client could hurt another on every method of every API. The methods
- * come from the servers' own tables. A new one is covered, or fails here until it has a sample.
+ * come from the servers' own tables, so a new method fails here until it has a sample request.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -142,7 +142,7 @@ test("unfinished calls without permissions leave memory for logins and writes", 
   const credentials = { name: "app", password };
   for (const endpoint of endpoints.filter(({ rules }) => /public|token/.test(rules.access))) {
     const token = endpoint.rules.access === "public" ? null : node.bearer([]);
-    // Together, they exceed the 64 KiB that such clients can hold.
+    // Together, the calls exceed the 64 KiB that clients without permissions can hold.
     const calls = Array.from({ length: 70 }, () =>
       node.open(endpoint, token, unfinished).begin(999),
     );
@@ -231,7 +231,7 @@ test("a request whose headers are too large or malformed is audited on each port
   );
 });
 
-test("a flood of forged tokens waits, and a valid token among them is admitted", async (t) => {
+test("a flood of forged tokens is delayed, and a valid token among them is still admitted", async (t) => {
   using directory = makeDirectory();
   const { publicPem, signer } = makeKeyPair("ES512");
   const file = directory.write("key.pem", publicPem);
@@ -314,7 +314,7 @@ test("only a few connections can leave a request with many headers unfinished", 
   }
 });
 
-test("tokens without permissions have a limited number of calls, even after leaving", async () => {
+test("tokens without permissions have a limited number of calls, including abandoned ones", async () => {
   await using node = await start({});
   const gate = Promise.withResolvers<void>();
   node.node.memory.gate = gate.promise;
@@ -330,7 +330,7 @@ test("tokens without permissions have a limited number of calls, even after leav
   assert.match(await outcomeOf(node.call(list, node.bearer([]), {})), /^200/);
 });
 
-test("an HTTP request that waits for its turn is dropped when its client leaves", async () => {
+test("a queued HTTP request is dropped when its client disconnects", async () => {
   await using node = await start({ app: { limits: { bytesPerSecond: 1 } } });
   const [put = assert.fail()] = named("PUT /v1/kv/{key}");
   const token = await node.logIn("app");
@@ -344,7 +344,7 @@ test("an HTTP request that waits for its turn is dropped when its client leaves"
   assert.equal(node.node.memory.proposals, 1);
 });
 
-test("what a stream has decoded of its last request is bounded and counted", async () => {
+test("a stream's last decoded request is limited in size and counts against the memory budget", async () => {
   await using node = await start({});
   const [watch = assert.fail()] = named("/Watch");
   const filters = Array.from({ length: 100 }, () => 0 as const);
@@ -358,12 +358,12 @@ test("what a stream has decoded of its last request is bounded and counted", asy
 });
 
 const VALUE_BYTES = 300_000;
-/** More than the sockets' buffers take. */
+/** The number of test values, which together exceed the socket buffers. */
 const VALUES = 40;
 /** The largest message of a stream, in base64. */
 const MESSAGE_BYTES_MAX = 2 * 2 ** 20;
 
-/** Requests that make each streaming method send all of `big/`. null: it only responds. */
+/** Requests that make each streaming method send all of `big/`. null if it can't be made to. */
 const streamSamples: Readonly<Record<string, Sample | null>> = {
   Watch: { message: watchOf("big/", "big0", { startRevision: 1n }) },
   RangeStream: { message: { key: bytes("big/"), rangeEnd: bytes("big0") } },
@@ -384,18 +384,18 @@ async function put(node: TestNode, key: string, payload: string): Promise<void> 
   assert.ok(statusCode < 300);
 }
 
-/** `big/0` is the leader of the election `big`. */
+/** Writes the large test values. `big/0` doubles as the leader key of the election `big`. */
 async function fill(node: TestNode, keyOf = (at: number) => `big/${at}`): Promise<void> {
   for (let at = 0; at < VALUES; at += 1)
     await put(node, keyOf(at), `${at}`.padEnd(VALUE_BYTES, "v"));
 }
 
-/** Gives an observer as much to send as the other streams have. */
+/** Rewrites the leader's value, so that an Observe stream sends as much as the other streams. */
 async function proclaim(node: TestNode, { name }: Endpoint): Promise<void> {
   if (name.endsWith("/Observe")) await fill(node, () => "big/0");
 }
 
-test("what a stream's client hasn't read counts against the memory budget", async () => {
+test("a stream's unread responses count against the memory budget", async () => {
   await using node = await start({});
   await fill(node);
   const heldBytes = (): number => node.memory.responses.bytes + node.memory.watches.bytes;
@@ -438,7 +438,7 @@ test("requests on streams are served at their client's rate, however many it ope
     const calls = [token, token, token].map((one) => node.open(endpoint, one));
     for (const call of calls) for (let count = 0; count < 3; count += 1) call.send({ message: {} });
     await Promise.all(calls.map((call) => call.end().read()));
-    // The login and nine requests, of which six fit into the burst.
+    // The login and nine requests are ten, but only six fit into the rate limit's burst.
     assert.ok(performance.now() - startedMs > 750, endpoint.title);
   }
 });

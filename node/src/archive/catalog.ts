@@ -26,16 +26,16 @@ export interface LogDirectory {
   readonly path: string;
   readonly first: number;
   readonly last: number;
-  /** Without the segments that are marked as damaged or expired. */
+  /** The archived log ranges, without the segments that are marked as damaged or expired. */
   readonly ranges: readonly LogRange[];
 }
 
-/** All lists are sorted, oldest first. */
+/** What an archive has of one shard. All lists are sorted, oldest first. */
 export interface Catalog {
   readonly directory: string;
   readonly ranges: readonly LogRange[];
   readonly logDirectories: readonly LogDirectory[];
-  /** Complete, and marked neither as damaged nor as expired. */
+  /** The full backups that are complete, and marked neither as damaged nor as expired. */
   readonly fulls: readonly FullBackup[];
   readonly manifests: readonly FullBackup[];
   readonly samples: readonly StateSample[];
@@ -57,14 +57,14 @@ export async function listNames<T>(
     });
 }
 
-/** All objects below a directory, in the order in which to delete them. */
+/** Yields all objects below a directory, in the order in which to delete them. */
 export async function* walk(
   store: ObjectStore,
   directory: string,
 ): AsyncGenerator<{ readonly path: string; readonly bytes: number }, void> {
   const { objects, directories } = await store.list(directory);
   for (const { name, bytes } of objects) yield { path: `${directory}/${name}`, bytes };
-  // The manifests in full/ go first, and the samples in states/, which name the shards, last.
+  // Sorting deletes the manifests in full/ first, and states/, which names the shards, last.
   for (const name of directories.toSorted()) yield* walk(store, `${directory}/${name}`);
 }
 
@@ -73,8 +73,8 @@ export function idsMarked(markers: readonly Marker[], type: "damaged" | "expired
 }
 
 /**
- * Whether a segment is from a copy of the cluster that lost the timeline to a later writer. A copy
- * notices its rival only after an upload, so it can leave one such segment.
+ * Reports whether a segment is foreign: from a copy of the cluster that lost the timeline to a
+ * later writer. A copy notices its rival only after an upload, so it can leave one such segment.
  */
 export function isForeign(markers: readonly Marker[], { writer, last }: Segment): boolean {
   return markers.some(
@@ -87,7 +87,7 @@ export function listMarkers(store: ObjectStore, directory: string): Promise<read
   return listNames(store, `${directory}/markers`, markerName);
 }
 
-/** The segments in one hour's directory, without foreign ones. */
+/** Lists the segments in one hour's directory, except those of a superseded cluster copy. */
 export async function listHour(
   store: ObjectStore,
   path: string,
@@ -99,7 +99,7 @@ export async function listHour(
 
 /**
  * Finds the segment with the highest index in a few requests, however large the archive is.
- * @param known a point that was archived. A wrong clock may hide its hour among the others.
+ * @param known a point known to be archived. With a wrong clock, its hour may not be the latest.
  */
 export async function findLastSegment(
   store: ObjectStore,
@@ -117,7 +117,7 @@ export async function findLastSegment(
   return last;
 }
 
-/** The highest index in any object, usable or not. */
+/** Returns the highest log index in any archived object, usable or not. */
 export function lastIndexOf({ logDirectories, manifests }: Catalog): number {
   return logDirectories.reduce(
     (most, { last }) => Math.max(most, last),
@@ -125,29 +125,29 @@ export function lastIndexOf({ logDirectories, manifests }: Catalog): number {
   );
 }
 
-/** A new leader, or one whose clock is behind, may add to the previous hour. */
+/** Number of recent hours that are always relisted, as a leader may add to the previous hour. */
 const OPEN_DIRECTORIES = 2;
 
-/** Remembers what no longer changes, so that a repeated listing costs few requests. */
+/** Lists a shard's archive. It caches what no longer changes, so repeated listings are cheap. */
 export class CatalogReader {
   readonly #store: ObjectStore;
   readonly #directory: string;
   readonly #isCautious: boolean;
-  /** null: it's empty. Some servers keep listing such a directory. */
+  /** Cached directories of past hours. null marks an empty one, which some servers still list. */
   #closed = new Map<string, LogDirectory | null>();
   #completeIds = new Set<string>();
-  /** Describes the segments that `#closed` leaves out. */
+  /** Identifies the segments that the cache `#closed` omits, to detect when that changes. */
   #hidden = "";
   #reads = 0;
 
-  /** @param isCautious leaves out the segments that a pending claim could still make foreign */
+  /** @param isCautious omits the segments that a rival writer's pending claim could invalidate */
   constructor(store: ObjectStore, directory: string, isCautious = false) {
     this.#isCautious = isCautious;
     this.#store = store;
     this.#directory = directory;
   }
 
-  /** Makes the next `read` notice objects that have disappeared. */
+  /** Clears the cache, so that the next `read` notices objects that have disappeared. */
   forget(): void {
     this.#forgetLog();
     this.#completeIds.clear();
@@ -162,7 +162,7 @@ export class CatalogReader {
     this.#closed.delete(hourOf(range));
   }
 
-  /** Lists in the reverse order of the writes, so it never sees an object without its basis. */
+  /** Lists the archive in the reverse order of writes, so no object appears without its basis. */
   async read(): Promise<Catalog> {
     const [store, directory] = [this.#store, this.#directory];
     const markers = (await listMarkers(store, directory)).map(
@@ -208,7 +208,7 @@ export class CatalogReader {
     markers: readonly Marker[],
     isUsable: (segment: Segment) => boolean,
   ): Promise<readonly LogDirectory[]> {
-    // A leader with a wrong clock may add to any directory, so each read checks one of the others.
+    // A leader with a wrong clock may add to any hour, so each read rechecks one cached directory.
     this.#reads += 1;
     this.#closed.delete([...this.#closed.keys()][this.#reads % this.#closed.size] ?? "");
     const { directories } = await this.#store.list(`${this.#directory}/log`);
@@ -220,7 +220,7 @@ export class CatalogReader {
       else found.set(name, summarize(path, await listHour(this.#store, path, markers), isUsable));
     }
     const all = [...found.values()].filter((one) => one !== null);
-    // By index, not by name: a wrong clock may have made a directory far in the future.
+    // Sort by index, not by name: a wrong clock may have made a directory far in the future.
     const open = all.toSorted((one, other) => one.last - other.last).slice(-OPEN_DIRECTORIES);
     const paths = open.map(({ path }) => path);
     const isClosed = (name: string): boolean =>

@@ -18,7 +18,7 @@ test("a listing that omits an upload, or the directory that leads to it, is an e
   await store.list("a/log/10");
 });
 
-test("an object that someone has deleted may be missing from a listing", async () => {
+test("a listing may omit an object that was deleted, without an error", async () => {
   const inner = blindStore();
   const store = withCheckedListings(inner);
   for (const name of ["ours", "theirs"]) await store.put(`a/full/${name}`, BYTES);
@@ -27,12 +27,12 @@ test("an object that someone has deleted may be missing from a listing", async (
   await store.list("a/full");
 });
 
-test("an upload that ends during a listing may be missing from it", async () => {
+test("a listing may omit an upload that finishes during the listing, without an error", async () => {
   const store = withCheckedListings(new MemoryStore());
   await Promise.all([store.list("a"), store.put("a/b", BYTES)]);
 });
 
-test("new directories of segments displace old ones, but not that of the manifests", async () => {
+test("tracking new segment directories evicts old ones, but never the manifests' directory", async () => {
   const store = withCheckedListings(blindStore());
   await store.put("a/full/manifest", BYTES);
   for (let hour = 0; hour < REMEMBERED_MAX.directories; hour += 1)

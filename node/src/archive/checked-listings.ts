@@ -1,14 +1,14 @@
 /**
- * Notices a server whose listings omit objects. The bucket is the only catalog, so such a listing
- * would hide backups from a restore, and make retention delete their parts.
+ * Detects an object store whose listings omit objects. The bucket is the only catalog, so such a
+ * listing would hide backups from a restore, and make retention delete their parts.
  */
 import { ArchiveError, type Listing, type ObjectStore } from "./ports.ts";
 
-/** The latest uploads are remembered: this many in each of this many directories. */
+/** How many recent uploads are remembered per directory, and for how many directories. */
 export const REMEMBERED_MAX = { paths: 8, directories: 64 } as const;
 
 export function incompleteListing(directory: string): ArchiveError {
-  // Without the hour or the backup's ID, so that the message stays the same.
+  // Omit the hour or the backup's ID from the name, so that the error message stays the same.
   const name = directory.split("/").slice(0, 2).join("/");
   return new ArchiveError(
     "ARCHIVE_LISTING_INCOMPLETE",
@@ -22,9 +22,9 @@ function isListed({ objects, directories }: Listing, relativePath: string): bool
   return rest.length > 0 ? directories.includes(name) : objects.some((one) => one.name === name);
 }
 
-/** `list` fails with ARCHIVE_LISTING_INCOMPLETE if it lacks an upload that `get` still finds. */
+/** Wraps a store so that `list` fails with ARCHIVE_LISTING_INCOMPLETE if it omits an upload. */
 export function withCheckedListings(store: ObjectStore): ObjectStore {
-  /** By directory. Both levels are in the order of the uploads. */
+  /** The recently uploaded paths by directory. Directories and paths are both in upload order. */
   const uploads = new Map<string, readonly string[]>();
   const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/") + 1);
   const without = (path: string): readonly string[] =>
@@ -40,7 +40,7 @@ export function withCheckedListings(store: ObjectStore): ObjectStore {
       uploads.delete(parentOf(path));
       uploads.set(parentOf(path), paths);
       if (uploads.size <= REMEMBERED_MAX.directories) return;
-      // Directories of segments and parts come and go. The others must not be displaced by them.
+      // Evict directories of segments and parts first. They're short-lived, unlike the others.
       const all = [...uploads.keys()];
       uploads.delete(all.find((one) => /\/(log|parts)\//.test(one)) ?? all[0] ?? "");
     },
@@ -50,7 +50,7 @@ export function withCheckedListings(store: ObjectStore): ObjectStore {
     },
     async list(directory) {
       const prefix = directory === "" ? "" : `${directory}/`;
-      // Only uploads that have ended before the listing begins must be in it.
+      // Only uploads that finished before the listing began are required to be in it.
       const expected = [...uploads.values()].flat().filter((path) => path.startsWith(prefix));
       const listing = await store.list(directory);
       for (const path of expected) {

@@ -13,7 +13,7 @@ const NOW_MS = 1_800_000_000_000;
 const CLOCK = NOW_MS * 1000;
 const FENCE: Marker = { type: "promoted", timeMs: 1, id: "west", index: 0 };
 
-/** The writer 1.w led up to entry 10, and 2.x leads now, at entry 20. */
+/** Decides for a leader whose writer ID is 2.x, at entry 20. Writer 1.w led up to entry 10. */
 function decideLeader(tail: Partial<Tail>, change: Partial<ArchiveState & LeaderPosition> = {}) {
   const archive: ArchiveState = {
     ...{ clusterId: "a", timeline: timelineAt("a", 1), inheritedShards: [], restored: null },
@@ -74,13 +74,13 @@ test("a leader continues an archive that is a prefix of its log", () => {
     {},
     { lastSegment: segmentOf(1, 10), markers: [claim("1.w"), claim("2.x")] },
     { lastSegment: { ...segmentOf(11, 20), writer: "2.x" }, lastIndex: 20 },
-    // The state has forgotten this writer.
+    // The cluster's state no longer remembers the writer 0.v.
     { lastSegment: segmentOf(1, 10), markers: [claim("0.v")] },
   ])
     assert.deepEqual(decideLeader(tail), { type: "continue", revisionMin: 0 });
 });
 
-test("a leader branches from another history, even if its own log is longer", () => {
+test("a leader starts a new timeline if the archive has diverged, even if its own log is longer", () => {
   for (const tail of [
     { lastSegment: segmentOf(1, 11) },
     { lastSegment: { ...segmentOf(11, 12), writer: "2.y" } },
@@ -90,7 +90,7 @@ test("a leader branches from another history, even if its own log is longer", ()
     assert.partialDeepStrictEqual(decideLeader(tail), { type: "branch", firstRevision: CLOCK });
 });
 
-test("an outdated copy of a demoted or replaced primary doesn't branch", () => {
+test("an outdated copy of a demoted or replaced primary doesn't start a new timeline", () => {
   const lastSegment = { ...segmentOf(1, 11), demotedAt: 11 };
   assert.deepEqual(decideLeader({ lastSegment }), { type: "demote", isReplaced: false });
   assert.equal(outcomeOf(decideLeader({ lastSegment }, { isDemoted: true })), "TIMELINE_DEMOTED");
@@ -99,7 +99,7 @@ test("an outdated copy of a demoted or replaced primary doesn't branch", () => {
   assert.equal(outcomeOf(decideLeader(fenced, { isReplaced: true })), "TIMELINE_REPLACED");
 });
 
-test("a fence with an unknown key stops only an outdated or restored copy", () => {
+test("a fence with an unknown key demotes only an outdated or restored copy of the cluster", () => {
   const fenced = { hasUnknownFence: true };
   const begun = (origin: NamedTimeline["origin"]) => ({
     writers: [],
@@ -117,7 +117,7 @@ test("a fence with an unknown key stops only an outdated or restored copy", () =
   assert.equal(decideLeader(fenced, begun("branch")).type, "continue");
 });
 
-test("a second rollback to one disk doesn't escape the first branch's fence", async () => {
+test("a cluster that is rolled back to the same disk twice is bound by its first branch's fence", async () => {
   const outdated = { lastSegment: segmentOf(1, 11), isBranchFenced: true };
   assert.deepEqual(decideLeader(outdated), { type: "demote", isReplaced: true });
   assert.equal(decideLeader({ isBranchFenced: true }).type, "continue");
@@ -136,7 +136,7 @@ test("a cluster that was restored below another timeline's revisions advances pa
   assert.deepEqual(decideLeader({ timelines }, restored), { type: "continue", revisionMin });
 });
 
-test("a restore begins above every timeline, but ignores an impossible revision", async () => {
+test("a restore starts above every timeline's revisions, but ignores an impossibly high one", async () => {
   const store = new MemoryStore();
   const first = begin(store, ["a", 1]);
   const early = { target: { type: "revision", revision: 3 } } as const;
@@ -147,7 +147,7 @@ test("a restore begins above every timeline, but ignores an impossible revision"
   assert.partialDeepStrictEqual(decision, { firstRevision: CLOCK + 7 + 2 ** 32 });
 });
 
-test("a restore right after another timeline's start doesn't get ahead of the clock", async () => {
+test("a restore right after another timeline's start gets no revision ahead of the clock", async () => {
   const store = new MemoryStore();
   begin(store, ["a", 1]);
   begin(store, ["b", 20], { parent: "a" }).log(30, 30, { revision: CLOCK - 1000 });
@@ -186,7 +186,7 @@ test("the old site doesn't resume the new primary's timeline in a shared archive
   assert.equal(await resume(["store", "store"], "store"), "branch");
 });
 
-test("a planned promotion notices a demotion that ends before its fence", async () => {
+test("a planned promotion keeps waiting if the primary cancels its demotion before the fence", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]);
   await assert.rejects(promoteAs(archive, "west"), /waiting for `kv demote`/);
   archive.log(11, 11, { demotedAt: 11 });
@@ -206,7 +206,7 @@ test("a promotion that can't fence the primary never claims that nothing was los
   });
 });
 
-test("two standbys that are promoted at once both give up, and one can retry", async () => {
+test("two standbys that are promoted at once both fail, and either can retry", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 11, { demotedAt: 11 });
   const replaced = { code: "TIMELINE_REPLACED" };
   await Promise.all(
@@ -217,13 +217,13 @@ test("two standbys that are promoted at once both give up, and one can retry", a
   await assert.rejects(promoteAs(archive, "west", { isForced: true }), replaced);
 });
 
-test("a demotion proves nothing once the primary has continued in another timeline", async () => {
+test("a planned promotion fails if the demoted primary has continued in another timeline", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 11, { demotedAt: 11 });
   begin(archive.store, ["b", 20], { parent: "a", origin: "recovery" });
   await assert.rejects(promoteAs(archive, "west", { timeline: "a" }), /continued as timeline b/);
 });
 
-test("a recovery prefers the archive if it would win an election", async () => {
+test("a recovery prefers the archive if its log is more up to date than the survivor's", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 12, { term: 2 });
   const recover = async (lastTerm: number, lastIndex: number) => {
     const survivor = { clusterId: "a", timeline: "a", lastTerm, lastIndex, revision: 1 };
@@ -239,14 +239,14 @@ test("a recovery prefers the archive if it would win an election", async () => {
   assert.equal(await recover(2, 12), "branch b");
 });
 
-test("the last upload of a clone that lost the timeline isn't part of it", async () => {
+test("the last upload of a clone that lost the timeline is excluded from that timeline", async () => {
   const archive = new SampleArchive().fulls(1).log(2, 10).log(11, 30);
   archive.mark({ type: "confirmed", timeMs: 1, id: "2.x", index: 10 });
   const { ranges } = await archive.log(11, 12, { writer: "2.x" }).catalog();
   assert.partialDeepStrictEqual(ranges, [{ first: 2, last: 12 }]);
 });
 
-test("a segment isn't advertised while a clone's claim could still make it foreign", async () => {
+test("a segment isn't listed as restorable while a clone's pending claim could invalidate it", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 30);
   const timelines = new Timelines(archive.store);
   const store = await timelines.select(null, { type: "latest" });
@@ -256,7 +256,7 @@ test("a segment isn't advertised while a clone's claim could still make it forei
   assert.equal(await endOf(), 10);
 });
 
-test("a primary that resumes during a promotion is fenced, and isn't chosen", async () => {
+test("a primary that resumes during a promotion is fenced, and isn't chosen for a restore", async () => {
   const { store } = begin(new MemoryStore(), ["a", 1]).mark(FENCE);
   begin(store, ["b", 20], { parent: "a", origin: "promotion" });
   begin(store, ["c", 21], { parent: "a", origin: "resume" });

@@ -32,31 +32,31 @@ import {
 
 const NAMED_MAX = 10;
 const LATEST = { type: "latest" } as const;
-/** More revisions than a cluster can have written without archiving them. */
+/** A margin that exceeds the revisions that a cluster can have written without archiving them. */
 const UNARCHIVED_REVISIONS = 2 ** 32;
-/** Names aren't authenticated. A forged one must not use up the revisions. */
+/** Largest plausible clock error. It keeps a forged object name from using up the revisions. */
 const CLOCK_ERROR_MS_MAX = 20 * 365 * 86_400_000;
 
 /** All timelines of an archive, oldest first. */
 export type History = readonly StoreCatalog[];
 
-/** The part of a history that a leader needs. It costs a few requests. */
+/** The part of an archive's history that a leader needs. Listing it takes a few requests. */
 export interface Tail {
   readonly timelines: readonly Timeline[];
-  /** Of the leader's own directory. */
+  /** The markers in the leader's own directory of the archive. */
   readonly markers: readonly Marker[];
   readonly lastSegment: Segment | undefined;
   /** The highest index in any object that was listed. */
   readonly lastIndex: number;
-  /** Whether an authentic fence binds the timeline. */
+  /** Whether an authentic fence keeps the timeline read-only. */
   readonly isFenced: boolean;
-  /** Whether one would bind a branch of it. */
+  /** Whether an authentic fence would bind a new branch of the timeline. */
   readonly isBranchFenced: boolean;
-  /** Whether either has a fence whose key the cluster lacks. It's forged, or the keys are old. */
+  /** Whether a fence uses a key that the cluster lacks, so it's forged or the keys are old. */
   readonly hasUnknownFence: boolean;
 }
 
-/** A running shard's leader. Its state must be read after the tail was listed. */
+/** The state of a running shard's leader. It must be read after the archive was listed. */
 export interface LeaderPosition {
   readonly type: "leader";
   readonly archive: ArchiveState;
@@ -68,10 +68,10 @@ export interface LeaderPosition {
 
 export interface RestorePosition {
   readonly type: "restore";
-  /** null: choose one. */
+  /** The ID of the timeline to restore, or null to choose one automatically. */
   readonly timeline: string | null;
   readonly target: RestoreTarget;
-  /** Set if nobody has asked for the restore: this store is starting without its data. */
+  /** The store's name if the restore is automatic, because it's starting without its data. */
   readonly resuming: StoreName | null;
   readonly nowMs: number;
 }
@@ -79,19 +79,19 @@ export interface RestorePosition {
 export interface PromotionPosition {
   readonly type: "promotion";
   readonly timeline: string | null;
-  /** The ID in this standby's fences. */
+  /** The ID that this standby writes into its fences. */
   readonly standby: string;
   readonly isForced: boolean;
   readonly nowMs: number;
 }
 
-/** The best surviving member of a shard that has lost its quorum. */
+/** The state of the most advanced surviving member of a shard that has lost its quorum. */
 export interface RecoveryPosition {
   readonly type: "recovery";
   readonly clusterId: string;
   /** `timeline.id` in the survivor's state, or null if it has none. */
   readonly timeline: string | null;
-  /** The end of its log. */
+  /** The term and index of the survivor's last log entry. */
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly revision: number;
@@ -104,30 +104,30 @@ export interface Rejection {
 }
 
 export type LeaderDecision =
-  /** @property revisionMin 0 unless a new timeline would begin below an earlier one */
+  /** Keep the timeline. `revisionMin` is 0 unless it would begin below an earlier timeline. */
   | { readonly type: "continue"; readonly revisionMin: number }
   | { readonly type: "branch"; readonly firstRevision: number; readonly reason: string }
   | { readonly type: "demote"; readonly isReplaced: boolean }
   | Rejection;
 
-/** Where a new cluster begins. */
+/** The point in an archive at which a new cluster begins. */
 export interface Branch {
   readonly store: StoreCatalog;
-  /** The same for all shards. */
+  /** The point to restore, which is the same for all shards. */
   readonly target: RestoreTarget;
   readonly firstRevision: number;
 }
 
 export type RestoreDecision =
   | ({ readonly type: "branch" } & Branch)
-  /** Branch, but stay read-only. */
+  /** Start a new timeline, but stay read-only. */
   | ({ readonly type: "demote"; readonly reason: string } & Branch)
   | Rejection;
 
 export type PromotionDecision =
-  /** Keep following, until `awaited` happens. */
+  /** Keep following the archive until the event that `awaited` describes. */
   | { readonly type: "continue"; readonly awaited: string }
-  /** It's final only once no shard is `unfenced`. */
+  /** Promote the standby. The decision is final only once no shard is `unfenced`. */
   | ({
       readonly type: "branch";
       readonly unfenced: readonly Catalog[];
@@ -136,7 +136,7 @@ export type PromotionDecision =
   | Rejection;
 
 export interface RecoveryDecision {
-  /** `continue` with the survivor's data, or `branch` from the end of the archive's last chain. */
+  /** `continue` uses the survivor's data. `branch` starts a timeline from the archive's end. */
   readonly type: "continue" | "branch";
   /** The shard's latest directory; null if the archive has none. */
   readonly catalog: Catalog | null;
@@ -171,7 +171,7 @@ function decideLeader(tail: Tail, position: LeaderPosition): LeaderDecision {
   const isFenced = tail.isFenced || (reason !== null && tail.isBranchFenced);
   if (isFenced && !archive.isReplaced) return { type: "demote", isReplaced: true };
   const isRestored = archive.writers.length === 0 && archive.timeline.origin !== "branch";
-  // An old copy may have an old key ring. But the fence isn't proved, so force can overrule it.
+  // An outdated copy may just lack the fence's key. As the fence is unproven, force overrides it.
   if (tail.hasUnknownFence && !archive.isReplaced && (reason !== null || isRestored)) {
     const why = "a standby seems to have taken over: its fence has a key that this cluster lacks";
     return demoteUntilForced(position, why);
@@ -197,8 +197,8 @@ function demoteUntilForced({ isDemoted }: LeaderPosition, why: string): LeaderDe
 }
 
 /**
- * Why the archive isn't a prefix of the cluster's log, or null if it is. A leader commits its ID
- * before it uses it in a name, so the state knows every writer of its own history.
+ * Returns why the archive isn't a prefix of the cluster's log, or null if it is. A leader commits
+ * its writer ID before using it in a name, so the state knows every writer of its own history.
  */
 function findDivergence(
   { markers, lastSegment, lastIndex }: Tail,
@@ -222,9 +222,10 @@ function highestOf(revisions: readonly number[], nowMs: number): number {
 }
 
 /**
- * The time in microseconds. No cluster writes that fast, so it's also above the revisions of
- * clusters that this archive doesn't know. Only a clock that is behind needs the known revisions.
- * There is no margin, because a later restore might not know of a revision ahead of the clock.
+ * Returns a new timeline's first revision: the time in microseconds. No cluster writes that fast,
+ * so it exceeds even unknown clusters' revisions. The known ones matter only if the clock is
+ * behind. There's no margin, because a later restore might not know of a revision ahead of the
+ * clock.
  */
 export function revisionAbove(revisions: readonly number[], nowMs: number): number {
   const [clock, highest] = [Math.floor(nowMs) * 1000, highestOf(revisions, nowMs)];
@@ -245,19 +246,19 @@ function isBound(timeline: Timeline): boolean {
   return continuesPrimary(timeline) || timeline.origin === "snapshot";
 }
 
-/** A store that was restored from a file may just as well be a drill. */
+/** Whether a timeline continues its parent's primary. A restore from a file may be just a drill. */
 function continuesPrimary({ origin }: Timeline): boolean {
   return origin === "branch" || origin === "recovery" || origin === "resume";
 }
 
-/** A timeline and its ancestors, newest first, for as long as `goesOn` holds for the last one. */
+/** Returns a timeline and its ancestors, newest first, up to the first one that fails `ascends`. */
 function lineageOf<T extends Timeline>(
   all: readonly T[],
   timeline: T,
-  goesOn: (one: T) => boolean,
+  ascends: (one: T) => boolean,
 ): readonly T[] {
   const lineage = [timeline];
-  for (let last = timeline; goesOn(last); ) {
+  for (let last = timeline; ascends(last); ) {
     const parent = all.find((one) => one.id === last.parent && !lineage.includes(one));
     if (parent === undefined) break;
     lineage.push(parent);
@@ -332,8 +333,8 @@ function decideRestore(history: History, position: RestorePosition): RestoreDeci
 }
 
 /**
- * After a switch between two sites that share an archive, the latest timeline is the new primary's.
- * The old site must not resume it. @throws ArchiveError
+ * Rejects an automatic restore at the old site after a switchover in a shared archive, where the
+ * latest timeline belongs to the new primary. @throws ArchiveError
  */
 function checkSite(
   history: History,
@@ -360,7 +361,7 @@ function checkSite(
 function decidePromotion(history: History, position: PromotionPosition): PromotionDecision {
   const { timeline, standby, isForced, nowMs } = position;
   const store = chooseTimeline(history, timeline, LATEST);
-  // The same primary may have gone on in another timeline.
+  // The same primary may have continued in another timeline.
   const successors = history.filter((one) => predecessorsOf(history, one).includes(store));
   const fences = [store, ...successors].flatMap((one) => fencesOver(history, one));
   if (fences.some(({ id }) => id !== standby))
@@ -391,12 +392,12 @@ function decideRecovery(history: History, position: RecoveryPosition): RecoveryD
   const chain = catalog && chainsOf(catalog).at(-1);
   if (!chain) return { type: "continue", catalog, firstRevision };
   const term = catalog.ranges.find(({ last }) => last === chain.last)?.term ?? lastTerm;
-  // As in an election (Raft §5.4.1). An archived entry is committed, so it can't be overwritten.
+  // Compare logs as in an election (Raft §5.4.1). Archived entries are committed, and so final.
   const isAhead = term === lastTerm ? chain.last > lastIndex : term > lastTerm;
   return { type: isAhead ? "branch" : "continue", catalog, firstRevision };
 }
 
-/** The directory that a shard has archived to last. A survivor may have missed a branch. */
+/** Finds the directory that a shard last archived to. A survivor may have missed a branch. */
 function findShard(history: History, clusterId: string, timeline: string | null): Catalog | null {
   const partOf = (store: StoreCatalog): Catalog | undefined => {
     const isHome = lineageOf(history, store, ({ origin }) => origin === "branch").some(
@@ -422,8 +423,8 @@ function hasReplaced(child: StoreCatalog, parent: StoreCatalog): boolean {
 }
 
 /**
- * Without an ID, it chooses only if each timeline has replaced the one before it. So neither a
- * staging copy nor a cluster that began blank by accident can hide the real data.
+ * Chooses the timeline to restore. Without an ID, each timeline must have replaced the one before
+ * it, so neither a staging copy nor an accidentally blank cluster can hide the real data.
  *
  * @throws ArchiveError ARCHIVE_EMPTY, TIMELINE_NOT_FOUND, TIMELINE_AMBIGUOUS, ARCHIVE_GAP
  */
@@ -443,7 +444,7 @@ export function chooseTimeline(
   throw new ArchiveError("TIMELINE_NOT_FOUND", message);
 }
 
-/** Whether an old primary went on in this timeline after a standby had taken its place. */
+/** Whether an old primary continued in this timeline after a standby had replaced it. */
 function hasLostToStandby(all: History, store: StoreCatalog): boolean {
   const promotedFrom = all.flatMap(({ origin, parent }) => (origin === "promotion" ? parent : []));
   return predecessorsOf(all, store).some(({ id }) => promotedFrom.includes(id));
@@ -453,7 +454,7 @@ function chooseInChain(all: History, target: RestoreTarget): StoreCatalog {
   const newest = all.at(-1);
   if (newest === undefined)
     throw new ArchiveError("ARCHIVE_EMPTY", "the archive is empty: check its URL");
-  // A cluster that ended before its first full backup has nothing to offer.
+  // Ignore timelines that ended before their first full backup, since they can't be restored.
   const abandoned = all.filter(
     (one) => one.periods.length === 0 && endMsOf(one) < newest.beganAtMs,
   );

@@ -1,4 +1,4 @@
-/** What a directory's markers state. Pure. */
+/** Pure functions that interpret the markers in an archive's directory. */
 import type { RestoreTestSummary } from "@kvcluster/protocol";
 import type { Marker } from "./names.ts";
 
@@ -7,7 +7,7 @@ export function lastTestOf(markers: readonly Marker[]): RestoreTestSummary | nul
   return test ? { timeMs: test.timeMs, durationMs: test.durationMs, error: test.error } : null;
 }
 
-/** The `promoted` markers that their standbys haven't withdrawn. */
+/** Returns the fences: the `promoted` markers that their standbys haven't withdrawn. */
 export function fencesOf(markers: readonly Marker[]): readonly Marker[] {
   const isWithdrawn = ({ id, timeMs }: Marker): boolean =>
     markers.some((one) => one.type === "withdrawn" && one.id === id && one.timeMs === timeMs);

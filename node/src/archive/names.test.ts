@@ -19,7 +19,7 @@ function check<T>(format: NameFormat<T>, value: T, unpadded: string): void {
     assert.equal(format.read(foreign), null, foreign);
 }
 
-test("names keep their format, and foreign ones are ignored", () => {
+test("archive object names keep their format, and unrecognized names are ignored", () => {
   check(timelineName, timelineAt("a", 5), "a-50-_-blank-5-5-_-_");
   const drill = timelineAt("b", 6, { parent: "a", namespace: "team-a", name: "drill" });
   check(timelineName, drill, "b-60-a-restore-6-6-team~a-drill");
@@ -36,7 +36,7 @@ test("names keep their format, and foreign ones are ignored", () => {
   check(markerName, { type: "promoted", ...subject }, "promoted-1-2.f-3");
 });
 
-test("the sample of the largest store fits into a file name", () => {
+test("the state sample of a store with the most shards fits into a file name", () => {
   const shards = Array.from({ length: SHARDS_MAX - 1 }, () => "12345678");
   assert.ok(sampleName.write({ ...pointAt(1), since: pointAt(0), shards }).length <= 255);
 });

@@ -17,46 +17,46 @@ import { TIMELINE_ORIGINS, type Timeline } from "../kv/index.ts";
 export const TIMELINES = "timelines";
 const HOUR_MS = 3_600_000;
 const NUMBER_DIGITS = 16;
-/** Stands for an empty field. */
+/** The placeholder for an empty field in an object's name. */
 const NONE = "_";
 
 export interface NamedTimeline extends Timeline, StoreName {}
 
-/** Consecutive log entries. Every change up to its point is in them or before them. */
+/** Consecutive log entries. No change up to the range's revision and time comes after them. */
 export interface LogRange extends RestorePoint {
   readonly first: number;
   readonly last: number;
-  /** Of the last entry. */
+  /** The term of the last entry. */
   readonly term: number;
-  /** The revision at which the shard became read-only, if it's known to be after `last`; or 0. */
+  /** The revision at which the shard became read-only, if it still is after `last`; else 0. */
   readonly demotedAt: number;
 }
 
 export interface Segment extends LogRange {
-  /** The ID that the leader has claimed the timeline with. It begins with the leader's term. */
+  /** The ID with which the leader claimed the timeline. It begins with the leader's term. */
   readonly writer: string;
   readonly id: string;
 }
 
 export interface FullBackup extends RestorePoint {
-  /** Of the last entry that it includes. */
+  /** The index of the last log entry that the backup includes. */
   readonly index: number;
   readonly parts: number;
   readonly bytes: number;
-  /** Begins with the time, so that the age of parts without a manifest is known. */
+  /** The backup's ID. It begins with the time, which dates parts that have no manifest. */
   readonly id: string;
 }
 
-/** A shard's state at its point. Any change from the previous sample happened after `since`. */
+/** A shard's state at one point. Any change from the previous sample happened after `since`. */
 export interface StateSample extends RestorePoint {
   readonly index: number;
   readonly since: RestorePoint & { readonly index: number };
-  /** The `directoryOf` each further shard in its map. */
+  /** The archive directories of the other shards in the sampled shard map. */
   readonly shards: readonly string[];
 }
 
 /**
- * A fact that the name states. Only `promoted` has contents, which authenticate it.
+ * An archive object whose name states a fact. Only `promoted` has contents, which authenticate it.
  *
  * - `claimed`: the writer `id` wants to upload. The previous writer's term ended at `index`.
  * - `confirmed`: the writer found no rival after its claim, and uploads.
@@ -76,7 +76,7 @@ const PLAIN_MARKER_TYPES = [
   "withdrawn",
 ] as const;
 
-/** A full backup, a segment, a writer or a standby, and the entry that a marker is about. */
+/** What a marker refers to: a full backup, segment, writer or standby, and a log index. */
 export interface Subject {
   readonly id: string;
   readonly index: number;
@@ -85,7 +85,7 @@ export interface Subject {
 /** The ID in an `expired` marker for the segments between its index and the next full backup. */
 export const LOG_ID = "log";
 
-/** Of a timeline, or of a shard's part of it. Short enough for one name to list all shards. */
+/** Returns the directory for a timeline's or shard's ID, short so that a name can list them all. */
 export function directoryOf(id: string): string {
   return id.slice(-8);
 }
@@ -102,22 +102,22 @@ export function inheritedIdOf(timeline: string, clusterId: string): string {
   return clusterId.slice(0, -8) + mixed;
 }
 
-/** 32 hexadecimal digits, like a cluster ID. */
+/** Creates a random timeline ID of 32 hexadecimal digits, like a cluster ID. */
 export function createTimelineId(random: () => number): string {
   return Array.from({ length: 32 }, () => Math.floor(random() * 16).toString(16)).join("");
 }
 
-/** @param timeMs or, for a writer, its term */
+/** Creates a random ID with a numeric prefix. @param timeMs the time or, for a writer, its term */
 export function createId(timeMs: number, random: () => number): string {
   return `${Math.floor(timeMs)}.${Math.floor(random() * 2 ** 48).toString(36)}`;
 }
 
-/** NaN for a name that isn't a writer's ID. */
+/** Returns the term in a writer's ID, or NaN if the text isn't such an ID. */
 export function termOfWriter(id: string): number {
   return timeOfId(id);
 }
 
-/** NaN for a name that isn't an ID. */
+/** Returns the time in an ID, or NaN if the text isn't an ID. */
 export function timeOfId(id: string): number {
   return Number(/^(\d+)\.\w+$/.exec(id)?.[1]);
 }
@@ -155,7 +155,7 @@ class Fields {
 
 export interface NameFormat<T> {
   write(value: T): string;
-  /** Returns null for a name that `write` can't have made. */
+  /** Parses a name. Returns null if `write` can't have produced it. */
   read(name: string): T | null;
 }
 
@@ -169,7 +169,7 @@ function format<T>(write: (value: T) => string, parse: (fields: Fields) => T): N
   };
 }
 
-/** At most 254 characters. A dash separates fields, so a store's name has a tilde in its place. */
+/** A timeline's object name, at most 254 characters. Dashes in a store's name become tildes. */
 export const timelineName: NameFormat<NamedTimeline> = format<NamedTimeline>(
   (one) =>
     join(
@@ -247,7 +247,7 @@ export const markerName: NameFormat<Marker> = format<Marker>(
   },
 );
 
-/** Segments are grouped by hour, so that a reader never has to list all of them at once. */
+/** Returns a segment's directory. Grouping by hour spares readers from listing all segments. */
 export function hourOf({ timeMs }: RestorePoint): string {
   return join(timeMs - (timeMs % HOUR_MS));
 }

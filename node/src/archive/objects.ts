@@ -60,7 +60,7 @@ export function decodeSegment(plain: Uint8Array, first: number, last: number): S
   return { entries, hash: hashFormat.read(reader) };
 }
 
-/** The leader's time when it appended the entry; 0 unless it's a command. */
+/** Returns the leader's time when it appended an entry, or 0 if the entry isn't a command. */
 export function timeOf({ type, data }: Entry): number {
   return type === "command" ? readHeader(data).timestampMs : 0;
 }
@@ -68,7 +68,7 @@ export function timeOf({ type, data }: Entry): number {
 /** A listed object is missing or fails its authentication. */
 export class DamageError extends ArchiveError {
   readonly directory: string;
-  /** The full backup or segment that it belongs to. */
+  /** The full backup or segment that the damaged object belongs to. */
   readonly subject: Subject;
 
   constructor(path: string, what: string, { id, index }: Subject) {
@@ -81,7 +81,7 @@ export class DamageError extends ArchiveError {
   }
 }
 
-/** Downloads twice before it blames the object instead of the network. @throws ArchiveError */
+/** Reads and decrypts an object, retrying once before it reports damage. @throws ArchiveError */
 export async function readObject(
   { store, cipher }: Archive,
   path: string,

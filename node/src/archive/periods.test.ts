@@ -8,7 +8,7 @@ function period(from: number, to: number): RestorablePeriod {
   return { from: pointOf(pointAt(from)), to: pointOf(pointAt(to)) };
 }
 
-test("a period runs from a full backup to the next missing entry", () => {
+test("a restorable period runs from a full backup to the next missing log entry", () => {
   const ranges = mergeRanges([
     segmentOf(11, 15),
     segmentOf(7, 9),
@@ -20,19 +20,19 @@ test("a period runs from a full backup to the next missing entry", () => {
   assert.deepEqual(periodsOf({ ranges, fulls: [] }), []);
 });
 
-test("a new leader's overlapping segment doesn't take back the last millisecond", () => {
+test("a new leader's overlapping segment doesn't shorten the restorable time by a millisecond", () => {
   const repeated = { ...segmentOf(1, 7), timeMs: 59 };
   assert.equal(mergeRanges([segmentOf(3, 6), repeated])[0]?.timeMs, 60);
   assert.equal(mergeRanges([segmentOf(1, 6), repeated])[0]?.timeMs, 60);
 });
 
-test("a backup from a clock that was ahead doesn't hide its period", () => {
+test("a backup from a clock that was ahead doesn't hide its restorable period", () => {
   const fulls = [{ ...fullAt(2), timeMs: 5000 }, fullAt(4)];
   const periods = advertised(periodsOf({ ranges: [segmentOf(1, 9)], fulls }));
   assert.deepEqual(periods, [{ ...period(2, 9), from: { revision: 2, timeMs: 40 } }]);
 });
 
-test("a further shard limits the periods only while it's a member", () => {
+test("an additional shard limits the restorable periods only while it's part of the store", () => {
   const periods = restrict([period(1, 99)], [period(25, 30), period(40, 70)], period(20, 60));
   assert.deepEqual(
     periods.map(({ from, to }) => `${from.revision}-${to.revision}`),
@@ -40,7 +40,7 @@ test("a further shard limits the periods only while it's a member", () => {
   );
 });
 
-test("the error for a target names the nearest points", () => {
+test("the error for an unrestorable target names the nearest restorable points", () => {
   const at = (revision: number) =>
     notRestorable([period(2, 4), period(8, 9)], { type: "revision", revision }).message;
   assert.match(at(1), /before the oldest.* revision 2 /);

@@ -8,16 +8,16 @@ import { ArchiveError } from "./ports.ts";
 const BEGINNING: RestorePoint = { revision: 0, timeMs: 0 };
 const END: RestorePoint = { revision: Number.MAX_SAFE_INTEGER, timeMs: Number.MAX_SAFE_INTEGER };
 
-/** Both oldest first. No two ranges touch. */
+/** The archived log ranges and full backups, both oldest first. No two ranges touch. */
 export interface Coverage {
   readonly ranges: readonly LogRange[];
   readonly fulls: readonly FullBackup[];
 }
 
-/** Full backups, and all entries from the first of them up to `last`. */
+/** A restorable chain: full backups, and all log entries from the first of them up to `last`. */
 export interface Chain extends RestorablePeriod {
   readonly fulls: readonly FullBackup[];
-  /** A state that has applied at least this index can continue with the entries. */
+  /** The lowest applied index from which a state can continue with the chain's entries. */
   readonly base: number;
   readonly last: number;
 }
@@ -38,7 +38,7 @@ export function mergeRanges(ranges: readonly LogRange[]): readonly LogRange[] {
     const { first, revision } = previous ?? range;
     const { last, term, timeMs, demotedAt } =
       previous && previous.last > range.last ? previous : range;
-    // A leader that uploads the same entries again may not know that their millisecond is closed.
+    // A leader that re-uploads entries may report 1 ms less, not knowing that it was complete.
     const isClosed = previous?.timeMs === timeMs + 1 || range.timeMs === timeMs + 1;
     merged.push({
       first,
@@ -81,7 +81,7 @@ export function periodsOf(coverage: Coverage): readonly RestorablePeriod[] {
   return chainsOf(coverage).map(({ from, to }) => ({ from, to }));
 }
 
-/** Negative if the point is before the target, and positive if it's after it. */
+/** Compares a point with a target: negative if it's earlier, and positive if it's later. */
 export function compareTo(point: RestorePoint, target: RestoreTarget): number {
   if (target.type === "latest") return -1;
   return target.type === "time" ? point.timeMs - target.timeMs : point.revision - target.revision;
@@ -91,7 +91,7 @@ export function includes({ from, to }: RestorablePeriod, target: RestoreTarget):
   return target.type === "latest" || (compareTo(from, target) <= 0 && compareTo(to, target) >= 0);
 }
 
-/** When each further shard may have been part of the store, by its directory. */
+/** Returns when each shard other than 0 may have been part of the store, by its directory. */
 export function membershipsOf(samples: readonly StateSample[]): Map<string, RestorablePeriod> {
   const memberships = new Map<string, RestorablePeriod>();
   for (const [at, { shards, since }] of samples.entries()) {
@@ -102,14 +102,14 @@ export function membershipsOf(samples: readonly StateSample[]): Map<string, Rest
   return memberships;
 }
 
-/** Whether no sample shows yet that the shard has left. */
+/** Reports whether a shard is still a member, as no state sample shows that it has left. */
 export function isOngoing({ to }: RestorablePeriod): boolean {
   return to.revision === END.revision;
 }
 
 /**
- * Limits the periods of a store to those for which one further shard is restorable or not needed.
- * Idle shards can agree on a revision without a time in common. Such a period's times are reversed.
+ * Limits a store's restorable periods to those in which another shard is restorable or not needed.
+ * Idle shards can share a revision without sharing a time. Such a period's times are reversed.
  */
 export function restrict(
   periods: readonly RestorablePeriod[],

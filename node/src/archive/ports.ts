@@ -11,9 +11,9 @@ export class ArchiveError extends Error {
   }
 }
 
-/** Whether a put has failed for lack of space. Each server has its own words for that. */
+/** Reports whether a put failed for lack of space, which each server phrases differently. */
 export function isFull({ code, message }: { code: string; message: string }): boolean {
-  // A message begins with the bucket's name or the directory's path.
+  // Strip the bucket's name or the directory's path from the start of the message.
   const reason = message.slice(message.indexOf(": ") + 1);
   return (
     /^(ENOSPC|EDQUOT|HTTP_507)$|Quota|StorageFull|InsufficientStorage/.test(code) ||
@@ -24,7 +24,7 @@ export function isFull({ code, message }: { code: string; message: string }): bo
 /** The contents of one directory, in any order. Names are relative to it, and have no slash. */
 export interface Listing {
   readonly objects: readonly { readonly name: string; readonly bytes: number }[];
-  /** May include some that have been emptied. */
+  /** The names of the subdirectories, possibly including some that have been emptied. */
   readonly directories: readonly string[];
 }
 
@@ -36,11 +36,11 @@ export interface Listing {
 export interface ObjectStore {
   /** Stores an object atomically and durably. */
   put(path: string, bytes: Uint8Array): Promise<void>;
-  /** Returns null if the object doesn't exist. The caller owns the result's memory. */
+  /** Downloads an object, or returns null if it doesn't exist. The caller owns the buffer. */
   get(path: string): Promise<Uint8Array | null>;
-  /** A directory that doesn't exist is empty. A bucket that doesn't exist is an error. */
+  /** Lists a directory. A missing directory is empty, but a missing bucket is an error. */
   list(directory: string): Promise<Listing>;
-  /** Succeeds if the object doesn't exist. */
+  /** Deletes an object. It also succeeds if the object doesn't exist. */
   delete(path: string): Promise<void>;
 }
 
@@ -48,7 +48,7 @@ export interface ObjectStore {
 export interface ObjectCipher {
   seal(path: string, plain: Uint8Array): Uint8Array;
   /**
-   * May overwrite `sealed`.
+   * Decrypts an object, and may overwrite `sealed`.
    * @throws ArchiveError ARCHIVE_DAMAGED, ARCHIVE_KEY_MISSING, NEWER_VERSION
    */
   open(path: string, sealed: Uint8Array): Promise<Uint8Array>;
@@ -60,9 +60,9 @@ export interface Archive {
   readonly cipher: ObjectCipher;
 }
 
-/** An encryption key in a form that outlives the key ring. */
+/** An encryption key in a form that can be recovered after the key ring is lost. */
 export interface RecoverableKey {
-  /** Changes with the key, and with whoever can decrypt it. */
+  /** The key's object name. It changes if the key changes, or who can decrypt it. */
   readonly name: string;
   encrypt(): Promise<Uint8Array>;
 }

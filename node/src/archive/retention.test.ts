@@ -13,7 +13,7 @@ function fourBackups(): SampleArchive {
   return archive;
 }
 
-/** @returns the periods after a pass, and the number of objects that it has deleted */
+/** Runs a retention pass. @returns the remaining periods, and the number of deleted objects */
 async function pass(archive: SampleArchive, timeMs: number, fullBackupsMin = 1) {
   const { store } = archive;
   const { directories: partIds } = await store.list("a/parts");
@@ -35,20 +35,20 @@ async function pass(archive: SampleArchive, timeMs: number, fullBackupsMin = 1) 
   return [periods.map(({ from, to }) => `${from.revision}-${to.revision}`).join(), deleted];
 }
 
-test("the newest backup before the period stays, and older ones expire first", async () => {
+test("retention keeps the newest backup before its period, and expires older ones before deleting", async () => {
   const archive = fourBackups();
   assert.deepEqual(await pass(archive, 400), ["20-44", 0]);
   assert.deepEqual(await pass(archive, 419), ["20-44", 0]);
   assert.deepEqual(await pass(archive, 420), ["20-44", 5]);
 });
 
-test("only usable backups count towards the minimum", async () => {
+test("only usable backups count toward the minimum number that retention keeps", async () => {
   const archive = fourBackups().mark({ type: "damaged", timeMs: 0, id: "400.f", index: 40 });
   assert.deepEqual(await pass(archive, 9000, 2), ["20-44", 0]);
   assert.equal(await pass(new SampleArchive().log(1, 5), 9000), null);
 });
 
-test("what the last test has restored stays, and the segments after it expire", async () => {
+test("retention keeps what the last restore test used, and expires the segments after that", async () => {
   const tested = {
     type: "tested",
     timeMs: 1,
@@ -65,7 +65,7 @@ test("what the last test has restored stays, and the segments after it expire", 
   assert.deepEqual(await pass(archive, 9040), ["10-16,40-44", 0]);
 });
 
-test("parts without a manifest are deleted after the grace period, unless foreign", async () => {
+test("parts without a manifest are deleted after the grace period, unless their name is unknown", async () => {
   const archive = fourBackups().add("a/parts/100.x/0").add("a/parts/mine/0");
   assert.deepEqual(await pass(archive, 119), ["10-44", 0]);
   assert.deepEqual(await pass(archive, 120), ["10-44", 1]);
@@ -90,11 +90,11 @@ test("a removed shard's objects are deleted with the last backup that needs them
   assert.deepEqual(await keptAt(520), [true, false]);
 });
 
-test("parts stay if a listing that ends early could have hidden their manifest", async () => {
+test("retention keeps a backup's parts if a truncated listing could have hidden its manifest", async () => {
   assert.deepEqual(await pass(fourBackups().add("a/parts/500.x/0"), 9000, 4), ["10-44", 0]);
 });
 
-test("a full bucket loses what has expired at once, and keeps the rest", async () => {
+test("in a full bucket, expired objects are deleted at once, and the rest is kept", async () => {
   const tested = { timeMs: 1, id: "100.f", index: 16, durationMs: 1, error: "" };
   const archive = fourBackups()
     .mark({ type: "tested", ...tested })

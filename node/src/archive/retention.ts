@@ -30,30 +30,30 @@ export interface RetentionPolicy {
 
 export interface RetentionPlan {
   readonly expiring: readonly Subject[];
-  /** Of all full backups whose parts stay. */
+  /** The IDs of all full backups whose parts are kept. */
   readonly keptIds: ReadonlySet<string>;
-  /** Entries from this index on stay, and those that the last successful test has replayed. */
+  /** The first log index to keep. Entries that the last good restore test used are kept too. */
   readonly keptFrom: number;
   readonly tested: { readonly first: number; readonly last: number } | null;
-  /** No state from before this index is needed. */
+  /** The oldest log index whose state is still needed. */
   readonly oldestIndex: number;
   readonly obsoleteMarkers: readonly Marker[];
-  /** The IDs whose parts are deleted. */
+  /** The IDs of the full backups whose parts are to be deleted. */
   readonly obsoleteParts: readonly string[];
   /** The directories of shards that had left the store by `oldestIndex`. */
   readonly obsoleteShards: readonly string[];
 }
 
 export interface RetentionFacts extends Catalog {
-  /** The directories of parts, as listed before the catalog, without that of a running backup. */
+  /** The IDs of the parts directories, listed before the catalog, except a running backup's. */
   readonly partIds: readonly string[];
-  /** Shard 0 also deletes for former shards, which have no leader any more. */
+  /** Whether this is shard 0, which also cleans up for former shards, as they have no leader. */
   readonly isHome?: boolean;
-  /** The bucket accepts no marker, so the plan deletes at once whatever would only expire. */
+  /** Whether the bucket is too full for markers, so objects are deleted instead of expired. */
   readonly isFull?: boolean;
 }
 
-/** Pure. @returns null if there is no usable full backup, in which case nothing may be deleted */
+/** Plans a retention pass. Pure. @returns null (delete nothing) without a usable full backup */
 export function planRetention(
   { fulls, manifests, markers, ranges, samples, partIds, isHome, isFull }: RetentionFacts,
   policy: RetentionPolicy,
@@ -73,7 +73,7 @@ export function planRetention(
     .slice(0, listed.indexOf(oldest))
     .filter((one) => one !== testedFull);
   const tested = testedFull && passed ? { first: testedFull.index, last: passed.index } : null;
-  // The tested backup stays, so the segments after the test need a marker of their own.
+  // The tested backup is kept, so the segments after the tested range need their own marker.
   if (
     tested !== null &&
     tested.last + 1 < oldest.index &&
@@ -91,7 +91,7 @@ export function planRetention(
     oldest.index,
   );
   const oldestIndex = Math.min(keptFrom, testedFull?.index ?? keptFrom);
-  // The last writer's markers always stay: they make an outdated copy of the cluster branch.
+  // Always keep the last writer's markers: they make an outdated copy start a new timeline.
   const oldestTerm = markers
     .filter(({ type, index }) => type === "confirmed" && index < oldestIndex)
     .reduce((most, { id }) => Math.max(most, termOfWriter(id)), 0);
@@ -119,7 +119,7 @@ export function planRetention(
   };
 }
 
-/** Parts after the newest manifest stay, because a listing that ends early would hide theirs. */
+/** Finds parts without a manifest, except after the newest one: a listing may be truncated. */
 function abandonedParts(
   partIds: readonly string[],
   manifests: Catalog["manifests"],
@@ -149,7 +149,7 @@ export async function expire(
     await store.put(markerPath(directory, { type: "expired", timeMs, id, index }), NO_BYTES);
 }
 
-/** The paths to delete, in order: manifests, then what they needed, and their markers last. */
+/** Yields the paths to delete, in order: manifests, the data they needed, and their markers. */
 export async function* obsoletePaths(
   store: ObjectStore,
   catalog: Catalog,

@@ -5,27 +5,27 @@ import { directoryOf, inheritedIdOf, type NamedTimeline } from "./names.ts";
 import { chainsOf, includes, notRestorable } from "./periods.ts";
 
 export interface StoreCatalog extends NamedTimeline {
-  /** Of shard 0. */
+  /** The catalog of shard 0. */
   readonly home: Catalog;
-  /** Of the shards at its end, by number. */
+  /** The catalogs of the shards at the timeline's end, by shard number. */
   readonly shards: readonly Catalog[];
-  /** Of all shards that it has had, by directory. */
+  /** The catalogs of all shards that the timeline has ever had, by directory. */
   readonly catalogs: ReadonlyMap<string, Catalog>;
   readonly periods: readonly RestorablePeriod[];
 }
 
-/** The directory of a further shard. */
+/** Returns the archive directory of a shard other than shard 0. */
 export function shardDirectoryOf({ id, catalogs }: StoreCatalog, clusterId: string): string {
   const inherited = directoryOf(inheritedIdOf(id, clusterId));
   return catalogs.has(inherited) ? inherited : directoryOf(clusterId);
 }
 
-/** When its cluster was last known to be running. */
+/** Returns when a timeline's cluster was last known to be running. */
 export function endMsOf({ home, beganAtMs }: StoreCatalog): number {
   return Math.max(beganAtMs, home.ranges.at(-1)?.timeMs ?? 0);
 }
 
-/** Whether the latest point is before a gap: of one shard, or of the shards taken together. */
+/** Whether the latest restorable point is followed by a gap, in one shard or across shards. */
 export function endsInGap({ shards, periods }: StoreCatalog): boolean {
   const revision = periods.at(-1)?.to.revision ?? -1;
   return shards.some((one) => {
@@ -35,7 +35,7 @@ export function endsInGap({ shards, periods }: StoreCatalog): boolean {
 }
 
 /**
- * Checks a target, and gives all shards the same one. `latest` never silently stops at a gap.
+ * Checks a restore target, and pins it for all shards. `latest` never silently stops at a gap.
  * @throws ArchiveError ARCHIVE_GAP
  */
 export function pinTarget(store: StoreCatalog, target: RestoreTarget): RestoreTarget {

@@ -1,13 +1,13 @@
 /**
- * Reads the files that decide who may do what: secrets, public keys, policies. Rejects a file that
- * others could read (a secret) or change (any), and never puts content into a message.
+ * Reads the files for access control: secrets, public keys and policies. It rejects a file that
+ * other users could change, or a secret that they could read. Errors never quote file contents.
  */
 import { constants, type Stats } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { POLICY_FILE_BYTES_MAX } from "@kvcluster/protocol";
 import { AuthConfigurationError } from "./failures.ts";
 
-/** No key is as large as the largest policies file. */
+/** Maximum size of a key or policies file. No key is as large as the largest policies file. */
 export const AUTH_FILE_BYTES_MAX: number = POLICY_FILE_BYTES_MAX;
 
 function octal(mode: number): string {
@@ -15,9 +15,9 @@ function octal(mode: number): string {
 }
 
 /**
- * What is wrong with owner and mode of a secret, or null. PostgreSQL's rule for its key: 0600
- * or less when this user owns the file, 0640 or less when root does, because a Secret volume with
- * `fsGroup` gives 0440 root:fsGroup (kubernetes #57923) and so do keys that a system manages.
+ * Returns what is wrong with a secret's owner and mode, or null. It follows PostgreSQL's rule: at
+ * most 0600 if this user owns the file, and at most 0640 if root does, because a Secret volume with
+ * `fsGroup` gives 0440 root:fsGroup (kubernetes #57923), as do system-managed keys.
  */
 export function findSecretProblem(
   file: { readonly uid: number; readonly mode: number },
@@ -39,7 +39,7 @@ function checkSecret(path: string, stats: Stats, ownUid: number): void {
   if (problem !== null) throw new AuthConfigurationError(`${path} ${problem}`);
 }
 
-/** What is wrong with owner and mode of a file that may be read but not changed, or null. */
+/** Returns what is wrong with the owner and mode of a file that others may only read, or null. */
 export function findWritableProblem(
   file: { readonly uid: number; readonly mode: number },
   ownUid: number,
@@ -59,7 +59,7 @@ function checkWritable(path: string, stats: Stats, ownUid: number): void {
 async function readChecked(handle: FileHandle, path: string, secret: boolean): Promise<Buffer> {
   const stats = await handle.stat();
   if (!stats.isFile()) throw new AuthConfigurationError(`${path} is not a regular file`);
-  // The effective user is the one that opened the file; Windows has neither users nor modes.
+  // Check against the effective user, which opened the file. Windows has no users or modes.
   if (process.geteuid !== undefined) {
     if (secret) checkSecret(path, stats, process.geteuid());
     else checkWritable(path, stats, process.geteuid());
@@ -82,7 +82,7 @@ async function openAndRead(path: string, secret: boolean): Promise<Buffer> {
     throw new AuthConfigurationError(`cannot read ${path}: ${why}`, { cause });
   }
   try {
-    // The mode is that of the opened file, so nothing can be swapped between check and read.
+    // Check the mode of the open file, so that nothing can be swapped between check and read.
     return await readChecked(handle, path, secret);
   } finally {
     await handle.close();

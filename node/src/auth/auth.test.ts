@@ -62,7 +62,7 @@ function mayDo(opened: Opened, claims: object, needs: readonly Permission[]): st
   return codeOf(() => authorizer.authorize(authorizer.authenticate(`Bearer ${token}`), needs));
 }
 
-test("each range of each need must be granted", async () => {
+test("a request is allowed only if every range of every permission it needs is granted", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
   const key = (name: string): { start: Uint8Array; end: null } => ({
@@ -83,7 +83,7 @@ test("each range of each need must be granted", async () => {
   assert.equal(check(mixed), "FORBIDDEN");
 });
 
-test("admin needs the verb on the empty prefix; other verbs there do not include it", async () => {
+test("admin access needs the admin verb on the empty prefix, and other verbs don't imply it", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
   const admin: Permission[] = [{ verb: "admin", ranges: [] }];
@@ -95,7 +95,7 @@ test("admin needs the verb on the empty prefix; other verbs there do not include
   assert.equal(mayDo(opened, kv("", "admin"), read), "FORBIDDEN");
 });
 
-test("a token without grants gets nothing, and a need without a key neither", async () => {
+test("a token without grants is denied, and so is a permission check that names no key", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
   const read: Permission[] = [{ verb: "read", ranges: [{ start: bytes("app/a"), end: null }] }];
@@ -105,7 +105,7 @@ test("a token without grants gets nothing, and a need without a key neither", as
   assert.equal(mayDo(opened, { kv: [] }, []), "allowed", "any authenticated caller");
 });
 
-test("a response says the code alone; the log has the reason, without the token", async () => {
+test("a rejection returns only its code, and the log has the reason but not the token", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
   const { authorizer } = opened.auth;
@@ -134,7 +134,7 @@ test("a response says the code alone; the log has the reason, without the token"
   }
 });
 
-test("times have codes of their own", async () => {
+test("expired and not-yet-valid tokens get their own error codes", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
   assert.equal(mayDo(opened, { exp: NOW_SECONDS - 60 }, []), "TOKEN_EXPIRED");
@@ -146,7 +146,7 @@ test("times have codes of their own", async () => {
   );
 });
 
-test("policies and keys are taken again without a restart, for tokens in use too", async () => {
+test("policies and keys are reloaded without a restart, and apply to tokens already in use", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
   const read: Permission[] = [{ verb: "read", ranges: [{ start: bytes("new/a"), end: null }] }];
@@ -168,7 +168,7 @@ test("policies and keys are taken again without a restart, for tokens in use too
   assert.equal(mayDo(opened, {}, read), "TOKEN_INVALID", "the old secret is worth nothing");
 });
 
-test("an idle node forgets the tokens that it got last", async (t) => {
+test("an idle node drops its most recently received tokens from memory", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   using directory = makeDirectory();
   const signer = makeSecret();
@@ -183,7 +183,7 @@ test("an idle node forgets the tokens that it got last", async (t) => {
   const authenticate = (sub: string): void => {
     auth.authorizer.authenticate(`Bearer ${signToken(signer, { ...goodClaims(), sub })}`);
   };
-  // Bob takes the only slot among the digests, so that Alice is known by her header alone.
+  // Bob takes the digest cache's only slot, so Alice is cached only by her header.
   for (const sub of ["alice", "alice", "bob", "alice"]) authenticate(sub);
   assert.equal(auth.stats().cacheHits, 2);
   t.mock.timers.tick(RECENT_HEADERS_MS);
@@ -192,12 +192,12 @@ test("an idle node forgets the tokens that it got last", async (t) => {
   auth.close();
 });
 
-test("a start on bad files is rejected", async () => {
+test("a node doesn't start with invalid key or policy files", async () => {
   using directory = makeDirectory();
   await assert.rejects(open(directory, "policies: 7"), AuthConfigurationError);
 });
 
-test("a flood of rejections is counted in full and logged in part", async () => {
+test("a flood of rejections is counted in full, but only partly logged", async () => {
   using directory = makeDirectory();
   using opened = await open(directory);
   for (let i = 0; i < FAILURE_LINES_MAX * 5; i += 1) {

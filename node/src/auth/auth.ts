@@ -41,26 +41,26 @@ import {
 interface PeerAuthOptions {
   readonly secretFile: string;
   readonly ownName: string;
-  /** Left out: no peer certificate is loaded. */
+  /** The TLS settings for peers. Without them, no peer certificate is loaded. */
   readonly tls?: PeerTlsConfig;
 }
 
 /** The settings and dependencies of `openAuth`. */
 export interface AuthOptions {
   readonly config: AuthConfig;
-  /** Left out: there are no peers. */
+  /** The settings for authenticating peers. Omitted if there are no peers. */
   readonly peers?: PeerAuthOptions;
-  /** Left out: the client port speaks plain HTTP. */
+  /** The TLS settings of the client port. Without them, it uses plain HTTP. */
   readonly tls?: TlsConfig;
   readonly log: AuthLog;
-  /** Milliseconds since 1970. */
+  /** Returns the current time in milliseconds since 1970. */
   readonly nowMs: () => number;
 }
 
 /** Maximum length of a token. Tokens list groups, so it's the default limit on all headers. */
 export const TOKEN_CHARS_MAX = 32_768;
 
-/** A renewal reaches every node in two steps, which must fit into the default clock skew. */
+/** Longest interval for syncing login renewals. Two must fit into the default clock skew. */
 const LOGIN_SYNC_MS_MAX = 10_000;
 const LOGIN_SYNCS_PER_LIFETIME = 16;
 
@@ -73,7 +73,7 @@ export interface AuthKeyInfo {
   readonly algorithm: string;
   readonly issuer: string;
   readonly grants: "trusted" | "policies";
-  /** Not secret; equal on nodes that hold the same key. */
+  /** The key's fingerprint. It isn't secret, and is equal on nodes that hold the same key. */
   readonly fingerprint: string;
 }
 
@@ -88,9 +88,9 @@ export interface AuthStats extends VerifierCounters {
     readonly policies: WatchCounters;
     readonly peerSecrets: WatchCounters;
   };
-  /** null: the client port speaks plain HTTP. */
+  /** Statistics of the client port's certificate, or null if the port uses plain HTTP. */
   readonly certificate: CertificateStats | null;
-  /** null: none is configured. */
+  /** Statistics of the peer certificate, or null if none is configured. */
   readonly peerCertificate: CertificateStats | null;
 }
 
@@ -102,11 +102,11 @@ export interface Auth {
   readonly logins: LoginRenewals;
   /** Loads the renewals of login tokens from a file, and saves them there from now on. */
   keepLogins(path: string): Promise<StopSaving>;
-  /** The first one proves this node to its peers; a peer may prove itself with any of them. */
+  /** Returns the peer secrets. This node authenticates with the first, and accepts any of them. */
   peerSecrets(): readonly Uint8Array[];
-  /** Of the client port; null: it speaks plain HTTP. Watched once its user calls `start`. */
+  /** The client port's certificate, or null for plain HTTP. `start` begins watching its files. */
   readonly certificate: WatchedFiles<ServerCertificate> | null;
-  /** For connections between nodes; null: none is configured, so a node can't start. */
+  /** The certificate for peer connections, or null if unconfigured, so that a node can't start. */
   readonly peerCertificate: WatchedFiles<PeerCertificate> | null;
   /** Calls `follow` with the current quotas, now and after each change of the policies. */
   followQuotas(follow: (quotas: readonly Quota[]) => void): void;
@@ -219,7 +219,7 @@ export async function openAuth(options: AuthOptions): Promise<Auth> {
       warnOfUnmatchablePolicies(rules(), log);
     });
   }
-  // A timer, since no request of an idle node would do it.
+  // Expire cached tokens on a timer, since an idle node has no requests that would do so.
   const forgetting = setInterval(() => verifier.forgetOld(nowMs()), RECENT_HEADERS_MS).unref();
   return {
     authorizer: createTokenAuthorizer({ verifier, logIn, failures, nowMs }),

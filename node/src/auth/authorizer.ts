@@ -11,7 +11,7 @@ import { allowsEverything, allowsKey, allowsRange, toGrant } from "./policies/gr
 import type { VerifiedIdentity, Verifier } from "./tokens/verifier.ts";
 import type { LogIn } from "./users/login.ts";
 
-/** The code for a reason: a caller learns no more than this. */
+/** The error code for each failure reason. A caller learns only the code. */
 const codes: Readonly<Record<AuthFailureReason, ErrorCode>> = {
   tokenMissing: "UNAUTHENTICATED",
   schemeUnsupported: "UNAUTHENTICATED",
@@ -32,7 +32,7 @@ const codes: Readonly<Record<AuthFailureReason, ErrorCode>> = {
   loginLimited: "LIMIT_REACHED",
 };
 
-/** Says nothing beyond the code, so that a forger learns nothing from trying. */
+/** Error details for clients. They add nothing to the code, so a forger learns nothing. */
 const publicDetails: Partial<Readonly<Record<ErrorCode, string>>> = {
   UNAUTHENTICATED: "Send the header Authorization: Bearer <token>.",
   TOKEN_INVALID: "The token was rejected.",
@@ -47,7 +47,7 @@ function toApiError(failure: AuthFailure): ApiError {
   return new ApiError(code, publicDetails[code] ?? "");
 }
 
-/** Bytes of a key that an error may repeat: what the caller asked for, kept short. */
+/** Maximum number of bytes of the requested key that an error message repeats. */
 const SHOWN_KEY_BYTES_MAX = 64;
 
 function showKey(key: Uint8Array): string {
@@ -61,14 +61,14 @@ function showRange(range: KeyRange): string {
   return `all keys from ${showKey(range.start)} to ${end}`;
 }
 
-/** null when `permission` is granted, else what is missing. */
+/** Describes the missing permission, or returns null if `permission` is granted. */
 function findMissing(identity: VerifiedIdentity, permission: Permission): string | null {
   const { grants } = identity;
   const { verb, ranges } = permission;
   if (verb === "admin") {
     return allowsEverything(grants, verb) ? null : 'needs "admin" on the empty prefix';
   }
-  // Without a range, any token would pass. No request should get here.
+  // Deny a permission without ranges, which any token would pass. No request should get here.
   if (ranges.length === 0) return `needs "${verb}", but names no key`;
   const rejected = ranges.find((range) =>
     range.end === null

@@ -1,7 +1,7 @@
 /**
- * A certificate with its key, and the CAs of the other side's certificates: one for the
- * client port, one for connections between nodes. Only a complete, matching set is used, so the
- * files may be replaced one after the other.
+ * Loads a certificate with its key and the CAs that verify the other side, for the client port or
+ * for peers. Only a complete, matching set is used, so the files may be replaced one after the
+ * other.
  */
 import { createHash, createPrivateKey, X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
@@ -16,9 +16,9 @@ import type { WatchedSource } from "./watched-files.ts";
 interface CertificateFiles {
   readonly cert: string;
   readonly key: Buffer;
-  /** Set if clients need certificates. */
+  /** The CAs of client certificates. Set only if clients need certificates. */
   readonly ca?: string;
-  /** CAs of certificates that stand for a token. */
+  /** The CAs whose certificates authenticate a client in place of a token. */
   readonly identityCa?: string;
 }
 
@@ -27,7 +27,7 @@ export interface ServerCertificate extends CertificateFiles {
   readonly notAfter: Date;
 }
 
-/** The one that this node shows to others. */
+/** The certificate that this node presents to its peers. */
 export interface PeerCertificate extends ServerCertificate {
   readonly ca: string;
   readonly name: PeerName;
@@ -61,7 +61,7 @@ async function readFiles(config: CertificatePaths): Promise<CertificateFiles> {
   };
 }
 
-/** OpenSSL skips what it can't read, and without any CA Node would trust the public ones. */
+/** Validates CA certificates. OpenSSL skips unreadable ones, and then Node trusts public CAs. */
 function assertCaCerts(text: string): void {
   const parts = text.split(/^(?=-----BEGIN )/m);
   const certificates = parts.filter((part) => part.startsWith("-----BEGIN "));
@@ -69,7 +69,7 @@ function assertCaCerts(text: string): void {
   for (const one of certificates) new X509Certificate(one);
 }
 
-/** @throws AuthConfigurationError naming the files */
+/** Parses and checks a certificate's files. @throws AuthConfigurationError naming the files */
 function parseFiles<T extends ServerCertificate>(
   config: CertificatePaths,
   files: CertificateFiles,
@@ -79,7 +79,7 @@ function parseFiles<T extends ServerCertificate>(
     const { validFromDate, validToDate } = new X509Certificate(files.cert);
     const caCerts = [files.ca, files.identityCa];
     for (const one of caCerts) if (one !== undefined) assertCaCerts(one);
-    // The context checks the chain, and that the key is the certificate's. No key is fine for it.
+    // The TLS context checks the chain and that the key matches, but it accepts a missing key.
     createPrivateKey(files.key);
     createSecureContext(files);
     return complete({ ...files, notBefore: validFromDate, notAfter: validToDate });
@@ -101,13 +101,13 @@ interface SourceOptions<T> {
   readonly name: string;
   readonly log: AuthLog;
   readonly nowMs: () => number;
-  /** @throws Error when it can't be used for this purpose */
+  /** Finishes loading a certificate. @throws Error if it can't be used for this purpose */
   readonly complete: (certificate: ServerCertificate) => T;
 }
 
 /**
- * A certificate that isn't valid now never replaces one that is. At the start it's used all the
- * same: others reject it, but a node that didn't start would be missing in its cluster, too.
+ * Builds a reloadable certificate source. An invalid certificate never replaces a valid one. At
+ * startup it's used anyway: others reject it, but a node that didn't start would be missing too.
  */
 function sourceOf<T extends ServerCertificate>(
   config: CertificatePaths,
@@ -148,7 +148,7 @@ export function certificateSource(
   });
 }
 
-/** @param ownName others only let in whom the certificate names */
+/** Loads the peer certificate. @param ownName must be in it, or peers reject this node */
 export function peerCertificateSource(
   { certificateFile, keyFile, caFile }: PeerTlsConfig,
   ownName: string,
@@ -162,7 +162,7 @@ export function peerCertificateSource(
   };
   const complete = (certificate: ServerCertificate): PeerCertificate => {
     const { cert, ca } = certificate;
-    // Node would trust public CAs.
+    // Without a CA of our own, Node would trust the public CAs.
     if (ca === undefined) throw new Error("the CAs of other nodes are missing");
     const { subjectAltName } = new X509Certificate(cert);
     const name = readPeerName(subjectAltName);

@@ -14,14 +14,14 @@ export interface AuthLog {
 export interface RejectedRequest {
   readonly reason: AuthFailureReason;
   readonly detail: string;
-  /** Of a verified token; null when none was verified. */
+  /** The subject of the verified token, or null if no token was verified. */
   readonly subject: string | null;
 }
 
 /** Counts and logs rejections. It's rate-limited, so that bad tokens can't fill the disk. */
 export interface FailureLog {
   record(rejected: RejectedRequest): void;
-  /** Rejections since start, for every reason. */
+  /** Returns the number of rejections since startup, for each reason. */
   counts(): ReadonlyMap<AuthFailureReason, number>;
 }
 
@@ -42,7 +42,7 @@ export function createFailureLog(log: AuthLog, nowMs: () => number): FailureLog 
   };
 }
 
-/** All reasons, in the order of the checks. They are the label values of the metric. */
+/** All failure reasons, in the order of the checks. They are the label values of the metric. */
 export const authFailureReasons = [
   "tokenMissing",
   "schemeUnsupported",
@@ -65,13 +65,13 @@ export const authFailureReasons = [
 
 export type AuthFailureReason = (typeof authFailureReasons)[number];
 
-/** A token that was rejected: an expected outcome, so a value and not an exception. */
+/** The rejection of a token. It's an expected outcome, so it's a value and not an exception. */
 export interface AuthFailure {
   readonly type: "rejected";
   readonly reason: AuthFailureReason;
-  /** For the log only. */
+  /** Details of the failure, only for the log. */
   readonly detail: string;
-  /** Set only if the name is verified or configured: a client must not choose it. */
+  /** The token's subject, only if it's verified or configured, so that a client can't choose it. */
   readonly subject: string | null;
 }
 

@@ -8,19 +8,19 @@ function parse(text: string, encoding: BufferEncoding = "latin1"): readonly stri
   );
 }
 
-test("a file has one secret, or the new and the old one", () => {
+test("a peer secret file has either one secret, or the new and the old one", () => {
   const [one, two] = ["a".repeat(32), "b".repeat(64)];
   assert.deepEqual(parse(one), [one]);
   assert.deepEqual(parse(`${two}\n${one}`), [two, one]);
   assert.deepEqual(parse(`${two}\r\n\r\n${one}\r\n`), [two, one]);
 });
 
-test("random bytes are one secret, though a line break is among them", () => {
+test("a file of random bytes is one secret, even if it contains a line break", () => {
   const bytes = `${"\x00\xff".repeat(32)}\n${"\x01\xfe".repeat(32)}`;
   assert.deepEqual(parse(bytes), [bytes]);
 });
 
-test("a file with a short secret, too many or none is rejected without quoting it", () => {
+test("a file with a short secret, too many secrets or none is rejected without being quoted", () => {
   const long = "s".repeat(32);
   const short = /^\/secrets\/peer: a peer secret has 4 bytes, it needs at least 32$/;
   assert.throws(() => parse(`${long}\nshor`), { message: short });

@@ -1,20 +1,19 @@
 /**
- * The secrets by which the nodes of a cluster know each other. During a rotation the file has two,
- * one per line: a node proves itself with the first and accepts both, so nodes can load the file in
- * any order.
+ * The secrets with which the nodes of a cluster authenticate each other. During a rotation the file
+ * has two, one per line: a node uses the first and accepts both, so nodes can reload in any order.
  */
 import { createHash } from "node:crypto";
 import { readSecretFile } from "./auth-files.ts";
 import { AuthConfigurationError } from "./failures.ts";
 import type { WatchedSource } from "./watched-files.ts";
 
-/** The new one and the one before it. */
+/** Maximum number of peer secrets: the new one and the previous one. */
 export const PEER_SECRETS_MAX = 2;
 
-/** A shorter one could be guessed from a recorded handshake. */
+/** Minimum size of a peer secret. A shorter one could be guessed from a recorded handshake. */
 const SECRET_BYTES_MIN = 32;
 
-/** Random bytes are one secret, whatever line breaks they hold. */
+/** Reports whether a file is text. Binary data is one secret, even if it has line breaks. */
 function isText(bytes: Buffer): boolean {
   return /^[\x20-\x7e\r\n]*$/.test(bytes.toString("latin1"));
 }
@@ -27,7 +26,7 @@ function linesOf(bytes: Buffer): readonly Buffer[] {
     .map((line) => Buffer.from(line, "latin1"));
 }
 
-/** @throws AuthConfigurationError naming the file, never what is in it */
+/** Parses peer secrets. @throws AuthConfigurationError naming the file, but not its contents */
 export function parsePeerSecrets(bytes: Buffer, path: string): readonly Uint8Array[] {
   const secrets = isText(bytes) ? linesOf(bytes) : [bytes];
   if (secrets.length === 0 || secrets.length > PEER_SECRETS_MAX) {
@@ -43,7 +42,7 @@ export function parsePeerSecrets(bytes: Buffer, path: string): readonly Uint8Arr
   );
 }
 
-/** @param path undefined: there are no peers */
+/** Returns the reloadable source of peer secrets. @param path undefined without peers */
 export function peerSecretsSource(path: string | undefined): WatchedSource<readonly Uint8Array[]> {
   return {
     name: "peerSecrets",

@@ -11,7 +11,7 @@ import {
 } from "../../testing/auth/auth.ts";
 import { loadWatched, type WatchedFiles, type WatchedSource } from "./watched-files.ts";
 
-/** Long, so that only `poll` reads the files. */
+/** A long polling interval, so that only explicit calls of `poll` read the files. */
 const INTERVAL_MS = 3_600_000;
 
 function numberIn(file: string): WatchedSource<number> {
@@ -40,7 +40,7 @@ async function watchNumber(
   return { watch, changes, log };
 }
 
-test("new content is used, and reported once", async () => {
+test("a watched file's new content is used, and reported once", async () => {
   using directory = makeDirectory();
   const file = directory.write("n", "1");
   const { watch, changes } = await watchNumber(file);
@@ -54,7 +54,7 @@ test("new content is used, and reported once", async () => {
   watch.close();
 });
 
-test("bad content keeps the old value, is counted and logged once until it changes", async () => {
+test("invalid content keeps the old value, and is counted and logged once per change", async () => {
   using directory = makeDirectory();
   const file = directory.write("n", "1");
   const { watch, changes, log } = await watchNumber(file);
@@ -75,7 +75,7 @@ test("bad content keeps the old value, is counted and logged once until it chang
   watch.close();
 });
 
-test("a file put back to what is in use is no longer stale", async () => {
+test("a file that is reverted to the content in use is no longer reported as stale", async () => {
   using directory = makeDirectory();
   const file = directory.write("n", "1");
   const { watch, changes } = await watchNumber(file);
@@ -88,7 +88,7 @@ test("a file put back to what is in use is no longer stale", async () => {
   watch.close();
 });
 
-test("the symlink swap of a Kubernetes volume is seen", async () => {
+test("the symlink swap of a Kubernetes volume is detected", async () => {
   using directory = makeDirectory();
   const at = (name: string): string => join(directory.path, name);
   const publish = (version: string, content: string): void => {
@@ -127,7 +127,7 @@ test("content that is still being written is left for the next poll", async () =
   watch.close();
 });
 
-test("polls that are asked for together are one", async () => {
+test("concurrent calls of poll share one read of the files", async () => {
   using directory = makeDirectory();
   const file = directory.write("n", "1");
   const { watch, changes } = await watchNumber(file);
@@ -137,7 +137,7 @@ test("polls that are asked for together are one", async () => {
   watch.close();
 });
 
-test("a first load that fails is thrown: nothing is watched", async () => {
+test("a failed first load throws, and starts no watch", async () => {
   using directory = makeDirectory();
   const file = directory.write("n", "none");
   await assert.rejects(watchNumber(file), /holds no number/);
@@ -150,7 +150,7 @@ test("the files are polled at every interval", async () => {
   const watch = await loadWatched(numberIn(file), options);
   const changed = new Promise<void>((resolve) => watch.start(resolve));
   writeFileSync(file, "2");
-  // The timer must not keep a process alive, so the test does.
+  // The polling timer doesn't keep the process alive, so the test needs its own timer.
   const alive = setInterval(() => {}, 1000);
   await changed.finally(() => {
     clearInterval(alive);

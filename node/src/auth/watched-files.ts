@@ -1,24 +1,24 @@
 /**
- * Keeps a value that is made from files up to date by polling. Polling content, not inotify on
- * paths, survives what Kubernetes does to a mounted volume (a symlink to a new directory is
- * swapped) and works on every file system. A bad new content never replaces a good old one.
+ * Keeps a value that is built from files up to date by polling their content. Unlike inotify,
+ * polling survives the symlink swap with which Kubernetes updates a mounted volume, and works on
+ * every file system. Invalid new content never replaces a valid old value.
  */
 import { setTimeout as wait } from "node:timers/promises";
 import type { AuthLog } from "./failures.ts";
 
-/** What a source has now: a digest that changes with its content, and how to make the value. */
+/** A source's current content: a digest of it, and a function that builds the value. */
 export interface SourceReading<T> {
   readonly digest: string;
-  /** Not called while the digest stays the same. @throws on bad content */
+  /** Builds the value. Called only when the digest has changed. @throws on invalid content */
   readonly make: () => T;
 }
 
 export interface WatchedSource<T> {
-  /** For log and metrics: "keys", "policies". */
+  /** The source's name in logs and metrics, such as "keys" or "policies". */
   readonly name: string;
-  /** @throws when the files cannot be read, or others could change them. */
+  /** Reads the files. @throws if they can't be read, or other users could change them */
   readonly read: () => Promise<SourceReading<T>>;
-  /** In use until there is good content. Left out: the first load throws on bad content. */
+  /** The value to use until the content is valid. Without it, an invalid first load throws. */
   readonly absent?: T;
 }
 
@@ -26,8 +26,8 @@ export interface WatchOptions {
   /** How often the files are checked. */
   readonly intervalMs: number;
   /**
-   * New content is taken once it reads the same after so long: a file that is being written in
-   * place may be cut off in the middle of a prefix, and then grant more than it will.
+   * How long new content must stay unchanged before it's used. A half-written policy file may end
+   * in the middle of a key prefix, and so grant more than intended.
    */
   readonly settleMs: number;
   readonly log: AuthLog;
@@ -36,13 +36,13 @@ export interface WatchOptions {
 export interface WatchCounters {
   readonly reloads: number;
   readonly failures: number;
-  /** The files now hold something that was rejected; the value in use is an older one. */
+  /** Whether the files' current content was rejected, so that an older value is in use. */
   readonly stale: boolean;
 }
 
 export interface WatchedFiles<T> {
   current(): T;
-  /** Watches from now on and calls `onChange` after each change, until `close`. For any number. */
+  /** Calls `onChange` after each change until `close`. Several listeners may be added. */
   start(onChange: () => void): void;
   /** Checks the files now. Never rejects: a failure is logged and counted. */
   poll(): Promise<void>;
@@ -55,11 +55,11 @@ interface WatchState<T> {
   digest: string;
   reloads: number;
   failures: number;
-  /** The failure that was logged last, so that a lasting one is not logged at each poll. */
+  /** The last logged failure, so that a persistent one isn't logged at each poll. */
   problem: string | null;
 }
 
-/** The next content, or null: it is the one in use, or is still being written. */
+/** Returns the new content, or null if it's unchanged or still being written. */
 async function readSettled<T>(
   source: WatchedSource<T>,
   digestInUse: string,
@@ -139,7 +139,7 @@ export async function loadWatched<T>(
     underway = null;
     if (changed) for (const notify of listeners) notify();
   }
-  // Polls never overlap: one that is asked for meanwhile is the one under way.
+  // Polls never overlap: a call during a poll returns the running poll.
   function poll(): Promise<void> {
     underway ??= reload();
     return underway;

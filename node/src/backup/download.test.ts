@@ -7,10 +7,10 @@ const FILE = Buffer.alloc(300_000, "0123456789");
 const OPTIONS: DownloadOptions = { authorization: null, bytesMax: FILE.length, firstPauseMs: 1 };
 
 async function withServer(
-  response: RequestListener,
+  listener: RequestListener,
   body: (address: string) => Promise<void>,
 ): Promise<void> {
-  const server = createServer(response);
+  const server = createServer(listener);
   await new Promise<void>((listening) => server.listen(0, "127.0.0.1", listening));
   const address = server.address();
   assert.ok(typeof address === "object" && address !== null);
@@ -31,14 +31,14 @@ async function read(address: string, options: Partial<DownloadOptions> = {}): Pr
 test("an interrupted download continues where it stopped, with and without ranges", async () => {
   for (const knowsRanges of [true, false]) {
     const ranges: (string | undefined)[] = [];
-    const response: RequestListener = ({ headers }, response) => {
+    const listener: RequestListener = ({ headers }, response) => {
       ranges.push(headers.range);
       const start = knowsRanges ? Number(/\d+/.exec(headers.range ?? "0")) : 0;
       response.writeHead(start === 0 ? 200 : 206, { "content-length": FILE.length - start });
       if (ranges.length > 2) response.end(FILE.subarray(start));
       else response.write(FILE.subarray(start, 100_000 * ranges.length), () => response.destroy());
     };
-    await withServer(response, async (address) => {
+    await withServer(listener, async (address) => {
       assert.ok((await read(address)).equals(FILE));
       assert.equal(ranges.length, 3);
       assert.match(String(ranges[2]), /^bytes=[1-9]\d+-$/);
@@ -46,13 +46,13 @@ test("an interrupted download continues where it stopped, with and without range
   }
 });
 
-test("the header goes along; a rejection is final and shows no signature", async () => {
+test("a download sends its auth header; a 403 is final and hides the URL's signature", async () => {
   const seen: (string | undefined)[] = [];
-  const response: RequestListener = ({ headers }, response) => {
+  const listener: RequestListener = ({ headers }, response) => {
     seen.push(headers.authorization);
     response.writeHead(403).end("no");
   };
-  await withServer(response, async (address) => {
+  await withServer(listener, async (address) => {
     await assert.rejects(read(address, { authorization: "Bearer abc" }), (error) => {
       assert.ok(error instanceof DownloadError);
       assert.match(error.message, /a\.kvsnap returned status 403$/);
@@ -62,25 +62,25 @@ test("the header goes along; a rejection is final and shows no signature", async
   assert.deepEqual(seen, ["Bearer abc"]);
 });
 
-test("a file that doesn't fit is rejected, whether its length is known or not", async () => {
+test("a download that is too large is rejected, whether its length is known or not", async () => {
   for (const headers of [{ "content-length": FILE.length }, {}]) {
-    const response: RequestListener = (_, response) => {
+    const listener: RequestListener = (_, response) => {
       response.writeHead(200, headers).end(FILE);
     };
-    await withServer(response, async (address) => {
+    await withServer(listener, async (address) => {
       const rejected = read(address, { bytesMax: FILE.length - 1 });
       await assert.rejects(rejected, /is larger than the 299999 bytes available on the volume/);
     });
   }
 });
 
-test("a server that keeps failing is asked a limited number of times", async () => {
+test("a download from a failing server is retried a limited number of times", async () => {
   let requests = 0;
-  const response: RequestListener = (_, response) => {
+  const listener: RequestListener = (_, response) => {
     requests += 1;
     response.writeHead(503).end();
   };
-  await withServer(response, async (address) => {
+  await withServer(listener, async (address) => {
     await assert.rejects(read(address), /can't be downloaded: .* returned status 503/);
   });
   assert.equal(requests, 6);

@@ -1,11 +1,11 @@
 /**
- * Reads a backup from a web server as a stream. An interrupted download continues where it stopped;
- * if the file has changed meanwhile, the backup's checksum is wrong. Silence ends an attempt after
- * five minutes, which is the default of `fetch`.
+ * Streams a backup from a web server. An interrupted download resumes where it stopped; if the file
+ * has changed meanwhile, the backup's checksum fails. An attempt times out after five minutes
+ * without data, which is the default of `fetch`.
  */
 import { setTimeout as pause } from "node:timers/promises";
 
-/** Failed attempts in a row that bring no new byte. */
+/** Maximum number of consecutive failed attempts that receive no new bytes. */
 const ATTEMPTS_MAX = 6;
 const FIRST_PAUSE_MS = 1_000;
 
@@ -16,7 +16,7 @@ export interface DownloadOptions {
   readonly firstPauseMs?: number;
 }
 
-/** The download can't succeed, or has been tried often enough. */
+/** Thrown if the download can't succeed, or has run out of attempts. */
 export class DownloadError extends Error {
   override readonly name = "DownloadError";
 }
@@ -25,7 +25,7 @@ export function isWebAddress(source: string): boolean {
   return /^https?:\/\//.test(source);
 }
 
-/** @throws DownloadError */
+/** Yields the bytes at a URL, and resumes after interruptions. @throws DownloadError */
 export async function* download(
   address: string,
   options: DownloadOptions,
@@ -73,7 +73,7 @@ async function* readFrom(
     const isPassing = status === 408 || status === 429 || status >= 500;
     throw isPassing ? new Error(message) : new DownloadError(message);
   }
-  // A server that doesn't know ranges starts over.
+  // A server without range support sends the file from the start, so skip what we have.
   let skipped = status === 206 ? 0 : offset;
   if (Number(response.headers.get("content-length") ?? 0) - skipped > bytesMax - offset) {
     await body.cancel();
@@ -92,12 +92,12 @@ function tooLarge(address: string, bytesMax: number): DownloadError {
   );
 }
 
-/** A query may hold a signature. */
+/** Removes the query from a URL, because it may contain a signature. */
 function withoutQuery(address: string): string {
   return address.replace(/[?#].*$/, "");
 }
 
-/** `fetch` reports the reason only in the cause. */
+/** Describes an error with its `cause`, which is where `fetch` puts the reason. */
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause instanceof Error ? describe(error.cause) : error.message;

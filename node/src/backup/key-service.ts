@@ -5,7 +5,7 @@ import { CryptoError, type KeyRing } from "../crypto/index.ts";
 export const KEY_SERVICE_WAIT_MS = 120_000;
 const KEY_SERVICE_RETRY_MS = 1_000;
 
-/** In a pod, the key service starts at the same time as this tool. */
+/** Waits for the key service, which in a pod starts at the same time as this tool. */
 export async function awaitKeyService(
   open: () => Promise<KeyRing>,
   waitMs: number,

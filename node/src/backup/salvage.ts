@@ -30,7 +30,7 @@ interface Salvage {
   readonly found: Salvaged | { readonly members: Readonly<Record<number, Salvaged>> };
 }
 
-/** @throws Error unless the survivors are one member of each shard of one store */
+/** Encodes the survivors' data. @throws Error unless there is one for each shard of one store */
 function encode(survivors: readonly Survivor[]): Salvage {
   const [only, ...others] = survivors;
   const salvage = {
@@ -66,7 +66,7 @@ function encode(survivors: readonly Survivor[]): Salvage {
   return { bytes, found: { members } };
 }
 
-/** The cluster ID of a shard that the survivors know of, and that none of them belongs to. */
+/** Returns the cluster ID of a shard that is in the shard map but has no survivor. */
 function missingShard(survivors: readonly Survivor[]): string | undefined {
   const maps = survivors.flatMap(
     ({ sharding }) => (isSharded(sharding) ? sharding?.map : []) ?? [],
@@ -81,7 +81,7 @@ export interface SalvageRequest {
   readonly archive: RecoveryArchive;
 }
 
-/** Each export stays open until `use` returns. */
+/** Exports each shard's state, and keeps the exports open until `use` returns. */
 function exportAll<T>(
   { members, archive, scratch }: SalvageRequest & { readonly scratch: string },
   use: (survivors: readonly Survivor[]) => Promise<T>,
@@ -103,7 +103,7 @@ function exportAll<T>(
 }
 
 /**
- * Needs disk space for a copy of each member's state and for the file.
+ * Writes the backup. Needs disk space for a copy of each member's state and for the file.
  * @param check reads the finished file before it is renamed; its result is part of the result
  * @throws as `NewestData.salvage`; an existing `file` is then unchanged
  */

@@ -2,7 +2,7 @@
 import type { Config } from "../config/index.ts";
 import type { ShardChoice } from "../storage/index.ts";
 
-/** An old time, as in a saved command, would repeat an earlier store's IDs and revisions. */
+/** The allowed age of `--restore-time`. An old time would reuse earlier IDs and revisions. */
 const AGE_MS = { min: -300_000, max: 86_400_000 };
 
 export interface ShardFlags {
@@ -10,7 +10,7 @@ export interface ShardFlags {
   readonly time: string | null;
 }
 
-/** @returns null for an unsharded restore, or a message if the flags are wrong */
+/** Parses the shard flags. @returns null if unsharded, or an error message if they're wrong */
 export function readShardChoice(
   { shards, time }: ShardFlags,
   config: Config,
@@ -27,7 +27,7 @@ export function readShardChoice(
   return typeof firstMembers === "string" ? firstMembers : { shard, firstMembers, timeMs };
 }
 
-/** Parses `--shards`. @returns a message if it's wrong */
+/** Parses `--shards`. @returns an error message if the value is invalid */
 export function readFirstMembers(
   shards: string,
   { name, advertise, sharding: { shard } }: Config,

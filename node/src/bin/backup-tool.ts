@@ -52,7 +52,7 @@ import { codeOf } from "../shards/index.ts";
 
 const exitCodes = { failed: 1, usage: 2 } as const;
 const CHANGES = { default: 100, max: 100_000 };
-/** Time between two reports: for a progress bar, and for a log. */
+/** Time between two progress reports: `json` for a progress bar, and `text` for a log. */
 const PROGRESS_MS = { json: 200, text: 10_000 };
 const OUTAGE_MS_MAX = 120_000;
 const ending = new AbortController();
@@ -75,30 +75,30 @@ const options = {
   scratch: text,
   progress: flag,
   "result-file": text,
-  // check
+  // Flags of the `check` command.
   "allow-full": flag,
-  // keygen
+  // Flags of the `keygen` command.
   "post-quantum": flag,
-  // plan
+  // Flags of the `plan` command.
   "allow-empty": flag,
   owner: text,
   promote: text,
   standby: text,
-  // restore
+  // Flags of the `restore` command.
   plan: text,
   shards: text,
   "if-blank": flag,
   follow: flag,
   "plan-file": text,
   "status-file": text,
-  // changes, dump and export
+  // Flags of the `changes`, `dump` and `export` commands.
   from: text,
   prefix: text,
   "prefix-base64": text,
   deletes: flag,
   limit: text,
   file: text,
-  // prune
+  // Flags of the `prune` command.
   "dry-run": flag,
   force: flag,
 } as const;
@@ -127,7 +127,7 @@ function readTarget(given: string): RestoreTarget {
   return target;
 }
 
-/** Chooses the timeline that the flags ask for, and waits until it has a recent time. */
+/** Selects the timeline that the flags name, and waits until it covers the target time. */
 async function reach(opened: Reader, flags: Flags): Promise<Reader> {
   const own = flags["own-timeline"] ?? flags["optional-own-timeline"];
   const isOptional = flags["own-timeline"] === undefined;
@@ -158,7 +158,7 @@ function createScratch(parent: string): string {
 
 function keyAccess(flags: Flags, socket: string) {
   const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
-  // One deadline for all keys.
+  // All keys share one deadline for waiting on the key service.
   const deadlineMs = performance.now() + (flags["wait-for-key-service"] ? KEY_SERVICE_WAIT_MS : 0);
   const open = (read: () => KeyRing): Promise<KeyRing> =>
     awaitKeyService(() => wrapped.whenOpened(read), deadlineMs - performance.now());
@@ -201,7 +201,7 @@ function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryK
       return scratch;
     },
     onProgress: (progress) => {
-      // A standby that imports a full backup has given up its state.
+      // A standby isn't ready while it imports a full backup, since its old state is gone.
       if (progress.unit === "bytes") notReady();
       report(progress);
     },
@@ -224,7 +224,7 @@ async function restore(url: string, flags: Flags, argv: readonly string[]): Prom
     unwrapRing,
     loadRing: () => load(flags["key-ring"] ?? config.keyRingFile),
   });
-  // Downloads count towards the growth of the heap, and V8 would collect it after every few.
+  // Downloads count as heap growth, so by default V8 would run a GC after every few.
   setFlagsFromString("--heap-growing-percent=100");
   const result = await restoreArchive(await reach(reader, flags), {
     config,
@@ -315,7 +315,7 @@ async function run(
   subject: string,
   { flags, settings }: ReturnType<typeof readFlags>,
 ): Promise<unknown> {
-  // To ignore one of these would do more than the user has asked for.
+  // Reject these flags. Ignoring one would do more than the user has asked for.
   if (flags["dry-run"] && name !== "prune") throw new UsageError(`${name} has no --dry-run`);
   if ((flags.to ?? "latest") !== "latest" && (name === "prune" || flags.promote !== undefined))
     throw new UsageError("--to can't be combined with prune or --promote");
@@ -330,12 +330,12 @@ async function run(
   const loadRing = async () =>
     flags["key-ring"] === undefined ? null : await load(flags["key-ring"]);
   const reader = openReader(subject, flags, { unwrapRing, loadRing });
-  // A list of changes needn't reach its target: it says where the archive ends.
+  // `changes` doesn't wait for its target time, because it reports where the archive ends.
   const waiting = name === "changes" ? { ...flags, "no-wait": true } : flags;
   return await command(await reach(reader, waiting), flags, subject);
 }
 
-// An exit removes the scratch space. And as PID 1, the process would ignore these signals.
+// Exit on these signals, which PID 1 would ignore, so that the scratch space is removed.
 for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
   process.on(signal, () => process.exit(128 + constants.signals[signal]));
 

@@ -27,17 +27,17 @@ import { collectNearLimit } from "./memory-pressure.ts";
 /** Exit codes, as documented in docs/operations/local-cluster.md. */
 const exitCodes = {
   stopped: 0,
-  /** A failed read, write or sync, or a bug: restart and check the log. */
+  /** A read, write or sync failed, or there is a bug. Restart the node and check the log. */
   crashed: 1,
   /** The configuration or a secret is rejected. */
   configuration: 2,
-  /** The data directory is in use, foreign, of another node, or of an older format. */
+  /** The data directory is in use, isn't this node's, or has an older format. */
   dataDir: 3,
-  /** A port cannot be listened on. */
+  /** The node can't listen on one of its ports. */
   listen: 4,
 } as const;
 
-/** The limit of the container, which can be above what the machine has when there is none. */
+/** Returns the container's memory limit, capped at the machine's memory. */
 function availableMemoryBytes(): number {
   const limit = process.constrainedMemory();
   return limit > 0 ? Math.min(limit, totalmem()) : totalmem();
@@ -124,14 +124,13 @@ function endWhileStarting(): void {
   process.exit(exitCodes.stopped);
 }
 
-/** With less, a node needs its memory more than it needs the speed. */
+/** Below this memory limit, saving memory matters more than fewer garbage collections. */
 const HEAP_GROWTH_MEMORY_BYTES_MIN = 2 ** 30;
 
 /**
- * V8 lets a heap grow by how fast it fills. Ours hardly does, and gets so little headroom that
- * Buffers start several full collections a second (nodejs/node#61967). The heap's limit holds as
- * before. Call it after the start: a thread that starts with other flags compiles Node's own code
- * again.
+ * Tunes the garbage collector. V8 sizes a heap by how fast it fills. Ours fills slowly, so Buffers
+ * would trigger several full collections a second (nodejs/node#61967). The heap limit is unchanged.
+ * Call this after startup: a thread that starts with changed flags recompiles Node's own code.
  */
 function tuneCollector(config: Config): void {
   const memoryBytes = config.memoryBytes || availableMemoryBytes();
@@ -154,6 +153,6 @@ if (process.argv.some((word) => word.startsWith(`--${TUNING_FLAG}`))) {
 void start(config, log, stdout).then((running) => {
   stopAtSignal(running, log);
   tuneCollector(config);
-  // Code that runs once for each batch would stay unoptimized for thousands of writes.
+  // Optimize sooner, or per-batch code would stay unoptimized for thousands of writes.
   setFlagsFromString("--invocation-count-for-maglev=100");
 });

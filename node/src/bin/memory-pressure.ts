@@ -5,11 +5,11 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** A busy node checks once in each time slice of its scheduler. */
+/** How often memory is checked: about once per scheduler time slice on a busy node. */
 const CHECK_MS = 10;
 /** The node is near its limit if less than this is free. Mapped files count as used. */
 const FREE_BYTES_MIN = 24 * 2 ** 20;
-/** The growth since the last collection that is worth another one. */
+/** Minimum memory growth since the last garbage collection before another one is forced. */
 const GROWTH_BYTES_MIN = 12 * 2 ** 20;
 
 function allocatedBytes(): number {
@@ -17,10 +17,10 @@ function allocatedBytes(): number {
   return heapBytes + bufferBytes;
 }
 
-/** Runs until the process ends. */
+/** Forces garbage collections near the memory limit, until the process ends. */
 export function collectNearLimit(memoryBytes: number): void {
   setFlagsFromString("--expose-gc");
-  // Otherwise another thread frees the Buffers, which is too late if the pod is short of CPU.
+  // Free Buffers synchronously. A background thread is too late if the pod is short of CPU.
   setFlagsFromString("--no-concurrent-array-buffer-sweeping");
   const collect: () => void = runInNewContext("gc");
   let lowestBytes = allocatedBytes();

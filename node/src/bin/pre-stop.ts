@@ -15,11 +15,11 @@ import { listenAddress } from "../server/listen-address.ts";
 
 /** Time limit for the whole hook. */
 const TOTAL_MS_MAX = 12_000;
-/** For the response of the node. A hand-over takes a few round trips between the nodes. */
+/** Time limit for the drain request. A leadership transfer takes a few round trips. */
 const DRAIN_MS_MAX = 5000;
 /**
- * Until every Kubernetes node has stopped sending new connections here. The node serves meanwhile;
- * after SIGTERM it would reject them.
+ * How long to wait until no Kubernetes node sends new connections to this pod. The node keeps
+ * serving meanwhile, but would reject them after SIGTERM.
  */
 const NOTICE_MS = 5000;
 
@@ -44,8 +44,8 @@ async function drain(config: Config): Promise<void> {
     method: "POST",
     headers: { authorization: `Bearer ${token}` },
     signal: AbortSignal.timeout(DRAIN_MS_MAX),
-    // The connection doesn't leave the machine, and a node whose certificate has expired or names
-    // another host must hand over, too.
+    // Skip verification: the connection is local, and a node must be drained even if its
+    // certificate has expired or names another host.
     rejectUnauthorized: false,
   };
   const request = url.startsWith("https:") ? requestSecurely : requestPlainly;
@@ -57,7 +57,7 @@ async function drain(config: Config): Promise<void> {
   print(`POST ${url}: ${response.statusCode} after ${afterMs} ms: ${said}`);
 }
 
-/** A time limit is only in the cause. */
+/** Describes an error with its `cause`, which is the only place that mentions a timeout. */
 function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const cause = error.cause instanceof Error ? `: ${error.cause.message}` : "";
@@ -79,7 +79,7 @@ async function main(): Promise<void> {
     await pause(NOTICE_MS);
   } catch (error) {
     print(`couldn't drain the node: ${describe(error)}`);
-    // Load balancers begin to leave a pod alone when its end begins, also if its node doesn't know.
+    // Wait even if the drain failed: load balancers drop a pod once its termination begins.
     await pause(NOTICE_MS - performance.now());
   }
 }

@@ -68,21 +68,21 @@ class UsageError extends Error {}
 
 interface CheckedBackup extends BackupSummary {
   readonly bytes: number;
-  /** Ids of the encryption keys that its values need. */
+  /** The IDs of the encryption keys that the backup's values need. */
   readonly encryptionKeys: readonly string[];
-  /** Only if a key ring was given. */
+  /** The number of decrypted values. Set only if a key ring was given. */
   readonly decryptedValues?: number;
 }
 
 const STANDARD_INPUT = "-";
 
-/** @param socket of the key service; empty: there is none */
+/** Loads a key ring. @param socket the key service's socket, or "" if there is none */
 function openRing(socket: string, load: (wrapped: WrappedKeys) => KeyRing): Promise<KeyRing> {
   const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
   return wrapped.whenOpened(() => load(wrapped));
 }
 
-/** Reads the whole file. @param cipher when given, it must open every value */
+/** Verifies a whole backup file. @param cipher if given, it must decrypt every value */
 async function check(file: string, cipher: ValueCipher | null): Promise<CheckedBackup> {
   let bytes = 0;
   async function* counted(): AsyncGenerator<Uint8Array, void> {
@@ -121,14 +121,14 @@ function readText(path: string): string {
   return readFileSync(path, "utf8");
 }
 
-/** @throws Error when the file system of the data directory is too small for the backup */
+/** Opens a backup. @throws Error if it won't fit on the data directory's file system */
 async function openBackup(
   source: string,
   { dataDir, storage }: Config,
   { authorizationFile, shards }: { authorizationFile: string | null; shards: number },
 ): Promise<AsyncIterable<Uint8Array>> {
   const { bavail, bsize } = await statfs(dataDir);
-  // A shard stores only its own part of the file.
+  // Allow more for a sharded backup, because a shard stores only its own part of the file.
   const bytesMax = shards * Math.max(0, bavail * bsize - storage.freeBytesMin);
   if (isWebAddress(source)) {
     const authorization = authorizationFile === null ? null : readText(authorizationFile).trim();
@@ -169,7 +169,7 @@ function readRestoreFlags(flags: readonly string[]): RestoreFlags {
   };
 }
 
-/** @throws StorageError NO_DATA if the directory is blank, and as `StoppedMember.open` */
+/** Opens a stopped member. @throws StorageError NO_DATA if blank, and as `StoppedMember.open` */
 async function withMember<T>(
   directory: string,
   use: (member: StoppedMember) => Promise<T>,
@@ -207,7 +207,7 @@ function report(result: object, resultFile: string | null): object {
 
 interface ArchiveFlags {
   readonly rest: readonly string[];
-  /** @param node the settings and the key ring of a restore */
+  /** Opens the archive. @param node the node's settings and key ring, during a restore */
   open(node?: { readonly config: Config; readonly ring: KeyRing }): Promise<RecoveryArchive>;
 }
 
@@ -290,7 +290,7 @@ async function restore(words: readonly string[]): Promise<object> {
       from,
       revisionAfter: revisionAfter(bump, choice?.timeMs ?? Date.now()),
       onValue: (key, sealed) => cipher.open(key, sealed),
-      // Before the member exists, so that it can never start with another key ring.
+      // Record the ring before the member exists, so that it can't start with another.
       beforeCommit: () => KeyUse.record(join(directory.path, KEY_USE_FILE), ring),
     });
   try {
@@ -317,7 +317,7 @@ async function restore(words: readonly string[]): Promise<object> {
 }
 
 /**
- * `--name value` or `--name=value`, and the other flags.
+ * Extracts `--name value` or `--name=value`, and returns it with the remaining flags.
  * @throws UsageError when the value is missing or empty
  */
 function takeFlag(

@@ -6,7 +6,7 @@
 const decoder = new TextDecoder("utf-8", { fatal: true });
 const TWO_POW_32 = 0x1_0000_0000;
 
-/** The bytes are not what the format says. Never thrown for anything else. */
+/** Thrown if, and only if, the input bytes don't match the expected format. */
 export class DecodeError extends Error {
   override readonly name: string = "DecodeError";
 }
@@ -18,7 +18,7 @@ export class DecodeError extends Error {
 export class NewerVersionError extends DecodeError {
   override readonly name = "NewerVersionError";
 
-  /** @param what for example `feature version`. */
+  /** @param what the kind of version that is too new, such as `feature version` */
   constructor(what: string, needed: number, supported: number) {
     super(`needs ${what} ${needed}, this version supports ${supported}: upgrade this node`);
   }
@@ -39,7 +39,7 @@ export class ByteReader {
     return this.#at;
   }
 
-  /** Bytes not read yet. */
+  /** The number of bytes that haven't been read yet. */
   get remaining(): number {
     return this.#bytes.length - this.#at;
   }
@@ -56,7 +56,7 @@ export class ByteReader {
     return this.#view.getUint32(this.#take(4));
   }
 
-  /** @throws DecodeError when the number is above 2^53 - 1. */
+  /** Reads an unsigned 64-bit integer. @throws DecodeError if it's above 2^53 - 1 */
   u64(): number {
     const at = this.#take(8);
     const value = this.#view.getUint32(at) * TWO_POW_32 + this.#view.getUint32(at + 4);
@@ -64,23 +64,23 @@ export class ByteReader {
     return value;
   }
 
-  /** All 64 bits. */
+  /** Reads an unsigned 64-bit integer as a bigint. */
   big64(): bigint {
     return this.#view.getBigUint64(this.#take(8));
   }
 
-  /** `count` bytes as a view on the input. */
+  /** Reads `count` bytes, and returns a view of the input. */
   raw(count: number): Uint8Array {
     const at = this.#take(count);
     return this.#bytes.subarray(at, at + count);
   }
 
-  /** Bytes after their u32 length, as a view on the input. */
+  /** Reads a u32 length and that many bytes, and returns a view of the input. */
   bytes(): Uint8Array {
     return this.raw(this.u32());
   }
 
-  /** UTF-8 after its u32 length. @throws DecodeError when it is not UTF-8. */
+  /** Reads a u32 length and that much UTF-8. @throws DecodeError if it isn't valid UTF-8 */
   text(): string {
     const bytes = this.bytes();
     try {
@@ -90,7 +90,7 @@ export class ByteReader {
     }
   }
 
-  /** A format ends where its last field ends. @throws DecodeError when bytes are left. */
+  /** Checks that the whole input was read. @throws DecodeError if bytes are left */
   end(): void {
     if (this.remaining > 0) {
       throw new DecodeError(`${this.remaining} bytes left after the end at byte ${this.#at}`);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ByteReader } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 
-test("every field survives the growth of the buffer under it", () => {
+test("every written field is preserved when the writer's buffer grows", () => {
   for (let capacity = 0; capacity < 40; capacity += 1) {
     const bytes = new ByteWriter(capacity)
       .u8(1)
@@ -26,11 +26,11 @@ test("every field survives the growth of the buffer under it", () => {
   }
 });
 
-test("pooled writers share memory and never touch each other's part", () => {
+test("pooled writers share a buffer without overwriting each other's bytes", () => {
   const first = new ByteWriter(8, "pooled").u32(1);
   const second = new ByteWriter(8, "pooled").u32(2).u32(3);
   first.u32(4);
-  // Outgrows its part, which ends where the second one's begins.
+  // The first writer outgrows its part of the buffer, which borders the second's.
   first.u32(5);
   const third = new ByteWriter(4, "pooled").u32(6);
   const results = [first, second, third].map((writer) => [...writer.finish()]);
@@ -42,7 +42,7 @@ test("pooled writers share memory and never touch each other's part", () => {
   assert.equal(second.finish().buffer, third.finish().buffer);
 });
 
-test("what is pooled stays as it was while many others are made", () => {
+test("a pooled result stays unchanged while many more are written", () => {
   const kept = Array.from({ length: 500 }, (_, n) => new ByteWriter(300, "pooled").u32(n).finish());
   assert.deepEqual(
     kept.map((bytes) => new ByteReader(bytes).u32()),
@@ -50,12 +50,12 @@ test("what is pooled stays as it was while many others are made", () => {
   );
 });
 
-test("a large writer has memory of its own, pooled or not", () => {
+test("a large writer gets its own buffer, even if it's pooled", () => {
   const bytes = new ByteWriter(100_000, "pooled").raw(new Uint8Array(100_000)).finish();
   assert.equal(bytes.buffer.byteLength, bytes.length);
 });
 
-test("a number that does not fit its field is rejected, never cut off", () => {
+test("a number that doesn't fit its field is rejected, never truncated", () => {
   const writer = new ByteWriter();
   for (const value of [-1, 0.5, Number.NaN]) {
     for (const field of ["u8", "u16", "u32", "u64"] as const) {

@@ -1,31 +1,30 @@
 /**
- * Writes big-endian binary into one growing buffer. Used by every format of this project, on disk
- * and on the wire; it never hands out its buffer before `finish`, so nothing can change behind a
- * caller's back.
+ * Writes big-endian binary data into one growing buffer. All of the project's disk and wire formats
+ * use it. The buffer isn't exposed before `finish`, so bytes that a caller holds never change.
  */
 
 const encoder = new TextEncoder();
-/** Copying such a text is cheaper than a call of the encoder, which allocates a buffer. */
+/** Matches short ASCII text, which is cheaper to copy than to pass to the UTF-8 encoder. */
 const SHORT_ASCII = /^[ -~]{0,64}$/;
 const TWO_POW_32 = 0x1_0000_0000;
 
 const SLAB_BYTES = 65_536;
-/** Above it memory of its own is cheap beside what is written. */
+/** Maximum size of a pooled writer. Above it, an allocation is cheap compared to the writing. */
 const POOLED_BYTES_MAX = SLAB_BYTES / 16;
 
 /**
- * DataView keeps the low bits of a number that is too large. A counter that outgrew its field would
- * silently start again, so that is a crash.
+ * Returns the error for a number that doesn't fit its field. DataView would keep only the low bits,
+ * so an overflowing counter would silently wrap around.
  */
 function outOfRange(value: number | bigint, bits: number): RangeError {
   return new RangeError(`${value} does not fit in an unsigned field of ${bits} bits`);
 }
 
-/** Memory that small results share, each in a part of its own. */
+/** A buffer that many small results share, each in its own part. */
 class Slab {
   readonly bytes = new Uint8Array(SLAB_BYTES);
   readonly view: DataView = new DataView(this.bytes.buffer);
-  /** What was not given away yet begins here. */
+  /** The offset of the first byte that hasn't been allocated yet. */
   at = 0;
 }
 
@@ -40,9 +39,9 @@ export class ByteWriter {
   #at = 0;
 
   /**
-   * @param capacity bytes to allocate at first; a good guess saves copies.
-   * @param memory `pooled` for many small results: memory of its own costs each of them more than
-   *   the writing. What is pooled must not be transferred to another thread.
+   * @param capacity the initial size in bytes; a good guess saves copies.
+   * @param memory `pooled` shares a buffer among many small results, which saves an allocation
+   *   for each. A pooled result must not be transferred to another thread.
    */
   constructor(capacity: number = 256, memory: "own" | "pooled" = "own") {
     if (memory === "own" || capacity > POOLED_BYTES_MAX) {
@@ -60,12 +59,12 @@ export class ByteWriter {
     this.#end = slab.at;
   }
 
-  /** Bytes written so far. */
+  /** The number of bytes written so far. */
   get length(): number {
     return this.#at - this.#start;
   }
 
-  /** @throws RangeError when the number does not fit; so do the other fields */
+  /** Writes one byte. @throws RangeError if the number doesn't fit, as for all integer sizes */
   u8(value: number): this {
     if ((value & 0xff) !== value) throw outOfRange(value, 8);
     const at = this.#reserve(1);
@@ -87,7 +86,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** A safe integer of at least 0 (below 2^53) as 8 bytes. */
+  /** Writes a non-negative integer below 2^53 as 8 bytes. */
   u64(value: number): this {
     if (!Number.isSafeInteger(value) || value < 0) throw outOfRange(value, 53);
     const at = this.#reserve(8);
@@ -96,7 +95,7 @@ export class ByteWriter {
     return this;
   }
 
-  /** All 64 bits. */
+  /** Writes a bigint as an unsigned 64-bit integer. */
   big64(value: bigint): this {
     if (BigInt.asUintN(64, value) !== value) throw outOfRange(value, 64);
     const at = this.#reserve(8);
@@ -104,19 +103,19 @@ export class ByteWriter {
     return this;
   }
 
-  /** Bytes without their length. */
+  /** Writes bytes without a length prefix. */
   raw(bytes: Uint8Array): this {
     const at = this.#reserve(bytes.length);
     this.#bytes.set(bytes, at);
     return this;
   }
 
-  /** Bytes after their length as u32. */
+  /** Writes a u32 length, followed by the bytes. */
   bytes(bytes: Uint8Array): this {
     return this.u32(bytes.length).raw(bytes);
   }
 
-  /** UTF-8 after its length as u32. */
+  /** Writes a u32 length, followed by the text as UTF-8. */
   text(value: string): this {
     if (!SHORT_ASCII.test(value)) return this.bytes(encoder.encode(value));
     const at = this.u32(value.length).#reserve(value.length);
@@ -124,12 +123,12 @@ export class ByteWriter {
     return this;
   }
 
-  /** The bytes written, without a copy; the writer must not be used afterwards. */
+  /** Returns the written bytes without a copy. The writer must not be used afterwards. */
   finish(): Uint8Array {
     return this.#bytes.subarray(this.#start, this.#at);
   }
 
-  /** Call it in a statement of its own: it may replace `#bytes` and `#view`. */
+  /** Reserves `count` bytes. It may replace `#bytes` and `#view`, so read those afterwards. */
   #reserve(count: number): number {
     if (this.#at + count > this.#end) this.#grow(count);
     const at = this.#at;

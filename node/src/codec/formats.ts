@@ -7,7 +7,7 @@ import type { ByteWriter } from "./byte-writer.ts";
 
 export interface Format<T> {
   readonly write: (writer: ByteWriter, value: T) => unknown;
-  /** @throws DecodeError */
+  /** Decodes one value. @throws DecodeError */
   readonly read: (reader: ByteReader) => T;
 }
 
@@ -25,14 +25,14 @@ export const text: Format<string> = {
   write: (to, value) => to.text(value),
   read: (from) => from.text(),
 };
-/** Reads a view of the input. */
+/** The format of a byte string. Decoding returns a view of the input, not a copy. */
 export const bytes: Format<Uint8Array> = {
   write: (to, value) => to.bytes(value),
   read: (from) => from.bytes(),
 };
 export const flag: Format<boolean> = oneOf([false, true]);
 
-/** One of at most 256 constants. */
+/** Returns the format of an enumeration of at most 256 constants. */
 export function oneOf<const T>(values: readonly T[]): Format<T> {
   return {
     write: (writer, value) => writer.u8(values.indexOf(value)),
@@ -45,7 +45,7 @@ export function oneOf<const T>(values: readonly T[]): Format<T> {
   };
 }
 
-/** A value, or `none`. */
+/** Returns the format of an optional value, which decodes to `none` if it's absent. */
 export function or<T, None extends null | undefined>(
   format: Format<T>,
   none: None,
@@ -56,7 +56,7 @@ export function or<T, None extends null | undefined>(
   };
 }
 
-/** Each item must take at least one byte, so that the input bounds their number. */
+/** Returns a list format. Items must take at least one byte, so the input bounds their count. */
 export function list<T>(format: Format<T>): Format<readonly T[]> {
   return {
     write: (writer, items) => {
@@ -95,7 +95,7 @@ type Variants<T extends { readonly type: string }> = {
   readonly [Type in T["type"]]: Fields<Omit<Extract<T, { readonly type: Type }>, "type">>;
 };
 
-/** A union that is discriminated by `type`. */
+/** Returns the format of a union that is discriminated by its `type` field. */
 export function union<T extends { readonly type: string }>(
   variants: NoInfer<Variants<T>>,
 ): Format<T> {

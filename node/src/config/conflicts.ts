@@ -10,7 +10,7 @@ export interface Conflict {
   readonly message: string;
 }
 
-/** [smaller, larger]: the first must not exceed the second. */
+/** Pairs of settings in which the first must not exceed the second. */
 const ordered: readonly (readonly [string, string])[] = [
   ["timeouts.requestDefaultMs", "timeouts.requestMaxMs"],
   ["limits.bodyBytesMax", "limits.memoryBudgetBytes"],
@@ -27,7 +27,7 @@ function orderProblems(config: Settings): Conflict[] {
 
 function sizeProblems({ limits }: Settings): Conflict[] {
   const problems: Conflict[] = [];
-  // One put of the largest value must fit a batch: base64 makes 4 characters of 3 bytes.
+  // A request body must fit the largest key and value. Base64 turns 3 bytes into 4.
   const bodyBytesMin = Math.ceil((limits.valueBytesMax + limits.keyBytesMax) / 3) * 4 + 256;
   if (limits.bodyBytesMax < bodyBytesMin) {
     problems.push({
@@ -136,7 +136,7 @@ function peerTlsProblems({ peers: { tls } }: Settings): Conflict[] {
   ];
 }
 
-/** An entry is either one key with its algorithm, or a key set. */
+/** Checks that an auth key entry is either one key with its algorithm, or a key set. */
 function findKeyError(key: AuthKeyConfig): string | null {
   const fields = ["keyId", "algorithm", "file", "jwksFile", "jwksUrl"] as const;
   const given = fields.filter((field) => field in key);
@@ -152,7 +152,7 @@ function findKeyError(key: AuthKeyConfig): string | null {
 /** An issuer's URL must use TLS, unless it's on loopback. */
 const ISSUER_URL = /^(https:\/\/|http:\/\/(localhost|127\.\d+\.\d+\.\d+|\[::1\])(?=[:/]|$))/;
 
-/** Settings are logged, so it must have no password. */
+/** Validates a key set's URL. It must not contain a password, because settings are logged. */
 function findUrlError({ jwksUrl }: AuthKeyConfig): string | null {
   if (jwksUrl === undefined) return null;
   const host = jwksUrl.split("/")[2] ?? "";
@@ -160,7 +160,7 @@ function findUrlError({ jwksUrl }: AuthKeyConfig): string | null {
   return "jwksUrl must be a URL such as https://id.example/keys, without a user or a password";
 }
 
-/** The console's content security policy names it, where `*` and `;` have a meaning. */
+/** A valid sign-in host. It goes into the console's CSP header, where `*` and `;` are special. */
 const SIGN_IN_HOST = /^[\w.:[\]-]+$/;
 
 function findSignInError({ consoleClientId, audiences, issuer }: AuthKeyConfig): string | null {
@@ -191,7 +191,7 @@ function authProblems({ auth }: Settings): Conflict[] {
   return problems;
 }
 
-/** Returns all conflicts. */
+/** Returns all conflicts between the settings. */
 export function findConflicts(config: Settings): readonly Conflict[] {
   return [
     ...orderProblems(config),

@@ -10,7 +10,7 @@ import Type, {
   type TUnsafe,
 } from "typebox";
 
-/** Settings that belong together. */
+/** Defines a group of related settings. */
 export function section<const P extends TProperties>(properties: P): TObject<P> {
   return Type.Object(properties, { additionalProperties: false });
 }
@@ -22,7 +22,7 @@ interface NumberOptions {
   readonly unit: "ms" | "bytes" | "entries" | "keys" | "count" | "revisions";
 }
 
-/** A whole number within bounds. */
+/** Defines an integer setting with bounds. */
 export function number(description: string, options: NumberOptions): TInteger {
   return Type.Integer({
     description,
@@ -38,7 +38,7 @@ const KIBIBYTE = 1024;
 export const mebibyte: number = KIBIBYTE * KIBIBYTE;
 export const gibibyte: number = KIBIBYTE * mebibyte;
 
-/** A duration in milliseconds. */
+/** Defines a setting that is a duration in milliseconds. */
 export function milliseconds(
   description: string,
   options: { readonly min: number; readonly max: number; readonly default: number },
@@ -46,7 +46,7 @@ export function milliseconds(
   return number(description, { ...options, unit: "ms" });
 }
 
-/** A size in bytes. */
+/** Defines a setting that is a size in bytes. */
 export function bytes(
   description: string,
   options: { readonly min: number; readonly max: number; readonly default: number },
@@ -54,7 +54,7 @@ export function bytes(
   return number(description, { ...options, unit: "bytes" });
 }
 
-/** A string. It is required unless it has a `default`. */
+/** Defines a string setting. It is required unless it has a `default`. */
 export function text(
   description: string,
   options: {
@@ -74,7 +74,7 @@ export function text(
   });
 }
 
-/** One of a fixed set of strings. */
+/** Defines a setting that is one of a fixed set of strings. */
 export function oneOf<const T extends string>(
   description: string,
   options: { readonly values: readonly T[]; readonly default: T },

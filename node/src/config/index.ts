@@ -9,7 +9,7 @@ export { TUNING_FLAG, tuningRules } from "./tuning.ts";
 
 export type AuditConfig = Config["audit"];
 export type AuthConfig = Config["auth"];
-/** One key in `file`, used with `algorithm`; or all keys of the issuer, in a file or at a URL. */
+/** An auth key entry: one key with its algorithm, or an issuer's key set in a file or at a URL. */
 export type AuthKeyConfig = AuthConfig["keys"][number];
 export type AuthAlgorithm = NonNullable<AuthKeyConfig["algorithm"]>;
 export type LimitsConfig = Config["limits"];

@@ -52,7 +52,7 @@ function rejection(given: Given): string {
   assert.fail("was not rejected");
 }
 
-test("defaults fill what is not given", () => {
+test("settings that aren't given get their defaults", () => {
   const config = load({});
   assert.equal(config.limits.keyBytesMax, 4096);
   assert.equal(config.listen.http, "127.0.0.1:5000");
@@ -66,7 +66,7 @@ test("flags win over the environment, which wins over the file", () => {
   assert.deepEqual([limits.keyBytesMax, limits.pageItemsMax, limits.leasesMax], [300, 600, 7]);
 });
 
-test("a file may be JSON, and may be named by the environment", () => {
+test("the configuration file may be JSON, and an environment variable may name it", () => {
   const config = loadConfig({
     argv: [],
     env: { ...required, KVCLUSTER_CONFIG: "a.json" },
@@ -103,7 +103,7 @@ test("unknown settings are rejected with their name, source and the nearest know
   assert.match(rejection({ file: "limits: 5" }), /limits: is a section/);
 });
 
-test("a name from etcd, or in a misspelled section, gets the nearest setting", () => {
+test("an etcd flag or a misspelled section gets the nearest setting as a suggestion", () => {
   const nearest: readonly (readonly [string, string])[] = [
     ["limit: { valueBytesMax: 1 }", "limits.valueBytesMax"],
     ["limits: { maxValueBytes: 1 }", "limits.valueBytesMax"],
@@ -147,7 +147,7 @@ test("only the flag for tests overrides tuning values", () => {
   assert.ok(!renderConfigReference().includes(TUNING_FLAG));
 });
 
-test("tuning values follow the settings that they must agree with", () => {
+test("tuning values are derived from the settings that they depend on", () => {
   const file = `
     limits: { keyBytesMax: 65535, pageItemsMax: 7, bodyBytesMax: 100000000 }
     timeouts: { bodyMs: 500 }
@@ -194,7 +194,7 @@ test("values of the wrong type or out of bounds are rejected with bounds and sou
   assert.match(rejection({ argv: ["--auth.keys", weak] }), /auth\.keys\.0\.algorithm/);
 });
 
-test("a key has a file and its algorithm, or a key set's file and neither", () => {
+test("an auth key needs a file and an algorithm, or else only a key set's file", () => {
   const { algorithm, file, ...whose } = key;
   const given = (...keys: object[]): Given => ({ argv: ["--auth.keys", JSON.stringify(keys)] });
   const set = { ...whose, name: "kubernetes", jwksFile: "/jwks.json" };
@@ -209,7 +209,7 @@ test("a key has a file and its algorithm, or a key set's file and neither", () =
   );
 });
 
-test("people sign in to the console at an issuer with TLS, as one of its audiences", () => {
+test("console sign-in needs an HTTPS issuer, and a client ID among its audiences", () => {
   const given = (changes: object): Given => ({
     argv: ["--auth.keys", JSON.stringify([{ ...key, ...changes }])],
   });
@@ -228,7 +228,7 @@ test("people sign in to the console at an issuer with TLS, as one of its audienc
   assert.match(rejection(stranger), /consoleClientId must be one of its audiences/);
 });
 
-test("a missing setting explains how to set it; all problems come at once", () => {
+test("the error for a missing setting says how to set it, and lists all problems", () => {
   assert.throws(
     () => loadConfig({ argv: ["--x"], env: {}, readFile: () => "" }),
     (error: ConfigError) => {
@@ -239,7 +239,7 @@ test("a missing setting explains how to set it; all problems come at once", () =
   );
 });
 
-test("contradictory settings are rejected with both sources", () => {
+test("contradictory settings are rejected, and the error names the source of each", () => {
   const message = rejection({ argv: ["--timeouts.requestMaxMs", "10"] });
   assert.match(message, /timeouts\.requestDefaultMs: 5000 must not exceed timeouts\.requestMaxMs/);
   assert.match(
@@ -278,7 +278,7 @@ test("flags given twice or without a value are rejected", () => {
   assert.match(rejection({ argv: ["--name"] }), /name: needs a value/);
 });
 
-test("damaged, huge and aliased files are rejected with their name", () => {
+test("a damaged or huge configuration file, or one with aliases, is rejected by name", () => {
   assert.match(rejection({ file: "a: [" }), /file node\.yaml: /);
   assert.match(rejection({ file: "name: a\nname: b" }), /file node\.yaml: .*unique/);
   assert.match(rejection({ file: "- a" }), /must be a mapping of settings/);
@@ -305,7 +305,7 @@ test("variables that Kubernetes makes for a service named kvcluster are ignored"
   });
 });
 
-test("addresses to advertise come from the listeners, and stay open while a port is 0", () => {
+test("advertised addresses default to the listeners, and stay empty for port 0", () => {
   assert.deepEqual(load({}).advertise, {
     peerAddress: "127.0.0.1:5100",
     clientAddress: "http://127.0.0.1:5000",
@@ -328,7 +328,7 @@ test("the reference names every setting with its default and environment name", 
   }
 });
 
-test("with little memory the defaults of queues and caches are smaller, and still fit", () => {
+test("with little memory, the default queues and caches shrink to fit", () => {
   const mebibyte = 1_048_576;
   const budgetOf = ({ limits, raft, replica, peers, storage }: Config): number =>
     limits.memoryBudgetBytes +
@@ -362,7 +362,7 @@ test("with TLS, fewer connections are accepted by default", () => {
   assert.deepEqual(secure.limits, { ...limits, connectionsMax: 512 });
 });
 
-test("clients may use plain HTTP beside TLS only where that is said", () => {
+test("a node with TLS may advertise a plain HTTP address only if tls.mode is accepted", () => {
   const files = { KVCLUSTER_TLS_CERTIFICATE_FILE: "cert.pem", KVCLUSTER_TLS_KEY_FILE: "key.pem" };
   const plain = { KVCLUSTER_ADVERTISE_CLIENT_ADDRESS: "http://node-1:5000" };
   assert.throws(() => load({ env: { ...files, ...plain } }), /must begin with https:/);

@@ -23,14 +23,14 @@ export type Config = Settings & Tuning;
 
 /** Where settings come from. */
 export interface ConfigInput {
-  /** The arguments after the script's name. */
+  /** The command-line arguments after the script's name. */
   readonly argv: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
-  /** @throws any Error when the file cannot be read */
+  /** Reads a configuration file. @throws any Error if the file can't be read */
   readonly readFile: (path: string) => string;
-  /** Memory that the process may use. Without it, defaults are those of a node with plenty. */
+  /** The process's memory limit. If it's omitted, the defaults assume plenty of memory. */
   readonly memoryBytes?: number;
-  /** For tests: values that replace the derived ones. */
+  /** Overrides for the derived tuning values. For tests only. */
   readonly tuning?: TuningValues;
 }
 
@@ -53,7 +53,7 @@ function readConfigFile(path: string, readFile: ConfigInput["readFile"]): Source
   }
 }
 
-/** A value for a message: short, and never the content of a long one. */
+/** Formats a value for an error message, truncated to 80 characters. */
 function show(value: unknown): string {
   const text = JSON.stringify(value) ?? String(value);
   return text.length <= 80 ? text : `${text.slice(0, 77)}…`;
@@ -76,7 +76,7 @@ function checkOne({ setting, value, source }: Given): string | null {
   return `${setting.path}${where}: ${why}, not ${show(value)} (${source})`;
 }
 
-/** The `memoryBytes` setting, or else the limit that the process detected. */
+/** Returns the `memoryBytes` setting, or else the limit that the process detected. */
 function memoryWithin(given: readonly Given[], foundBytes: number): number {
   const wanted = given.findLast(({ setting }) => setting.path === "memoryBytes");
   const wantedBytes = Number(wanted?.value ?? 0);
@@ -92,7 +92,7 @@ function memoryProblems(memoryBytes: number): readonly string[] {
       ];
 }
 
-/** Later sources win; the values are those of the leaves only. */
+/** Merges the defaults and the given values by setting path. Later sources win. */
 function merge(given: readonly Given[], memoryBytes: number): Map<string, Given> {
   const chosen = new Map(given.map((one) => [one.setting.path, one]));
   const merged = new Map<string, Given>();
@@ -108,7 +108,7 @@ function merge(given: readonly Given[], memoryBytes: number): Map<string, Given>
   return merged;
 }
 
-/** The nested object that the schema describes, from its leaves. */
+/** Builds the nested object that the schema describes from the flat map of settings. */
 function nest(schema: TSchema, prefix: string, merged: ReadonlyMap<string, Given>): unknown {
   if (!Type.IsObject(schema)) return merged.get(prefix)?.value;
   return Object.fromEntries(
@@ -119,7 +119,7 @@ function nest(schema: TSchema, prefix: string, merged: ReadonlyMap<string, Given
   );
 }
 
-/** An address that others could connect to: a host of its own, and a port that is known. */
+/** Reports whether others could connect to an address: no wildcard host, and no port 0. */
 function isReachable(hostPort: string): boolean {
   return !/^(0\.0\.0\.0|\[::\]|\[0*(:0*)+\]):/.test(hostPort) && !hostPort.endsWith(":0");
 }
@@ -172,7 +172,7 @@ export function loadConfig({ argv, env, readFile, memoryBytes, tuning }: ConfigI
   }
   if (problems.length > 0) throw new ConfigError(problems);
   const config = nest(configSchema, "", merged);
-  // Each leaf was checked against its own schema, so the whole must fit: an assertion.
+  // An assertion: each setting passed its own schema, so the whole must be valid too.
   if (!Value.Check(configSchema, config)) throw new Error("settings and schema do not agree");
   const conflicts = findConflicts(config).map(({ paths, message }) => {
     const from = paths.map((path) => `${path} from ${merged.get(path)?.source ?? "default"}`);
@@ -183,14 +183,14 @@ export function loadConfig({ argv, env, readFile, memoryBytes, tuning }: ConfigI
 }
 
 /**
- * Every setting with its value, for the log at start and for `/v1/status`. Settings hold no
- * secrets, only names of files that do; credentials in an address are rejected by the schema.
+ * Returns every setting's value, for the startup log and `/v1/status`. Settings contain no secrets,
+ * only the names of secret files, and the schema rejects credentials in an address.
  */
 export function effectiveConfig(config: Config): { readonly [setting: string]: unknown } {
   return Object.fromEntries(settings.map(({ path }) => [path, valueAt(config, path)]));
 }
 
-/** Every tuning value by its path, for the log at start. */
+/** Returns every tuning value by its path, for the startup log. */
 export function effectiveTuning(config: Config): { readonly [path: string]: unknown } {
   return Object.fromEntries([...tuningRules.keys()].map((path) => [path, valueAt(config, path)]));
 }

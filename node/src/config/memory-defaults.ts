@@ -1,45 +1,45 @@
 /**
- * Defaults of the settings that bound memory. Each is a part of the memory that the node may use,
- * up to the default in the schema, so that all of them together fit: a node with 512 MiB gets
- * smaller queues and caches than one with 4 GiB, and rejects requests earlier. A value that was set
- * is taken as it is. Pure.
+ * Defaults of the settings that limit memory use. Each is a share of the node's memory limit,
+ * capped at the schema's default, so that together they fit. A node with 512 MiB gets smaller
+ * queues and caches than one with 4 GiB, and rejects requests earlier. Explicitly set values are
+ * never changed. Pure.
  */
 import { mebibyte } from "./fields.ts";
 
 interface MemoryPart {
-  /** The default is the memory divided by this. */
+  /** The setting's default is the memory limit divided by this number. */
   readonly divisor: number;
-  /** Left out: the same. */
+  /** The divisor if clients use TLS. Defaults to `divisor`. */
   readonly divisorWithTls?: number;
-  /** No less, however little memory there is: other settings need it. */
+  /** The lowest default, however little memory there is. Other settings depend on it. */
   readonly min: number;
 }
 
 const parts: Readonly<Record<string, MemoryPart>> = {
   "limits.memoryBudgetBytes": { divisor: 4, min: 64 * mebibyte },
-  // A stranger's TLS handshake can take 250 KB, and a plain connection takes 20.
+  // An unauthenticated TLS handshake can take 250 KB, and a plain connection 20 KB.
   "limits.connectionsMax": { divisor: mebibyte / 4, divisorWithTls: mebibyte, min: 256 },
   "storage.blockCacheBytes": { divisor: 32, min: 4 * mebibyte },
   "storage.writeBufferBytes": { divisor: 16, min: 8 * mebibyte },
   "storage.recordCacheBytes": { divisor: 32, min: mebibyte },
 };
 
-/** With less memory, not even the smallest queues and caches fit beside the code. */
+/** The minimum memory limit. Below it, the code and the smallest queues and caches don't fit. */
 export const memoryBytesMin: number = 256 * mebibyte;
 
 /** Settings whose defaults depend on the memory. */
 export const memorySettings: readonly string[] = Object.keys(parts);
 
 export interface MemoryUse {
-  /** What the node may use. */
+  /** The node's memory limit. */
   readonly memoryBytes: number;
   /** Whether clients use TLS. */
   readonly isSecure: boolean;
 }
 
 /**
- * The default of a setting.
- * @param most as in the schema; also what a node with enough memory gets
+ * Returns a setting's default for the given memory limit.
+ * @param most the schema's default, which a node with enough memory gets
  */
 export function defaultWithin(
   path: string,
@@ -52,7 +52,7 @@ export function defaultWithin(
   return Math.min(most, Math.max(part.min, Math.floor(memoryBytes / divisor)));
 }
 
-/** Memory from which on a setting has the default of the schema. */
+/** Returns the lowest memory limit at which a setting gets the schema's default. */
 export function memoryForDefault(path: string, most: number): number {
   return most * (parts[path]?.divisor ?? 0);
 }

@@ -44,7 +44,7 @@ const HEADER =
   "| Setting | Description | Unit | Default | Bounds | Reloads | Environment |\n" +
   "| --- | --- | --- | --- | --- | --- | --- |\n";
 
-/** The defaults that depend on memory, and the memory at which each reaches its maximum. */
+/** Renders the memory-dependent defaults, and the memory at which each reaches its maximum. */
 function renderMemoryDefaults(): string {
   const rows = memorySettings.map((path) => {
     const most = Number(settingAt(path)?.default);
@@ -62,7 +62,7 @@ ${rows.join("\n")}
 `;
 }
 
-/** The page, ending in a newline. */
+/** Renders the configuration reference as Markdown, ending in a newline. */
 export function renderConfigReference(): string {
   const sections = [...new Set(settings.map(sectionOf))];
   const tables = sections.map((section) => {

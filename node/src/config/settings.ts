@@ -8,15 +8,15 @@ import { tuningRules } from "./tuning.ts";
 
 /** One setting of a node. */
 export interface Setting {
-  /** Its name in a file and as a flag: `limits.keyBytesMax`. */
+  /** The setting's name in a file and as a flag, such as `limits.keyBytesMax`. */
   readonly path: string;
-  /** `KVCLUSTER_LIMITS_KEY_BYTES_MAX` */
+  /** The setting's environment variable, such as `KVCLUSTER_LIMITS_KEY_BYTES_MAX`. */
   readonly variable: string;
   readonly schema: TSchema;
   readonly description: string;
-  /** Empty when it has none. */
+  /** The setting's unit, or "" if it has none. */
   readonly unit: string;
-  /** Undefined if the setting is required. */
+  /** The default value, or undefined if the setting is required. */
   readonly default: unknown;
   readonly reloads: boolean;
   /** How the text of a variable or a flag is parsed. */
@@ -75,12 +75,12 @@ const byVariable: ReadonlyMap<string, Setting> = new Map(
   settings.map((row) => [row.variable, row]),
 );
 
-/** The setting of a path, undefined when there is none. */
+/** Returns the setting with this path, or undefined if there is none. */
 export function settingAt(path: string): Setting | undefined {
   return byPath.get(path);
 }
 
-/** The setting of an environment variable, undefined when there is none. */
+/** Returns the setting that an environment variable sets, or undefined if there is none. */
 export function settingOfVariable(variable: string): Setting | undefined {
   return byVariable.get(variable);
 }
@@ -90,7 +90,7 @@ export function valueAt(config: object, path: string): unknown {
   return path.split(".").reduce<unknown>((inner, name) => Reflect.get(Object(inner), name), config);
 }
 
-/** True for a group of settings such as `limits`. */
+/** Reports whether a path names a group of settings, such as `limits`. */
 export function isSection(path: string): boolean {
   return settings.some((row) => row.path.startsWith(`${path}.`));
 }

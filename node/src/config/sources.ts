@@ -20,7 +20,7 @@ import { TUNING_FLAG, type TuningValues, tuningRules } from "./tuning.ts";
 export interface Given {
   readonly setting: Setting;
   readonly value: unknown;
-  /** For messages: `flag --limits.keyBytesMax`. */
+  /** Where the value came from, for error messages: `flag --limits.keyBytesMax`. */
   readonly source: string;
 }
 
@@ -56,18 +56,18 @@ function flattenFile(
   }
 }
 
-/** A misspelled section. Its keys are reported one by one, which gives better suggestions. */
+/** Detects a misspelled section. Its keys are reported one by one, for better suggestions. */
 function isUnknownSection(path: string, value: object): boolean {
   return path.split(".").length < 3 && Object.keys(value).length > 0;
 }
 
-/** Settings of a YAML or JSON file. */
+/** Reads the settings in a YAML or JSON file. */
 export function fromFile(path: string, content: string): SourceResult {
   const source = `file ${path}`;
   if (content.length > CONFIG_FILE_BYTES_MAX) {
     return { given: [], problems: [`${source}: longer than ${CONFIG_FILE_BYTES_MAX} bytes`] };
   }
-  // YAML 1.2 contains JSON. Aliases are rejected: they can expand exponentially.
+  // YAML 1.2 is a superset of JSON. Aliases are rejected: they can expand exponentially.
   const document = parseDocument(content, { uniqueKeys: true, version: "1.2" });
   const wrong = [...document.errors, ...document.warnings];
   if (wrong.length > 0) {
@@ -110,13 +110,13 @@ function parseJson(text: string): unknown {
 }
 
 /**
- * Kubernetes gives every pod such variables for each Service of its namespace; a Service named
- * `kvcluster` makes them start with our prefix.
+ * Matches the variables that Kubernetes gives every pod for each Service in its namespace. For a
+ * Service named `kvcluster`, they have the same prefix as our settings.
  */
 const SERVICE_LINK =
   /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$|^KVCLUSTER(_[A-Z0-9_]+)?_PORT(_\d+_\w+)?$/;
 
-/** Settings of the environment: `KVCLUSTER_…`. */
+/** Reads the settings in the `KVCLUSTER_…` environment variables. */
 export function fromEnvironment(env: Readonly<Record<string, string | undefined>>): SourceResult {
   const given: Given[] = [];
   const problems: string[] = [];
@@ -134,7 +134,7 @@ export function fromEnvironment(env: Readonly<Record<string, string | undefined>
   return { given, problems };
 }
 
-/** Names the configuration file, as the flag `--config` does. */
+/** The environment variable that names the configuration file, like the flag `--config`. */
 export const configVariable: string = `${VARIABLE_PREFIX}CONFIG`;
 
 /** The parsed command line. */
@@ -146,7 +146,7 @@ interface Flags extends SourceResult {
 
 const flagNames = new Set(["config", TUNING_FLAG, ...settings.map((row) => row.path)]);
 
-/** Settings of the command line: `--limits.keyBytesMax 1024` or `--limits.keyBytesMax=1024`. */
+/** Reads settings from flags: `--limits.keyBytesMax 1024` or `--limits.keyBytesMax=1024`. */
 export function fromFlags(argv: readonly string[]): Flags {
   const problems: string[] = [];
   const values = new Map<string, string>();

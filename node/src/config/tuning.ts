@@ -51,8 +51,8 @@ function writeQueue(divisor: number): Rule {
 }
 
 /**
- * The length of a queue that doesn't know its clients, and so can't share itself among them. It
- * holds all requests in flight, and what streams and other shards add.
+ * The length of a queue that has no per-client limits. It has room for all requests in flight, plus
+ * those from streams and other shards.
  */
 const requestQueue = derived(
   "limits.requestsInFlightMax",
@@ -61,7 +61,7 @@ const requestQueue = derived(
 
 const rules = {
   auth: {
-    /** Verified tokens in the cache. */
+    /** Maximum number of verified tokens in the cache. */
     tokenCacheMax: fixed(10_000, "auth.keys"),
     /** How often key, policy and certificate files are checked for changes. */
     reloadMs: fixed(2000, "auth.keys"),
@@ -71,21 +71,21 @@ const rules = {
     headersMs: derived("timeouts.bodyMs", ({ timeouts }) => Math.min(10_000, timeouts.bodyMs)),
   },
   limits: {
-    /** Items in a page if the request has no `limit`. */
+    /** The number of items in a page if the request has no `limit`. */
     pageItemsDefault: derived("limits.pageItemsMax", ({ limits }) =>
       Math.min(100, limits.pageItemsMax),
     ),
-    /** Size of a page. Its first item may exceed it. */
+    /** Maximum size of a page of results. Its first item may exceed it. */
     pageBytesMax: fixed(4 * MIB, "limits.pageItemsMax"),
-    /** Size of the deletions of one command. A key counts twice, plus 48 bytes. */
+    /** Maximum size of one command's deletions. Each key counts twice, plus 48 bytes. */
     rangeDeleteBytesMax: memoryShare(16, 16, 256),
-    /** Keys that `count=true` counts beyond the page. */
+    /** Maximum number of keys beyond the page that `count=true` counts. */
     countMax: fixed(1_000_000, "limits.pageItemsMax"),
-    /** Size of the request line and headers: a percent-encoded key, and 20 KiB for the token. */
+    /** Maximum size of the request line and headers: an encoded key, and 20 KiB for the token. */
     headerBytesMax: derived("limits.keyBytesMax", ({ limits }) =>
       Math.max(32_768, 3 * limits.keyBytesMax + 20_480),
     ),
-    /** Concurrent backups. */
+    /** Maximum number of concurrent backup downloads. */
     snapshotStreamsMax: fixed(2, "limits.requestsInFlightMax"),
   },
   raft: {
@@ -93,61 +93,61 @@ const rules = {
     tickMs: derived("raft.heartbeatIntervalMs", ({ raft }) =>
       Math.min(50, raft.heartbeatIntervalMs),
     ),
-    /** Size of the entries in a message to a follower (etcd's `MaxSizePerMsg`). */
+    /** Maximum size of the entries in a message to a follower (etcd's `MaxSizePerMsg`). */
     appendBytesMax: fixed(MIB, "memoryBytes"),
-    /** Unacknowledged messages to a follower at which the leader starts to batch entries. */
+    /** The leader batches entries once a follower has this many unacknowledged messages. */
     appendsAheadMax: fixed(2, "raft.heartbeatIntervalMs"),
-    /** Unacknowledged messages to a follower (etcd's `MaxInflightMsgs`). */
+    /** Maximum number of unacknowledged messages to a follower (etcd's `MaxInflightMsgs`). */
     inflightMessagesMax: fixed(256, "memoryBytes"),
-    /** Size of the unacknowledged entries to a follower. */
+    /** Maximum size of the entries that a follower hasn't acknowledged. */
     inflightBytesMax: memoryShare(64, 4, 16),
-    /** Size of the uncommitted writes. Further writes get OVERLOADED. */
+    /** Maximum size of the uncommitted writes. Further writes get OVERLOADED. */
     uncommittedBytesMax: writeQueue(16),
     /** Size of the cache of recent entries for followers. */
     cacheBytesMax: memoryShare(64, 2, 16),
-    /** Entries by which a learner may lag and still be promoted. */
+    /** Maximum number of entries by which a learner may lag and still be promoted. */
     promotionGapMax: fixed(100, "raft.promotionMs"),
-    /** Reads that wait for a new leader's first commit. */
+    /** Maximum number of reads that wait for a new leader's first commit. */
     pendingReadsMax: fixed(10_000, "limits.requestsInFlightMax"),
   },
   backup: {
-    /** Size at which a segment, or a part of a full backup, ends. */
+    /** Target size of an archive object: a log segment, or a part of a full backup. */
     objectBytes: memoryShare(128, 2, 4),
     /** How often the leader replicates how far it has archived, and checks for new markers. */
     checkpointMs: fixed(60_000, "backup.intervalMs"),
-    /** How often it lists the whole archive, and deletes what has expired. */
+    /** How often the leader lists the whole archive, and deletes what has expired. */
     scanMs: fixed(3_600_000, "backup.retentionMs"),
     /** How long an expired backup's objects stay, so that running restores finish. */
     graceMs: fixed(86_400_000, "backup.retentionMs"),
-    /** Entries after which a full backup is due. */
+    /** The number of log entries after which a full backup is due. */
     fullEntriesMax: fixed(10_000_000, "backup.fullSchedule"),
   },
   sharding: {
-    /** How long a shard must stay above the mean before the balancer acts. */
+    /** How long a shard's load must stay above the mean before the balancer acts. */
     imbalanceMs: fixed(300_000, "sharding.shard"),
   },
   replica: {
-    /** Queued messages from peers. Further ones are dropped. */
+    /** Maximum number of queued messages from peers. Further ones are dropped. */
     inboxItemsMax: fixed(16_384, "memoryBytes"),
     inboxBytesMax: memoryShare(16, 16, 64),
-    /** Pending writes on this node. Further ones get OVERLOADED. */
+    /** Maximum number of pending writes on this node. Further ones get OVERLOADED. */
     proposalsMax: requestQueue,
     proposalBytesMax: writeQueue(16),
-    /** Pending linearizable reads. Further ones get OVERLOADED. */
+    /** Maximum number of pending linearizable reads. Further ones get OVERLOADED. */
     readsMax: requestQueue,
-    /** Pending membership changes and leadership transfers. */
+    /** Maximum number of pending membership changes and leadership transfers. */
     adminRequestsMax: fixed(16, "limits.requestsInFlightMax"),
     /** How often the node checks that it can serve linearizable reads. */
     healthCheckMs: fixed(500, "raft.heartbeatIntervalMs"),
-    /** How long that check may fail before the node reports that it isn't ready. */
+    /** How long the health check may fail before the node reports that it isn't ready. */
     healthTimeoutMs: fixed(2000, "raft.electionTimeoutMs"),
     /** How long the leader's disk may stall before it transfers leadership. */
     diskStallMs: fixed(5000, "raft.electionTimeoutMs"),
   },
   log: {
     /**
-     * Entries kept for a slow follower. Beyond it, the follower gets a snapshot, and the entries
-     * after the snapshot are kept until it has caught up, within `log.bytesMax`.
+     * Maximum number of entries kept for a slow follower. Beyond it, the follower gets a snapshot,
+     * and later entries are kept until it has caught up, within `log.bytesMax`.
      */
     snapshotCatchupEntriesMax: derived("log.snapshotCatchupEntries", ({ log }) =>
       Math.max(100_000, log.snapshotCatchupEntries),
@@ -158,7 +158,7 @@ const rules = {
     ),
     /** Minimum number of entries to delete when the log is trimmed. */
     trimEntries: fixed(5000, "log.snapshotCatchupEntries"),
-    /** Concurrent snapshots to followers. */
+    /** Maximum number of snapshots that are sent to followers at once. */
     snapshotsSentMax: fixed(1, "log.snapshotCatchupEntries"),
     /** Size at which the log starts a new file. */
     segmentBytes: fixed(16 * MIB, "log.bytesMax"),
@@ -173,7 +173,7 @@ const rules = {
     graceMs: fixed(5000, "compaction.retentionRevisions"),
   },
   peers: {
-    /** Messages queued for a peer. Further ones are dropped. */
+    /** Maximum number of messages queued for a peer. Further ones are dropped. */
     queueMessagesMax: fixed(4096, "memoryBytes"),
     queueBytesMax: writeQueue(32),
     /** Time limit for connecting and authenticating. An election timeout is ten round trips. */
@@ -187,11 +187,11 @@ const rules = {
     /** Bounds of the exponential backoff between attempts to connect. */
     reconnectMinMs: fixed(50, "raft.heartbeatIntervalMs"),
     reconnectMaxMs: fixed(2000, "raft.electionTimeoutMs"),
-    /** Inbound connections. Unauthenticated ones are closed first. */
+    /** Maximum number of inbound peer connections. Unauthenticated ones are closed first. */
     connectionsMax: fixed(128, "limits.connectionsMax"),
   },
   storage: {
-    /** JavaScript heap of the writer thread. `--max-old-space-size` limits the main thread's. */
+    /** Heap limit of the writer thread. `--max-old-space-size` limits the main thread's. */
     heapBytes: memoryShare(8, 32, 256),
   },
 };

@@ -3,30 +3,30 @@
 export type CryptoErrorCode =
   /** The key ring file cannot be read. */
   | "KEY_RING_UNREADABLE"
-  /** The key ring file can be read or written by others than its owner. */
+  /** Users other than its owner can read or write the key ring file. */
   | "KEY_RING_PERMISSIONS"
-  /** The key ring file is not what the format says. */
+  /** The key ring file is malformed. */
   | "KEY_RING_INVALID"
   /** The key ring has a key that the key service has yet to decrypt: try again soon. */
   | "KEY_WRAPPED"
-  /** The key service doesn't respond, or rejects. */
+  /** The key service doesn't respond, or rejects the request. */
   | "KEY_SERVICE_UNAVAILABLE"
   /** The ring, or the key under a known id, isn't the one that encrypted the data. */
   | "KEY_RING_CHANGED"
-  /** Data is sealed with a key that the ring does not have; the message names its id. */
+  /** Data is encrypted with a key that isn't in the ring. The message names the key's ID. */
   | "KEY_MISSING"
-  /** The ring lacks the key that the cluster seals with, or no such key is known yet. */
+  /** The ring lacks the cluster's encryption key, or the node doesn't know that key yet. */
   | "SEALING_KEY_MISSING"
-  /** The record of the keys in use is damaged before its end. */
+  /** The file that records the keys in use is damaged before its last line. */
   | "KEY_USE_DAMAGED"
-  /** A sealed value is shorter than its own header says. */
+  /** An encrypted value is shorter than its header says. */
   | "RECORD_TRUNCATED"
-  /** A sealed value has a format that this version does not know. */
+  /** An encrypted value has a format that this version doesn't know. */
   | "RECORD_VERSION"
-  /** A sealed value is not authentic: damaged, moved to another key name, or of another ring. */
+  /** An encrypted value fails authentication: it's damaged, or from another key name or ring. */
   | "RECORD_REJECTED";
 
-/** The message never holds key material, a value or a key name. */
+/** An encryption error. Its message never contains key material, a value or a key name. */
 export class CryptoError extends Error {
   override readonly name = "CryptoError";
   readonly code: CryptoErrorCode;

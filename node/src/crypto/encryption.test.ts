@@ -49,7 +49,7 @@ function makeFixture(t: TestContext): Fixture {
   };
 }
 
-/** @param active the active key; `ring-2/k1` in another ring than ring-1. */
+/** Writes a key ring file. @param active the active key; `ring-2/k1` also sets the ring's ID */
 function write(path: string, active: string, keys: Record<string, number>): void {
   const encoded = Object.entries(keys).map(([name, seed]) => [name, key(seed)]);
   const [id = "", keyId = ""] = active.includes("/") ? active.split("/") : ["ring-1", active];
@@ -58,7 +58,7 @@ function write(path: string, active: string, keys: Record<string, number>): void
   writeFileSync(path, JSON.stringify(content), { mode: 0o600 });
 }
 
-/** @param sealingKey the key that the cluster encrypts with; default: the ring's active key */
+/** Starts encryption. @param sealingKey the cluster's key; default: the ring's active key */
 function start(
   { ring, use, logs }: Fixture,
   sealingKey?: SealingKey,
@@ -95,7 +95,7 @@ function rejects(act: () => unknown, code: CryptoErrorCode, message: RegExp): vo
   });
 }
 
-test("a key is noted, durable, before it can seal anything", (t) => {
+test("a key is durably recorded before it encrypts anything", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1, k2: 2 });
   start(at);
@@ -110,7 +110,7 @@ test("a key is noted, durable, before it can seal anything", (t) => {
   assert.equal(readFileSync(at.use, "latin1"), note, "nothing is written twice");
 });
 
-test("a start with a key missing is rejected, naming it, and works again with it", (t) => {
+test("startup fails and names a missing key, and succeeds once the key is back", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   const sealed = start(at).seal(bytes("a"), bytes("v"));
@@ -122,7 +122,7 @@ test("a start with a key missing is rejected, naming it, and works again with it
   rejects(() => start(at), "KEY_MISSING", /lacks keys k1, k3, /);
 });
 
-test("another ring, or another key under a known id, is rejected at start", (t) => {
+test("a different ring, or a different key under a known ID, is rejected at startup", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   start(at);
@@ -132,7 +132,7 @@ test("another ring, or another key under a known id, is rejected at start", (t) 
   rejects(() => start(at), "KEY_RING_CHANGED", /key k1 of ring ring-1 is not the key/);
 });
 
-test("a changed file is followed without a restart", (t) => {
+test("a changed key ring file is reloaded without a restart", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   const encryption = start(at);
@@ -153,9 +153,9 @@ test("a changed file is followed without a restart", (t) => {
   assert.equal(encryption.timers(), 0);
 });
 
-test("a Kubernetes Secret that is swapped by its symbolic link is followed", (t) => {
+test("a key ring is reloaded when Kubernetes swaps its Secret's symbolic link", (t) => {
   const at = makeFixture(t);
-  // As the kubelet lays it out: ring -> ..data/ring, ..data -> ..<timestamp>, renamed over.
+  // Use the kubelet's layout: ring -> ..data/ring, and ..data -> ..<timestamp>, swapped by rename.
   const publish = (stamp: string, active: string, keys: Record<string, number>): void => {
     mkdirSync(join(at.directory, stamp));
     write(join(at.directory, stamp, "ring"), active, keys);
@@ -171,7 +171,7 @@ test("a Kubernetes Secret that is swapped by its symbolic link is followed", (t)
   assert.equal(encryption.stats().activeKey, "k2");
 });
 
-test("a file that becomes invalid is logged once and counted, and the ring stays", (t) => {
+test("an invalid key ring file is logged once and counted, and the old ring stays", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1, k2: 2 });
   const encryption = start(at);
@@ -200,7 +200,7 @@ test("a file that becomes invalid is logged once and counted, and the ring stays
   assert.equal(encryption.stats().activeKey, "k2");
 });
 
-test("keys that no value needs may leave the ring, in this life and the next", (t) => {
+test("retired keys may be removed from the ring, before and after a restart", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k2", { k1: 1, k2: 2 });
   const encryption = start(at);
@@ -218,7 +218,7 @@ test("keys that no value needs may leave the ring, in this life and the next", (
   rejects(() => start(at), "KEY_MISSING", /k1/);
 });
 
-test("a retired key is needed again once the cluster seals with it, active or not", (t) => {
+test("a retired key is required again once the cluster encrypts with it", (t) => {
   const [at, other] = [makeFixture(t), makeFixture(t)];
   write(at.ring, "k1", { k1: 1, k2: 2 });
   write(other.ring, "k2", { k2: 2 });
@@ -231,7 +231,7 @@ test("a retired key is needed again once the cluster seals with it, active or no
   rejects(() => start(at), "KEY_MISSING", /k2/);
 });
 
-test("a torn last line of the note is cut off, other damage is rejected by line", (t) => {
+test("a torn last line of the key-use file is dropped, and other damage is rejected", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   start(at);
@@ -242,7 +242,7 @@ test("a torn last line of the note is cut off, other damage is rejected by line"
   for (let at2 = 0; at2 < whole.length; at2 += 1) {
     const damaged = Buffer.from(whole, "latin1");
     damaged[at2] = (damaged[at2] ?? 0) ^ 1;
-    // A damaged end of the last line looks like a torn write: then the key is noted again.
+    // A damaged end of the last line looks like a torn write, so the key is recorded again.
     if (at2 === whole.length - 1) continue;
     writeFileSync(at.use, damaged);
     rejects(() => start(at), "KEY_USE_DAMAGED", /line [123] is damaged/);
@@ -251,7 +251,7 @@ test("a torn last line of the note is cut off, other damage is rejected by line"
   rejects(() => start(at), "KEY_USE_DAMAGED", /empty/);
 });
 
-test("a note that was being made when the process died is made again", (t) => {
+test("the key-use file is recreated if a crash interrupted its creation", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   writeFileSync(`${at.use}.new`, "kvclus");
@@ -260,7 +260,7 @@ test("a note that was being made when the process died is made again", (t) => {
   assert.equal(existsSync(`${at.use}.new`), false);
 });
 
-test("a value gets the key that seals, once, and one that doesn't open is reported once", (t) => {
+test("a value is re-encrypted only once, and a decryption failure is logged only once", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   const encryption = start(at);
@@ -278,7 +278,7 @@ test("a value gets the key that seals, once, and one that doesn't open is report
   assert.equal(at.logs.length, before + 1);
 });
 
-test("a node seals nothing before it has the very key that the cluster seals with", (t) => {
+test("a node encrypts nothing until it has the cluster's exact encryption key", (t) => {
   const [at, other] = [makeFixture(t), makeFixture(t)];
   write(at.ring, "k1", { k1: 1 });
   write(other.ring, "k2", { k1: 1, k2: 2 });
@@ -292,7 +292,7 @@ test("a node seals nothing before it has the very key that the cluster seals wit
   assert.match(encryption.problem(), message, "another key with the same id");
 });
 
-test("a node that gets the cluster's key later seals with it, whichever is active", (t) => {
+test("a node that gets the cluster's key late encrypts with it, even if it isn't active", (t) => {
   const [at, other] = [makeFixture(t), makeFixture(t)];
   write(at.ring, "k1", { k1: 1 });
   write(other.ring, "k2", { k1: 1, k2: 2 });
@@ -304,7 +304,7 @@ test("a node that gets the cluster's key later seals with it, whichever is activ
   assert.equal(keyIdOf(encryption.seal(bytes("a"), bytes("v"))), "k2");
 });
 
-test("a node that joined with the wrong ring seals nothing, and accepts the right one", (t) => {
+test("a node that joined with the wrong ring encrypts nothing, and accepts the right one", (t) => {
   const cluster = makeFixture(t);
   write(cluster.ring, "k1", { k1: 1 });
   const leader = start(cluster);

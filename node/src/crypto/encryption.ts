@@ -3,8 +3,8 @@
  * records its keys before they encrypt anything, and reloads the file without a restart. If a
  * changed file is invalid, the error is logged and counted, and the previous ring stays in use.
  *
- * The ring only proposes its active key. The cluster decides which key seals (replica/), once every
- * member has it: a value must never be sealed with a key that another node lacks.
+ * The ring only proposes its active key. The cluster switches to that key (replica/) once every
+ * member has it: a value must never be encrypted with a key that another node lacks.
  */
 import { isSameKey, type SealingKey } from "../kv/index.ts";
 import type { Runtime, SealingKeys } from "../replica/index.ts";
@@ -16,8 +16,8 @@ import { RequestFingerprints } from "./request-fingerprint.ts";
 import { type CipherStats, keyIdOf, ValueCipher } from "./value-cipher.ts";
 import type { WrappedKeys } from "./wrapped-keys.ts";
 
-/** Between two attempts. */
-const REST_MS = 1000;
+/** Delay between two attempts to reach the key service. */
+const RETRY_DELAY_MS = 1000;
 
 export interface OpeningOptions extends EncryptionOptions {
   readonly runtime: Pick<Runtime, "every" | "after">;
@@ -41,13 +41,13 @@ export async function openEncryption(options: OpeningOptions): Promise<Encryptio
       if (!isPassing) throw error;
       await onWaiting(error.message);
       await new Promise<void>((resolve) => {
-        runtime.after(REST_MS, resolve);
+        runtime.after(RETRY_DELAY_MS, resolve);
       });
     }
   }
 }
 
-/** Structured log; pino's logger is one. */
+/** A structured logger, such as pino's. */
 export interface EncryptionLog {
   info(fields: object, message: string): void;
   error(fields: object, message: string): void;
@@ -55,9 +55,9 @@ export interface EncryptionLog {
 
 export interface EncryptionOptions {
   readonly keyRingPath: string;
-  /** Opens keys of the ring that an external service has encrypted. */
+  /** Decrypts the ring's keys that an external key service has encrypted. */
   readonly wrappedKeys: WrappedKeys;
-  /** The note of keys in use, in the data directory. */
+  /** The path of the file in the data directory that records the keys in use. */
   readonly keyUsePath: string;
   /** How often the key ring file is checked for changes. */
   readonly pollMs: number;
@@ -66,16 +66,16 @@ export interface EncryptionOptions {
 }
 
 export interface EncryptionStats extends Omit<CipherStats, "sealingKey"> {
-  /** Id of the key that seals new values; null while this node can't seal. */
+  /** The ID of the key that encrypts new values, or null while this node can't encrypt. */
   readonly sealingKey: string | null;
   readonly ringId: string;
   /** Id of the key that the ring names as active. */
   readonly activeKey: string;
-  /** Ids of the other keys that values here may need. */
+  /** The IDs of the other keys that this node's stored values may need. */
   readonly olderKeys: readonly string[];
   readonly reloads: number;
   readonly reloadFailures: number;
-  /** Why the current file isn't in use, or null if it is. */
+  /** Why the current key ring file isn't in use, or null if it is. */
   readonly reloadProblem: { readonly code: CryptoErrorCode; readonly message: string } | null;
 }
 
@@ -86,11 +86,11 @@ export class Encryption implements SealingKeys {
   readonly #keyUse: KeyUse;
   #ring: KeyRing;
   #active: SealingKey;
-  /** As the cluster decided; null until this node knows. */
+  /** The key that the cluster has chosen to encrypt with, or null until this node knows it. */
   #sealingKey: SealingKey | null = null;
   #problem = "this node does not know yet which key the cluster encrypts with";
   readonly #cancel: () => void;
-  /** The file as last read, whether it was good or not. */
+  /** The version of the key ring file that was read last, whether or not it was valid. */
   #version: FileVersion;
   #reloads = 0;
   #reloadFailures = 0;
@@ -100,9 +100,9 @@ export class Encryption implements SealingKeys {
   #stuck = "";
 
   /**
-   * @throws CryptoError KEY_RING_UNREADABLE, KEY_RING_PERMISSIONS, KEY_RING_INVALID,
-   * KEY_RING_CHANGED, KEY_MISSING, KEY_USE_DAMAGED: the node must not start. KEY_WRAPPED,
-   * KEY_SERVICE_UNAVAILABLE: it can't start yet.
+   * Loads the key ring. @throws CryptoError KEY_RING_UNREADABLE, KEY_RING_PERMISSIONS,
+   * KEY_RING_INVALID, KEY_RING_CHANGED, KEY_MISSING, KEY_USE_DAMAGED: the node must not start.
+   * KEY_WRAPPED, KEY_SERVICE_UNAVAILABLE: it can't start yet.
    */
   constructor(options: EncryptionOptions) {
     this.#options = options;
@@ -117,58 +117,58 @@ export class Encryption implements SealingKeys {
     this.#cancel = options.runtime.every(options.pollMs, () => this.poll());
   }
 
-  /** The key that the ring names as active: the cluster's next one. */
+  /** Returns the ring's active key, which the cluster will encrypt with next. */
   active(): SealingKey {
     return this.#active;
   }
 
-  /** The cluster has decided to seal with `key`. */
+  /** Switches to `key`, which the cluster has chosen to encrypt with. */
   use(key: SealingKey): void {
     this.#sealingKey = key;
     this.#follow(key);
     this.#noteOlderKeys();
   }
 
-  /** Why this node can't seal; empty when it can. */
+  /** Returns why this node can't encrypt, or "" if it can. */
   problem(): string {
     return this.#problem;
   }
 
-  /** See ValueCipher.seal. @throws CryptoError SEALING_KEY_MISSING */
+  /** Encrypts a value; see ValueCipher.seal. @throws CryptoError SEALING_KEY_MISSING */
   seal(keyName: Uint8Array, value: Uint8Array): Uint8Array {
     if (this.#problem !== "") throw new CryptoError("SEALING_KEY_MISSING", this.#problem);
     return this.#cipher.seal(keyName, value);
   }
 
-  /** See ValueCipher.open. */
+  /** Decrypts a value; see ValueCipher.open. */
   open(keyName: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array {
     return this.#cipher.open(keyName, sealed, scratch);
   }
 
-  /** See RequestFingerprints.make. @throws CryptoError SEALING_KEY_MISSING */
+  /** Returns a keyed hash of a request. @throws CryptoError SEALING_KEY_MISSING */
   fingerprint(parameters: string, body: Uint8Array): Uint8Array {
     if (this.#problem !== "") throw new CryptoError("SEALING_KEY_MISSING", this.#problem);
     const keyId = this.#sealingKey?.id ?? this.#active.id;
     return this.#fingerprints.make(this.#ring, keyId, { parameters, body });
   }
 
-  /** See RequestFingerprints.matches. */
+  /** Reports whether a fingerprint belongs to a request; see RequestFingerprints.matches. */
   isFingerprintOf(fingerprint: Uint8Array, parameters: string, body: Uint8Array): boolean | null {
     return this.#fingerprints.matches(this.#ring, fingerprint, { parameters, body });
   }
 
-  /** Checks the file now, and reloads it if it has changed and is valid. */
+  /** Checks the key ring file now, and reloads it if it has changed and is valid. */
   poll(): void {
     try {
       if (privateFileVersion(this.#options.keyRingPath) !== this.#version) this.#reload();
     } catch (error) {
       if (!(error instanceof CryptoError)) throw error;
-      // The next check picks up the key service's response.
+      // A wrapped key isn't an error: the next poll picks up the key service's response.
       if (error.code !== "KEY_WRAPPED") this.#reject(error);
     }
   }
 
-  /** For the archive, which encrypts its objects and stores the keys for recovery. */
+  /** The key ring, which the archive uses to encrypt its objects and to store keys for recovery. */
   get ring(): KeyRing {
     return this.#ring;
   }
@@ -186,7 +186,7 @@ export class Encryption implements SealingKeys {
     return this.#olderKeys;
   }
 
-  /** See SealingKeys.reseal. @throws CryptoError as `open` and `seal` */
+  /** Re-encrypts a value with the current key. @throws CryptoError as `open` and `seal` */
   reseal(keyName: Uint8Array, sealed: Uint8Array): Uint8Array | null {
     try {
       if (keyIdOf(sealed) === this.#sealingKey?.id) return null;
@@ -197,7 +197,7 @@ export class Encryption implements SealingKeys {
     }
   }
 
-  /** See SealingKeys.retireOlderKeys. The ring may lack them from now on. */
+  /** Records that no value needs the older keys, so that they may be removed from the ring. */
   retireOlderKeys(): void {
     const keys = this.#olderKeys;
     for (const id of keys) this.#keyUse.retire(id);
@@ -230,7 +230,7 @@ export class Encryption implements SealingKeys {
     this.#keyUse.note(ring);
     if (this.#keyUse.isConfirmed) this.#cipher.replaceRing(ring);
     else {
-      // The ring before may have been the wrong one, so nothing derived from it may stay.
+      // The previous ring may have been the wrong one, so discard everything derived from it.
       this.#cipher = new ValueCipher(ring);
       this.#fingerprints = new RequestFingerprints();
     }
@@ -247,11 +247,11 @@ export class Encryption implements SealingKeys {
     );
   }
 
-  /** Seals with the cluster's key if the ring has that very key. */
+  /** Starts to encrypt with the cluster's key, if the ring has exactly that key. */
   #follow(key: SealingKey): void {
     const isKnown = this.#ring.keys.has(key.id) && isSameKey(keyOf(this.#ring, key.id), key);
     if (isKnown) {
-      // The ring may name another key as active by now, and this one may have been retired.
+      // Record the key again: it may have been retired if the ring's active key is another.
       this.#keyUse.note(this.#ring, key.id);
       this.#keyUse.confirm();
       this.#cipher.sealWith(key.id);
@@ -266,7 +266,7 @@ export class Encryption implements SealingKeys {
     this.#olderKeys = [...this.#keyUse.ids].filter((id) => !present.includes(id)).sort();
   }
 
-  /** Logs each problem once, because the leader keeps retrying. */
+  /** Logs each re-encryption problem only once, because the leader keeps retrying. */
   #reportStuck({ code, message }: CryptoError): void {
     if (this.#stuck === message) return;
     this.#stuck = message;
@@ -274,7 +274,7 @@ export class Encryption implements SealingKeys {
     this.#options.log.error({ code, reason: message }, what);
   }
 
-  /** Logs each problem once. Every poll retries, since a chmod can fix the same file. */
+  /** Logs each reload problem once. Every poll retries, since a chmod can fix the same file. */
   #reject(error: CryptoError): void {
     this.#reloadFailures += 1;
     const isNews = this.#reloadProblem?.message !== error.message;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { addon } from "../native/index.ts";
 import { createGcm, NONCE_BYTES, TAG_BYTES } from "./gcm.ts";
 
-test("test cases 13 and 14 of the GCM specification", () => {
+test("AES-GCM passes test cases 13 and 14 of the GCM specification", () => {
   const gcm = createGcm(Buffer.alloc(32), addon.cipher);
   for (const expected of [
     "530f8afbc74536b9a963b4f1c4cb738b",
@@ -17,7 +17,7 @@ test("test cases 13 and 14 of the GCM specification", () => {
   }
 });
 
-test("one context seals like node:crypto, and opens only what is unchanged", () => {
+test("a reused GCM context encrypts like node:crypto, and rejects modified records", () => {
   const key = randomBytes(32);
   const gcm = createGcm(key, addon.cipher);
   for (const length of [0, 1, 15, 16, 17, 4097, 0, 2 ** 20]) {
@@ -45,7 +45,7 @@ test("one context seals like node:crypto, and opens only what is unchanged", () 
   }
 });
 
-test("a short key or record is an error", () => {
+test("AES-GCM rejects a key or a record that is too short", () => {
   const seal = (keyBytes: number, recordBytes: number) => () =>
     createGcm(Buffer.alloc(keyBytes), addon.cipher).seal(
       Buffer.alloc(NONCE_BYTES),

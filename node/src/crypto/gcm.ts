@@ -12,13 +12,13 @@ const TAG_LENGTH = { authTagLength: TAG_BYTES };
  * as `plain`, and its tag.
  */
 export interface Gcm {
-  /** Fills the end of `record`. */
+  /** Encrypts `plain`, and writes the ciphertext and the tag to the end of `record`. */
   seal(header: Uint8Array, plain: Uint8Array, record: Uint8Array): void;
-  /** Fills `plain`. If authentication fails, it fills it with zeros and returns false. */
+  /** Decrypts into `plain`. If authentication fails, zeroes `plain` and returns false. */
   open(header: Uint8Array, plain: Uint8Array, record: Uint8Array): boolean;
 }
 
-/** @param native null: node:crypto, which expands the key again for every value */
+/** Creates a cipher. @param native null uses node:crypto, which expands the key for each value */
 export function createGcm(key: Uint8Array, native: CipherAddon | null): Gcm {
   if (native === null) return createPortableGcm(key);
   const cipher = native.createCipher(key);

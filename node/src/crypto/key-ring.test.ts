@@ -42,7 +42,7 @@ function rejects(act: () => unknown, code: CryptoErrorCode, message: RegExp): vo
   });
 }
 
-test("JSON and YAML say the same ring", () => {
+test("a key ring parses the same from JSON and from YAML", () => {
   const keys = `keys:\n  k1: ${KEY_1}\n  k2: "${KEY_2}"\n`;
   const yaml = `# made by hand\nversion: 1\nid: ring-1\nactive: k1\n${keys}`;
   for (const text of [JSON.stringify(good), JSON.stringify(good, null, 2), yaml]) {
@@ -54,14 +54,14 @@ test("JSON and YAML say the same ring", () => {
   }
 });
 
-test("key ids that look like numbers stay what was written", () => {
+test("key IDs that look like numbers are kept as text", () => {
   const ring = parseKeyRing(`version: 1\nid: r\nactive: 2024\nkeys: { 2024: ${KEY_1} }`, "f");
   assert.equal(ring.active, "2024");
   const scientific = `version: 1\nid: r\nactive: 1e3\nkeys: { 1e3: ${KEY_1}, 1000: ${KEY_2} }`;
   assert.deepEqual([...parseKeyRing(scientific, "f").keys.keys()], ["1e3", "1000"]);
 });
 
-test("each mistake in a ring is named, without a key in the message", () => {
+test("each mistake in a key ring is reported without revealing a key", () => {
   const cases: readonly [unknown, RegExp][] = [
     [{ ...good, version: 2 }, /"version" must be 1, it is "2"/],
     [{ ...good, version: undefined }, /"version" must be 1, it is missing/],
@@ -98,7 +98,7 @@ test("each mistake in a ring is named, without a key in the message", () => {
   );
 });
 
-test("text that is neither JSON nor YAML is rejected by line, without quoting it", () => {
+test("a key ring with a syntax error is rejected with the line number, but no quote", () => {
   const broken = `version: 1\nkeys:\n  k1: "${KEY_1}\n`;
   rejects(() => parseKeyRing(broken, "f"), "KEY_RING_INVALID", /not JSON or YAML: \w+ in line \d/);
   const twice = `version: 1\nid: r\nactive: k1\nkeys:\n  k1: ${KEY_1}\n  k1: ${KEY_2}\n`;
@@ -108,7 +108,7 @@ test("text that is neither JSON nor YAML is rejected by line, without quoting it
   rejects(() => parseKeyRing("", "f"), "KEY_RING_INVALID", /must be a mapping/);
 });
 
-test("a generated ring is good, different each time, and its file is private", (t) => {
+test("a generated key ring is valid and different each time, and its file is private", (t) => {
   assert.notEqual(generateKeyRing(), generateKeyRing());
   const path = join(directory(t), "ring.json");
   createKeyRingFile(path);
@@ -121,7 +121,7 @@ test("a generated ring is good, different each time, and its file is private", (
   assert.equal(readFileSync(path, "utf8"), before);
 });
 
-test("a file that others can read or change is rejected with the command that repairs it", (t) => {
+test("a key ring that others can read or change is rejected, with the command to fix it", (t) => {
   const path = join(directory(t), "ring.json");
   createKeyRingFile(path);
   for (const mode of [0o640, 0o620, 0o604, 0o644, 0o610, 0o666, 0o777]) {
@@ -136,7 +136,7 @@ test("a file that others can read or change is rejected with the command that re
   }
 });
 
-test("a file that is not there, not a file or too large is rejected", (t) => {
+test("a key ring path that is missing, not a file or too large is rejected", (t) => {
   const path = directory(t);
   rejects(() => loadKeyRing(join(path, "none")), "KEY_RING_UNREADABLE", /ENOENT/);
   const sub = join(path, "sub");
@@ -147,7 +147,7 @@ test("a file that is not there, not a file or too large is rejected", (t) => {
   rejects(() => loadKeyRing(large), "KEY_RING_UNREADABLE", /at most 262144/);
 });
 
-test("missing keys are named in order", () => {
+test("the IDs of missing keys are listed in sorted order", () => {
   const ring = parseKeyRing(JSON.stringify(good), "f");
   assert.deepEqual(missingKeys(ring, ["k9", "k1", "k3"]), ["k3", "k9"]);
   assert.deepEqual(missingKeys(ring, ["k2"]), []);

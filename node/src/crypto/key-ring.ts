@@ -1,6 +1,6 @@
 /**
- * The key ring: one active key that seals, older ones that still open, under an id that binds data
- * to the ring. Reads and writes its file; never lets key material into an error or a log.
+ * The key ring: an ID that binds data to the ring, an active key that encrypts, and older keys that
+ * still decrypt. Reads and writes the ring's file, and never puts key material in errors or logs.
  */
 import {
   createSecretKey,
@@ -16,7 +16,7 @@ import { createPrivateFile, type FileVersion, readPrivateFile } from "./private-
 import { WRAPPED, WrappedKeys } from "./wrapped-keys.ts";
 
 export const KEY_BYTES = 32;
-/** Old keys stay until nothing is sealed with them; more than this many is a mistake. */
+/** Maximum number of keys in a ring. Old keys are needed only while values still use them. */
 export const KEYS_MAX = 256;
 const ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const ID_RULE = "1 to 64 letters, digits, dots, dashes or underscores";
@@ -25,22 +25,22 @@ const RECIPIENT = /^age1[0-9a-z]+$/;
 const FINGERPRINT_BYTES = 16;
 
 export interface KeyRing {
-  /** Bound into every sealed value: a value of another ring never opens. */
+  /** The ring's ID. It's authenticated with each value, so another ring's values don't decrypt. */
   readonly id: string;
-  /** Id of the key that seals. */
+  /** The ID of the key that encrypts. */
   readonly active: string;
   readonly keys: ReadonlyMap<string, KeyObject>;
-  /** Leaked public recovery keys, for which no key is archived, and those that replace them. */
+  /** Maps leaked public recovery keys to their replacements. No key is archived for the former. */
   readonly replacedRecoveryKeys?: ReadonlyMap<string, string>;
 }
 
 export interface LoadedKeyRing {
   readonly ring: KeyRing;
-  /** Changes whenever the file does, a swapped symbolic link included. */
+  /** The file's version. It changes whenever the file does, even by a symbolic link swap. */
   readonly version: FileVersion;
 }
 
-/** For key rings without encrypted keys. */
+/** The default for key rings that have no KMS-wrapped keys. */
 const noService = new WrappedKeys(null);
 
 /**
@@ -54,7 +54,7 @@ export function loadKeyRing(path: string, wrapped: WrappedKeys = noService): Loa
 }
 
 /**
- * @param path names the file in errors
+ * Parses a key ring. @param path names the file in errors
  * @throws CryptoError KEY_RING_INVALID, and as WrappedKeys.open
  */
 export function parseKeyRing(
@@ -92,12 +92,12 @@ function readReplacements(value: unknown, invalid: Invalid): ReadonlyMap<string,
   throw invalid('"replacedRecoveryKeys" must map leaked public keys to ones that aren\'t leaked');
 }
 
-/** The ids among `used` that the ring lacks, sorted. */
+/** Returns the key IDs in `used` that the ring lacks, sorted. */
 export function missingKeys(ring: KeyRing, used: Iterable<string>): string[] {
   return [...used].filter((id) => !ring.keys.has(id)).sort();
 }
 
-/** A new ring with one key, as the text of its file. */
+/** Generates a ring with one key, and returns the text of its file. */
 export function generateKeyRing(): string {
   const keyId = `key-${randomBytes(4).toString("hex")}`;
   const ring = {
@@ -109,7 +109,7 @@ export function generateKeyRing(): string {
   return `${JSON.stringify(ring, null, 2)}\n`;
 }
 
-/** Writes a new ring to a file that must not exist, durable, with mode 0600. */
+/** Writes a new ring durably, with mode 0600. The file must not exist yet. */
 export function createKeyRingFile(path: string): void {
   createPrivateFile(path, generateKeyRing());
 }
@@ -128,9 +128,9 @@ function describeFound(value: unknown): string {
   return value === undefined ? ", it is missing" : `, it is ${JSON.stringify(value).slice(0, 40)}`;
 }
 
-/** Every scalar stays the text that was written: a key id 2024 or 1e3 is no number here. */
+/** Parses the ring's YAML. Scalars stay text, so a key ID like 2024 or 1e3 isn't a number. */
 function readFields(text: string, invalid: Invalid): Map<string, unknown> {
-  // Pretty errors would quote the line, which may hold a key.
+  // Disable pretty errors, which would quote a line that may contain a key.
   const document = parseDocument(text, {
     schema: "failsafe",
     prettyErrors: false,
@@ -158,7 +158,7 @@ function toMaps(document: ReturnType<typeof parseDocument>, invalid: Invalid): u
   try {
     return document.toJS({ mapAsMap: true, maxAliasCount: 0 });
   } catch {
-    // The cause would quote the file.
+    // Omit the error's cause, because it would quote the file.
     throw invalid("aliases are not allowed");
   }
 }
@@ -198,7 +198,7 @@ function toKey(id: string, bytes: Buffer, invalid: Invalid): KeyObject {
   return key;
 }
 
-/** The same bytes under two ids would make a rotation that rotates nothing. */
+/** Rejects the same key under two IDs, because rotating between them would change nothing. */
 function rejectDuplicates(keys: ReadonlyMap<string, KeyObject>, invalid: Invalid): void {
   const seen: { readonly id: string; readonly bytes: Buffer }[] = [];
   for (const [id, key] of keys) {
@@ -237,7 +237,7 @@ function readText(path: string): string {
   }
 }
 
-/** The key ring in a Secret or in a List of Secrets. Returns null for any other text. */
+/** Extracts the key ring from a Secret or a List of Secrets. Returns null for other text. */
 function fromSecret(text: string, path: string): string | null {
   const document = parseDocument(text, { schema: "failsafe", prettyErrors: false });
   const kind = document.errors.length === 0 ? document.get("kind") : undefined;

@@ -1,15 +1,15 @@
 /**
- * The note in the data directory of the keys that data may be sealed with. A key id is on it,
- * durable, before the key can seal anything, so a start-up check costs nothing: no value has to be
- * read to know that a key is missing. All keys of a loaded ring are noted, not only the active one,
- * because a replica stores what its peers sealed and they may have read a newer ring first.
+ * A file in the data directory that records which keys the data may be encrypted with. A key's ID
+ * is durably recorded before the key encrypts anything, so startup detects a missing key without
+ * reading any value. All keys of a loaded ring are recorded, not only the active one, because a
+ * replica stores values from its peers, which may have loaded a newer ring first.
  *
- * The note is provisional until the ring is known to be the cluster's. Until then, a different ring
+ * The file is provisional until the ring is known to be the cluster's. Until then, a different ring
  * replaces it: a node that has joined with the wrong ring must be able to get the right one.
  *
- * Lines of text, appended and synced: a header with the ring's id, then `+ id fingerprint`, `- id`
- * and `confirmed`, each with the CRC-32 of the text before it. A last line without its end is a
- * torn write, of which nothing was promised; any other damage is rejected.
+ * Lines of text are appended and synced: a header with the ring's ID, then `+ id fingerprint`, `-
+ * id` and `confirmed`, each with the CRC-32 of the text before it. An unterminated last line is a
+ * torn write and is dropped. Any other damage is rejected.
  */
 import {
   closeSync,
@@ -34,11 +34,11 @@ export class KeyUse {
   readonly #path: string;
   #ringId: string | null = null;
   #isConfirmed = false;
-  /** Fingerprint by key id. */
+  /** The fingerprint of each recorded key, by key ID. */
   readonly #noted = new Map<string, string>();
   readonly #retired = new Set<string>();
 
-  /** Reads the note, if there is one. @throws CryptoError KEY_USE_DAMAGED */
+  /** Reads the key-use file, if it exists. @throws CryptoError KEY_USE_DAMAGED */
   constructor(path: string) {
     this.#path = path;
     if (existsSync(path)) this.#read();
@@ -59,14 +59,14 @@ export class KeyUse {
     return this.#isConfirmed;
   }
 
-  /** Records that the noted ring is the cluster's. Durable when it returns. */
+  /** Durably records that the recorded ring is confirmed to be the cluster's. */
   confirm(): void {
     if (this.#isConfirmed) return;
     this.#append(line(CONFIRMED));
     this.#isConfirmed = true;
   }
 
-  /** Why a ring can't open everything that may be stored here; null if it can. */
+  /** Returns an error if a ring can't decrypt everything that may be stored here, or null. */
   #mismatch(ring: KeyRing): CryptoError | null {
     if (this.#ringId === null) return null;
     if (ring.id !== this.#ringId) {
@@ -91,9 +91,9 @@ export class KeyUse {
   }
 
   /**
-   * Notes all keys of a ring; durable when it returns, and nothing is written twice.
-   * @param sealing a key of the ring that values are sealed with from now on
-   * @throws CryptoError KEY_RING_CHANGED, or KEY_MISSING with all ids, once the note is confirmed
+   * Durably records all keys of a ring that aren't recorded yet.
+   * @param sealing the key of the ring that encrypts values from now on
+   * @throws CryptoError KEY_RING_CHANGED, or KEY_MISSING with all IDs, once the ring is confirmed
    */
   note(ring: KeyRing, sealing: string = ring.active): void {
     const mismatch = this.#mismatch(ring);
@@ -113,9 +113,9 @@ export class KeyUse {
   }
 
   /**
-   * A ring without this key is good from now on. Only once nothing in the whole cluster is sealed
-   * with it: after a rotation has ended on every member and the log before it is gone. It is noted
-   * again when it becomes the active key again, or the one that seals.
+   * Allows rings without this key from now on. Call it only when no value in the cluster uses the
+   * key: a rotation has finished on every member, and the log before it is deleted. The key is
+   * recorded again if it becomes the active key or the cluster's encryption key.
    */
   retire(id: string): void {
     if (!this.#noted.has(id)) return;
@@ -212,7 +212,7 @@ function line(content: string): string {
   return `${content} ${checksum(content)}\n`;
 }
 
-/** The content of a line, or null when its checksum does not match. */
+/** Returns a line without its checksum, or null if the checksum doesn't match. */
 function checked(whole: string): string | null {
   const at = whole.lastIndexOf(" ");
   const content = whole.slice(0, Math.max(at, 0));

@@ -16,20 +16,20 @@ import { createConnection } from "node:net";
 import { BinaryReader, BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { CryptoError } from "./crypto-error.ts";
 
-/** An external service that has a key for keys. */
+/** An external key management service (KMS) that encrypts and decrypts the ring's keys. */
 export interface KeyService {
-  /** @returns what `unwrap` needs. @throws CryptoError KEY_SERVICE_UNAVAILABLE */
+  /** Encrypts a key for a later `unwrap`. @throws CryptoError KEY_SERVICE_UNAVAILABLE */
   wrap(plain: Uint8Array): Promise<Uint8Array>;
-  /** @throws CryptoError KEY_SERVICE_UNAVAILABLE, also if the service rejects */
+  /** Decrypts a key. @throws CryptoError KEY_SERVICE_UNAVAILABLE, also for a rejected request */
   unwrap(wrapped: Uint8Array): Promise<Uint8Array>;
 }
 
 export const CALL_MS_MAX = 10_000;
-/** Kubernetes allows 32 KiB for a response's parts. */
+/** Maximum size of a KMS plugin's response. Kubernetes allows 32 KiB for its parts. */
 export const RESPONSE_BYTES_MAX: number = 64 * 1024;
 const PREFIX_BYTES = 5;
 
-/** Number of a field in an EncryptResponse, and of the same one in a DecryptRequest. */
+/** Maps the field numbers of an EncryptResponse to those of a DecryptRequest. */
 const passedOn: ReadonlyMap<number, number> = new Map([
   [1, 1],
   [2, 3],
@@ -40,7 +40,7 @@ const UID = 2;
 export class KmsPlugin implements KeyService {
   readonly #socket: string;
 
-  /** @param socket its path */
+  /** @param socket the path of the plugin's Unix socket */
   constructor(socket: string) {
     this.#socket = socket;
   }
@@ -66,7 +66,7 @@ export class KmsPlugin implements KeyService {
       await once(socket, "connect", { signal });
       const session = connect("http://localhost", { createConnection: () => socket });
       const stream = session.request(headersOf(method), { signal });
-      // The stream fails with the connection, and says why.
+      // If the connection fails, fail the stream with the same error.
       session.on("error", (error) => stream.destroy(error));
       stream.end(Buffer.concat([prefixOf(message), message]));
       return await readResponse(stream);
@@ -91,7 +91,7 @@ function withUid(message: BinaryWriter): Uint8Array {
   return message.tag(UID, BYTES).string(randomUUID()).finish();
 }
 
-/** @throws Error when `wrapped` is no message */
+/** Builds a DecryptRequest. @throws Error if `wrapped` isn't a protobuf message */
 function decryptRequest(wrapped: Uint8Array): Uint8Array {
   const [reader, request] = [new BinaryReader(wrapped), new BinaryWriter()];
   while (reader.pos < reader.len) {
@@ -112,17 +112,17 @@ function headersOf(method: string): Readonly<Record<string, string>> {
   };
 }
 
-/** What gRPC puts in front of a message: not compressed, and its length. */
+/** Returns gRPC's message prefix: the flag for no compression, and the length. */
 function prefixOf({ length }: Uint8Array): Buffer {
   const prefix = Buffer.alloc(PREFIX_BYTES);
   prefix.writeUInt32BE(length, 1);
   return prefix;
 }
 
-/** @throws Error with the service's own words when it rejects */
+/** Reads a gRPC response. @throws Error with the service's message if the call failed */
 async function readResponse(stream: ClientHttp2Stream): Promise<Uint8Array> {
   let status: IncomingHttpHeaders = {};
-  // A rejection has its status in the headers, a response behind its body.
+  // The gRPC status is in the headers for a rejected call, and otherwise in the trailers.
   stream.on("response", (headers) => {
     status = headers;
   });

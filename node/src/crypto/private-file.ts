@@ -22,10 +22,10 @@ const GROUP_AND_OTHERS = 0o077;
 /** A Secret mounted for a group (fsGroup) belongs to root and is readable by that group. */
 const ROOT_FILE_FORBIDDEN = 0o037;
 
-/** Compares equal exactly while the file behind a path is the same and unchanged. */
+/** A token that stays equal exactly as long as a path names the same, unchanged file. */
 export type FileVersion = string;
 
-/** @throws CryptoError KEY_RING_UNREADABLE, KEY_RING_PERMISSIONS */
+/** Reads a secret file. @throws CryptoError KEY_RING_UNREADABLE, KEY_RING_PERMISSIONS */
 export function readPrivateFile(path: string): { text: string; version: FileVersion } {
   return attempt(path, "read", () => {
     // Without O_NONBLOCK a named pipe at this path would block the node, even a running one.
@@ -44,12 +44,12 @@ export function readPrivateFile(path: string): { text: string; version: FileVers
   });
 }
 
-/** @throws CryptoError KEY_RING_UNREADABLE */
+/** Returns a file's version without reading it. @throws CryptoError KEY_RING_UNREADABLE */
 export function privateFileVersion(path: string): FileVersion {
   return attempt(path, "stat", () => versionOf(statSync(path)));
 }
 
-/** Durable when it returns. @throws Error with the system's code when the file exists. */
+/** Durably creates a private file. @throws Error with the system's code if the file exists */
 export function createPrivateFile(path: string, text: string): void {
   const file = openSync(path, "wx", 0o600);
   try {
@@ -61,7 +61,7 @@ export function createPrivateFile(path: string, text: string): void {
   syncDirectory(dirname(path));
 }
 
-/** Makes the names in a directory durable. */
+/** Syncs a directory, so that its entries survive a crash. */
 export function syncDirectory(path: string): void {
   const directory = openSync(path, "r");
   try {
@@ -80,8 +80,8 @@ function unreadable(path: string, why: string, cause?: unknown): CryptoError {
 }
 
 /**
- * The rule of PostgreSQL and OpenSSH: a file of ours only for us; a file of root at most for a
- * group.
+ * Checks permissions as PostgreSQL and OpenSSH do: our own file must be private, and a file that
+ * root owns may also be readable by its group.
  */
 function rejectShared(path: string, stats: Stats): void {
   const self = process.geteuid?.() ?? stats.uid;

@@ -11,7 +11,7 @@ function ringOf(...names: readonly string[]): KeyRing {
 
 const content = { parameters: '["PUT"]', body: Buffer.from("value") };
 
-test("a fingerprint is recognized after the ring got another key, and only for its request", () => {
+test("a fingerprint still matches after a key rotation, and matches only its own request", () => {
   const fingerprints = new RequestFingerprints();
   const made = fingerprints.make(ringOf("old"), "old", content);
   assert.equal(made.length, 16);

@@ -1,7 +1,7 @@
 /**
- * Fingerprints of requests with idempotency keys: equal for the same request, and of no use to
- * somebody who guesses values. Each names the key that it was made with, because the cluster may
- * have changed to another one when the request is repeated.
+ * Fingerprints of requests with idempotency keys. They are equal for equal requests, and don't help
+ * an attacker to guess values. Each identifies the key that made it, because the cluster may have
+ * rotated its key before the request is retried.
  *
  *   start of the key's own fingerprint (4 bytes) · start of an HMAC of the request (12 bytes)
  */
@@ -12,7 +12,7 @@ const TAG_BYTES = 4;
 const BYTES = 16;
 
 export interface RequestContent {
-  /** A JSON array, so that it can't be confused with the start of the body. */
+  /** The request's parameters as a JSON array, which can't be confused with the body's start. */
   readonly parameters: string;
   readonly body: Uint8Array;
 }
@@ -34,7 +34,7 @@ export class RequestFingerprints {
     return made;
   }
 
-  /** null when the key that made it isn't in the ring any more */
+  /** Whether a fingerprint matches a request, or null if its key is no longer in the ring. */
   matches(ring: KeyRing, made: Uint8Array, content: RequestContent): boolean | null {
     const tag = made.subarray(0, TAG_BYTES);
     const keyId = [...ring.keys.keys()].find((id) => this.#secretOf(ring, id).tag.equals(tag));

@@ -7,7 +7,7 @@ import { stringify } from "yaml";
 import { generateKeyRing, type KeyRing, loadSavedKeyRing } from "./key-ring.ts";
 import { WrappedKeys } from "./wrapped-keys.ts";
 
-test("a saved key ring is the file itself, its Secret, or a list with that Secret", (t) => {
+test("a saved key ring is read from a plain file, a Secret, or a list of Secrets", (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kv-saved-ring-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const load = (text: string): KeyRing => {

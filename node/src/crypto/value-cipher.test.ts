@@ -33,7 +33,7 @@ function rejects(act: () => unknown, code: CryptoErrorCode, message?: RegExp): v
   });
 }
 
-test("values of all sizes open to what was sealed", () => {
+test("values of all sizes decrypt to the original plaintext", () => {
   const cipher = new ValueCipher(newRing());
   for (const size of [0, 1, 15, 16, 17, 256, 4096, 1024 * 1024]) {
     const value = new Uint8Array(size).map((_, at) => at & 0xff);
@@ -44,7 +44,7 @@ test("values of all sizes open to what was sealed", () => {
   assert.equal(cipher.stats().opened, 8);
 });
 
-test("results are plain arrays of their own: slice copies, inputs may change", () => {
+test("the cipher returns plain Uint8Arrays that share no memory with its inputs", () => {
   const cipher = new ValueCipher(newRing());
   const value = bytes("value");
   const sealed = cipher.seal(bytes("k"), value);
@@ -56,7 +56,7 @@ test("results are plain arrays of their own: slice copies, inputs may change", (
   assert.equal(Buffer.isBuffer(opened), false);
 });
 
-test("the plaintext is nowhere in the record, and no two records are equal", () => {
+test("an encrypted record doesn't contain the plaintext, and no two records are equal", () => {
   const cipher = new ValueCipher(newRing());
   const value = bytes("a secret of some length");
   const records = Array.from({ length: 100 }, () => Buffer.from(cipher.seal(bytes("k"), value)));
@@ -64,7 +64,7 @@ test("the plaintext is nowhere in the record, and no two records are equal", () 
   assert.ok(records.every((record) => !record.includes("secret")));
 });
 
-test("every flipped bit of a record is rejected", () => {
+test("an encrypted record with any bit flipped is rejected", () => {
   const cipher = new ValueCipher(newRing());
   const sealed = cipher.seal(bytes("name"), bytes("some value"));
   for (let bit = 0; bit < sealed.length * 8; bit += 1) {
@@ -75,7 +75,7 @@ test("every flipped bit of a record is rejected", () => {
   assert.equal(cipher.stats().rejected, sealed.length * 8);
 });
 
-test("every prefix of a record is rejected, and so is a longer one", () => {
+test("a truncated or extended encrypted record is rejected", () => {
   const cipher = new ValueCipher(newRing());
   const sealed = cipher.seal(bytes("name"), bytes("some value"));
   for (let length = 0; length < sealed.length; length += 1) {
@@ -85,7 +85,7 @@ test("every prefix of a record is rejected, and so is a longer one", () => {
   rejects(() => cipher.open(bytes("name"), Buffer.concat([sealed, sealed])), "RECORD_REJECTED");
 });
 
-test("random bytes meet nothing but a CryptoError", () => {
+test("decrypting random bytes only ever throws a CryptoError", () => {
   const cipher = new ValueCipher(newRing());
   let state = 0x9e37_79b9;
   const next = (): number => {
@@ -101,7 +101,7 @@ test("random bytes meet nothing but a CryptoError", () => {
   }
 });
 
-test("a record moved to another key name is rejected", () => {
+test("an encrypted record that is moved to another key name is rejected", () => {
   const cipher = new ValueCipher(newRing());
   const sealed = cipher.seal(bytes("a"), bytes("value"));
   rejects(() => cipher.open(bytes("b"), sealed), "RECORD_REJECTED");
@@ -109,12 +109,12 @@ test("a record moved to another key name is rejected", () => {
   rejects(() => cipher.open(bytes("a\0"), sealed), "RECORD_REJECTED");
 });
 
-test("key names longer than expected are bound whole", () => {
+test("an unusually long key name is authenticated in full", () => {
   const cipher = new ValueCipher(newRing());
   const long = new Uint8Array(10_000).fill(1);
   const sealed = cipher.seal(long, bytes("value"));
   assert.deepEqual(cipher.open(long, sealed), bytes("value"));
-  // A ring's id stays bound when the buffer for names has grown.
+  // The ring's ID is still authenticated after the buffer for key names has grown.
   const other = new ValueCipher(ringOf("k1", { k1: 1 }, "ring-2"));
   const same = new ValueCipher(ringOf("k1", { k1: 1 }, "ring-2"));
   assert.deepEqual(same.open(long, other.seal(long, bytes("v"))), bytes("v"));
@@ -128,33 +128,33 @@ test("key names longer than expected are bound whole", () => {
   rejects(() => cipher.open(long, sealed), "RECORD_REJECTED");
 });
 
-test("a record of another ring is rejected though key id and key are the same", () => {
+test("a record from another ring is rejected, even if the key and its ID are the same", () => {
   const sealed = new ValueCipher(ringOf("k1", { k1: 1 })).seal(bytes("a"), bytes("value"));
   const other = new ValueCipher(ringOf("k1", { k1: 1 }, "ring-2"));
   rejects(() => other.open(bytes("a"), sealed), "RECORD_REJECTED");
 });
 
-test("a record whose key bytes are others under the same id is rejected", () => {
+test("a record is rejected if its key ID now names a different key", () => {
   const sealed = new ValueCipher(ringOf("k1", { k1: 1 })).seal(bytes("a"), bytes("value"));
   const other = new ValueCipher(ringOf("k1", { k1: 2 }));
   rejects(() => other.open(bytes("a"), sealed), "RECORD_REJECTED");
 });
 
-test("a missing key is named", () => {
+test("the error for a missing key names the key's ID", () => {
   const sealed = new ValueCipher(ringOf("k2", { k1: 1, k2: 2 })).seal(bytes("a"), bytes("v"));
   assert.equal(keyIdOf(sealed), "k2");
   const without = new ValueCipher(ringOf("k1", { k1: 1 }));
   rejects(() => without.open(bytes("a"), sealed), "KEY_MISSING", /key k2, which ring ring-1/);
 });
 
-test("a record of a later format is rejected as such", () => {
+test("a record in a newer format is rejected with a version error", () => {
   const cipher = new ValueCipher(newRing());
   const sealed = cipher.seal(bytes("a"), bytes("v"));
   sealed[0] = 2;
   rejects(() => cipher.open(bytes("a"), sealed), "RECORD_VERSION", /unknown format 2/);
 });
 
-test("every node and every life of it opens what another sealed", () => {
+test("a value that one process encrypted is decrypted by any other with the same ring", () => {
   const ring = newRing();
   const sealed = new ValueCipher(ring).seal(bytes("a"), bytes("v"));
   const restarted = new ValueCipher(ring);
@@ -162,7 +162,7 @@ test("every node and every life of it opens what another sealed", () => {
   assert.notDeepEqual(restarted.seal(bytes("a"), bytes("v")), sealed);
 });
 
-test("after a rotation new values have the new key and old ones still open", () => {
+test("after a rotation, new values use the new key and old ones still decrypt", () => {
   const cipher = new ValueCipher(ringOf("k1", { k1: 1 }));
   const old = cipher.seal(bytes("a"), bytes("old"));
   cipher.replaceRing(ringOf("k2", { k1: 1, k2: 2 }));
@@ -178,7 +178,7 @@ test("after a rotation new values have the new key and old ones still open", () 
   rejects(() => cipher.replaceRing(ringOf("k2", { k2: 2 }, "other")), "KEY_RING_CHANGED");
 });
 
-/** Salt and counter of a record with the key id `k1`. */
+/** Returns the salt of a record whose key ID is `k1`. */
 function saltOf(sealed: Uint8Array): string {
   return Buffer.from(sealed.subarray(4, 20)).toString("hex");
 }
@@ -187,7 +187,7 @@ function counterOf(sealed: Uint8Array): number {
   return Buffer.from(sealed).readUIntBE(20, 6);
 }
 
-test("a nonce is never used twice: counted under a salt, then under a new one", () => {
+test("a nonce is never reused: when the counter reaches its limit, the salt changes", () => {
   const ring = ringOf("k1", { k1: 1 });
   const cipher = new ValueCipher(ring, { sealsPerSubkeyMax: 3 });
   const records = Array.from({ length: 8 }, () => cipher.seal(bytes("a"), bytes("v")));
@@ -197,7 +197,7 @@ test("a nonce is never used twice: counted under a salt, then under a new one", 
   assert.equal(salts[0], salts[2]);
   assert.notEqual(salts[2], salts[3]);
   for (const record of records) assert.deepEqual(cipher.open(bytes("a"), record), bytes("v"));
-  // The same key activated again, as a reload does, goes on counting.
+  // Activating the same key again, as a reload does, doesn't reset the counter.
   cipher.replaceRing(ringOf("k1", { k1: 1, k2: 2 }));
   const next = cipher.seal(bytes("a"), bytes("v"));
   assert.equal(saltOf(next), salts[7]);

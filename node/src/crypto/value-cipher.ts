@@ -1,11 +1,11 @@
 /**
- * Seals and opens values: AES-256-GCM with a subkey per life of the process, derived from the
- * ring's key and a random salt, and a counter as nonce (docs/adr/0003-encryption.md says why). Runs
- * on the path of every write and read; what does not open is an error, never a wrong plaintext.
+ * Encrypts and decrypts values with AES-256-GCM. Each process derives a subkey from the ring's key
+ * and a random salt, and uses a counter as the nonce (see docs/adr/0003-encryption.md). This runs
+ * for every write and read. A failed decryption throws, and never returns a wrong plaintext.
  *
  *   version u8 · key id length u8 · key id · salt 16 · counter u48 · ciphertext · tag 16
  *
- * Bound as additional data, not stored: version, ring id, key name.
+ * Authenticated as additional data, but not stored: version, ring ID, key name.
  */
 import { hkdfSync, randomBytes } from "node:crypto";
 import { LRUCache } from "lru-cache";
@@ -21,25 +21,25 @@ const ID_AT = 2;
 /** SP 800-38D allows 2^32 invocations of a key; a new salt then makes a new subkey. */
 const SEALS_PER_SUBKEY_MAX = 2 ** 32;
 const TWO_POW_32 = 2 ** 32;
-/** Subkeys kept for opening: one per life of a node whose values are read. */
+/** Maximum number of cached subkeys for decryption. Each start of a node creates one. */
 const SUBKEYS_CACHED_MAX = 4096;
-/** Subkeys that are found without building a string: about one for each member. */
+/** Size of a fast subkey cache that needs no string key: about one entry for each member. */
 const SUBKEYS_RECENT_MAX = 8;
 
-/** Stats for metrics, since start. */
+/** The cipher's statistics since startup, for metrics. */
 export interface CipherStats {
-  /** Id of the key that seals new values. */
+  /** The ID of the key that encrypts new values. */
   readonly sealingKey: string;
   readonly keyIds: readonly string[];
   readonly sealed: number;
   readonly opened: number;
-  /** Records that did not open, for whatever reason. */
+  /** The number of records that failed to decrypt, for any reason. */
   readonly rejected: number;
   readonly subkeysDerived: number;
 }
 
 interface Sealer {
-  /** Version, key id and salt: the same for every record of this subkey. */
+  /** The record header (version, key ID and salt), which all records of this subkey share. */
   readonly header: Uint8Array;
   readonly subkey: Gcm;
   count: number;
@@ -48,7 +48,7 @@ interface Sealer {
 type Scratch = ArrayBuffer | "in place";
 
 export interface ValueCipherOptions {
-  /** Lower only in tests. */
+  /** Maximum number of encryptions with one subkey. Only tests lower it. */
   readonly sealsPerSubkeyMax?: number;
 }
 
@@ -57,12 +57,12 @@ export class ValueCipher {
   readonly #subkeys = new LRUCache<string, Gcm>({ max: SUBKEYS_CACHED_MAX });
   #recent: Omit<Sealer, "count">[] = [];
   #ring: KeyRing;
-  /** Id of the key that seals. */
+  /** The ID of the key that encrypts new values. */
   #sealingKey: string;
   #sealer: Sealer;
-  /** Nonce, version and ring id, followed by space for a key name. */
+  /** A reusable buffer with the nonce, version and ring ID, and space for a key name. */
   #gcmBuffer: Uint8Array;
-  /** The part of it that was used last. */
+  /** The part of `#gcmBuffer` that the last call used. */
   #gcmHeader: Uint8Array;
   readonly #keyNameAt: number;
   #sealed = 0;
@@ -70,7 +70,7 @@ export class ValueCipher {
   #rejected = 0;
   #subkeysDerived = 0;
 
-  /** Seals with the ring's active key until `sealWith` names another. */
+  /** Encrypts with the ring's active key until `sealWith` selects another. */
   constructor(ring: KeyRing, options: ValueCipherOptions = {}) {
     this.#sealsPerSubkeyMax = options.sealsPerSubkeyMax ?? SEALS_PER_SUBKEY_MAX;
     this.#ring = ring;
@@ -91,7 +91,7 @@ export class ValueCipher {
     if (this.#sealer.count >= this.#sealsPerSubkeyMax) this.#sealer = this.#newSealer();
     const sealer = this.#sealer;
     const { header, subkey } = sealer;
-    // Counted before use: whatever fails below, this nonce is spent.
+    // Advance the counter first, so that the nonce isn't reused even if encryption fails.
     sealer.count += 1;
     const length = header.length + COUNTER_BYTES + value.length + TAG_BYTES;
     const fits = scratch !== undefined && length <= scratch.byteLength;
@@ -120,8 +120,8 @@ export class ValueCipher {
   }
 
   /**
-   * Opens values with the keys of this ring from now on; the key that seals stays. The caller has
-   * checked that no key is lost or changed.
+   * Decrypts with this ring's keys from now on, and keeps encrypting with the same key. The caller
+   * must have checked that no key is lost or changed.
    */
   replaceRing(ring: KeyRing): void {
     if (ring.id !== this.#ring.id) {
@@ -132,7 +132,7 @@ export class ValueCipher {
     this.#recent = [];
   }
 
-  /** Seals new values with this key of the ring. @throws CryptoError KEY_MISSING */
+  /** Encrypts new values with the given key of the ring. @throws CryptoError KEY_MISSING */
   sealWith(keyId: string): void {
     if (keyId === this.#sealingKey) return;
     this.#sealer = this.#newSealer(keyId);
@@ -161,7 +161,7 @@ export class ValueCipher {
     throw new CryptoError("RECORD_REJECTED", why);
   }
 
-  /** The nonce and the additional data of a record. The result is valid until the next call. */
+  /** Returns a record's nonce and additional data. The result is valid until the next call. */
   #gcmHeaderOf(keyName: Uint8Array, record: Uint8Array, counterAt: number): Uint8Array {
     const length = this.#keyNameAt + keyName.length;
     if (length > this.#gcmBuffer.length) {
@@ -213,7 +213,7 @@ export class ValueCipher {
   }
 }
 
-/** Compares from the end, where the salts differ. */
+/** Whether a record starts with `header`. Compares from the end, where the salts differ. */
 function startsWith(sealed: Uint8Array, header: Uint8Array): boolean {
   let at = header.length - 1;
   while (at >= 0 && sealed[at] === header[at]) at -= 1;
@@ -225,7 +225,7 @@ function allocate(length: number, scratch: ArrayBuffer | undefined): Uint8Array 
   return new Uint8Array(fits ? scratch : new ArrayBuffer(length), 0, length);
 }
 
-/** From Node's pool: memory of its own costs a small value more than everything around it. */
+/** Allocates from Node's Buffer pool. A separate allocation would dominate for small values. */
 function fromPool(length: number): Uint8Array {
   const { buffer, byteOffset } = Buffer.allocUnsafe(length);
   return new Uint8Array(buffer, byteOffset, length);
@@ -239,7 +239,7 @@ function writeCounter(target: Uint8Array, count: number, at: number): void {
 }
 
 /**
- * Id of the key that a sealed value needs, without opening it: for the progress of a rotation.
+ * Returns the key ID of an encrypted value without decrypting it, to track a rotation's progress.
  * @throws CryptoError RECORD_TRUNCATED, RECORD_VERSION
  */
 export function keyIdOf(sealed: Uint8Array): string {
@@ -247,7 +247,7 @@ export function keyIdOf(sealed: Uint8Array): string {
   return Buffer.from(sealed.buffer, sealed.byteOffset, saltAt).toString("latin1", ID_AT);
 }
 
-/** Bytes before the counter, once it is sure that everything but the ciphertext is there. */
+/** Checks a record's version and minimum length, and returns the offset of its counter. */
 function headerLength(sealed: Uint8Array): number {
   const version = sealed[0];
   if (version !== undefined && version !== RECORD_VERSION) {

@@ -5,7 +5,7 @@ import type { KeyService } from "./kms-plugin.ts";
 import { readPrivateFile } from "./private-file.ts";
 import { WRAPPED, WrappedKeys, wrapKey } from "./wrapped-keys.ts";
 
-/** A key ring as its file has it. */
+/** A key ring in the form in which its file stores it. */
 export interface KeyRingDocument {
   readonly version: 1;
   readonly id: string;
@@ -15,7 +15,7 @@ export interface KeyRingDocument {
 }
 
 /**
- * The same key ring. Keys that are encrypted already stay as they are.
+ * Returns the key ring with its keys encrypted by the service. Encrypted keys stay unchanged.
  * @throws CryptoError also if the service can't decrypt what it has encrypted
  */
 export async function wrapKeyRing(path: string, service: KeyService): Promise<KeyRingDocument> {
@@ -37,7 +37,7 @@ export async function wrapKeyRing(path: string, service: KeyService): Promise<Ke
     keys,
     ...(replacedRecoveryKeys && { replacedRecoveryKeys }),
   } as const;
-  // As the nodes will read it.
+  // Check the result by parsing it as the nodes will.
   await wrapped.whenOpened(() => parseKeyRing(JSON.stringify(ring), path, wrapped));
   return ring;
 }

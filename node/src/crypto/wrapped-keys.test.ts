@@ -19,9 +19,9 @@ function text(value: string): Uint8Array {
 interface Fixture {
   readonly kms: TestKms;
   readonly directory: string;
-  /** A key ring as it is generated. */
+  /** The path of a generated key ring with plaintext keys. */
   readonly plain: string;
-  /** The same one, encrypted. */
+  /** The path of the same key ring, encrypted by the key service. */
   readonly wrapped: string;
   readonly ring: KeyRingDocument;
 }
@@ -39,12 +39,12 @@ async function makeFixture(t: TestContext): Promise<Fixture> {
 
 interface Opened {
   readonly encryption: Promise<Encryption>;
-  /** Why it waited, each time. */
+  /** The reason for each wait on the key service. */
   readonly reasons: string[];
   readonly errors: string[];
 }
 
-/** @param onWaiting after each failure */
+/** Starts to open a key ring. @param onWaiting called after each failed attempt */
 function open({ kms, directory }: Fixture, path: string, onWaiting = async () => {}): Opened {
   const [reasons, errors]: [string[], string[]] = [[], []];
   const encryption = openEncryption({
@@ -72,7 +72,7 @@ function rejection(code: CryptoErrorCode, message: RegExp) {
   return { code, message };
 }
 
-test("an encrypted key ring has the same keys, and shows none", async (t) => {
+test("a KMS-wrapped key ring yields the same keys, and its file reveals none", async (t) => {
   const at = await makeFixture(t);
   const keys: Record<string, string> = JSON.parse(readFileSync(at.plain, "utf8")).keys;
   for (const key of Object.values(keys)) assert.ok(!JSON.stringify(at.ring).includes(key));
@@ -82,12 +82,12 @@ test("an encrypted key ring has the same keys, and shows none", async (t) => {
   assert.deepEqual((await open(at, at.wrapped).encryption).open(text("a"), sealed), text("v"));
 });
 
-test("a node waits for the key service, and says why", async (t) => {
+test("a starting node waits for the key service, and reports why", async (t) => {
   const at = await makeFixture(t);
   await at.kms.stop();
   at.kms.rejection = "no permission";
   const opened = open(at, at.wrapped, async () => {
-    // First it's down, then it rejects, then it responds.
+    // The key service is first down, then rejects requests, and then works.
     if (opened.reasons.length === 1) await at.kms.start();
     if (opened.reasons.at(-1)?.includes("gRPC status") === true) at.kms.rejection = "";
   });
@@ -97,7 +97,7 @@ test("a node waits for the key service, and says why", async (t) => {
   assert.match(rejected.at(-1) ?? "", /request failed with gRPC status 7: no permission$/);
 });
 
-test("a running node needs the service for new keys only", async (t) => {
+test("a running node needs the key service only for new keys", async (t) => {
   const at = await makeFixture(t);
   const { encryption: opening, errors } = open(at, at.wrapped);
   const encryption = await opening;
@@ -130,7 +130,7 @@ test("a running node needs the service for new keys only", async (t) => {
   assert.equal(encryption.stats().reloadProblem, null);
 });
 
-test("an encrypted key is rejected elsewhere, when damaged, and without a service", async (t) => {
+test("a wrapped key is rejected under another ID, if damaged, or without a KMS", async (t) => {
   const { kms, ring, wrapped: path } = await makeFixture(t);
   const { active, keys } = ring;
   const key = keys[active] ?? "";
@@ -150,7 +150,7 @@ test("an encrypted key is rejected elsewhere, when damaged, and without a servic
   assert.throws(() => loadKeyRing(path), none);
 });
 
-test("a wrong response of the key service isn't kept", async () => {
+test("a wrong response of the key service isn't cached", async () => {
   const responses = ["another key", "r\0k\0key"].map(text);
   const wrapped = new WrappedKeys({
     wrap: async (plain) => plain,

@@ -6,9 +6,9 @@
 import { CryptoError } from "./crypto-error.ts";
 import type { KeyService } from "./kms-plugin.ts";
 
-/** What a wrapped key begins with; the base64 of the service's response follows. */
+/** The prefix of a KMS-wrapped key. The key service's response follows in base64. */
 export const WRAPPED = "kms-v2:";
-/** As many as a ring can have, and those of the ring before. */
+/** Maximum number of cached decrypted keys: enough for a full ring and its predecessor. */
 const OPENED_MAX = 512;
 const BASE64 = /^[A-Za-z0-9+/]+={0,2}$/;
 
@@ -25,13 +25,13 @@ export class WrappedKeys {
   /** Why the last request to the service failed, and for which key. */
   #failure: { readonly text: string; readonly error: CryptoError } | null = null;
 
-  /** @param service null: none is configured */
+  /** @param service the key service, or null if none is configured */
   constructor(service: KeyService | null) {
     this.#service = service;
   }
 
   /**
-   * The key's bytes. If the service hasn't decrypted it yet, it's asked to, for a later call.
+   * Returns a decrypted key. If it isn't cached yet, starts its decryption for a later call.
    * @throws CryptoError KEY_WRAPPED, KEY_SERVICE_UNAVAILABLE if the last request failed,
    * KEY_RING_INVALID
    */
@@ -55,8 +55,8 @@ export class WrappedKeys {
   }
 
   /**
-   * Calls `use`, which opens keys, until the service has decrypted all that it needs.
-   * @throws what `use` throws, but no KEY_WRAPPED
+   * Calls `use` repeatedly, until the key service has decrypted all the keys that it needs.
+   * @throws what `use` throws, except KEY_WRAPPED
    */
   async whenOpened<T>(use: () => T): Promise<T> {
     for (;;) {
@@ -72,7 +72,7 @@ export class WrappedKeys {
   async #decrypt(service: KeyService, ref: KeyRef, text: string): Promise<void> {
     try {
       const plain = await service.unwrap(Buffer.from(text.slice(WRAPPED.length), "base64"));
-      // A wrong response must not be remembered: the next one may be right.
+      // Validate the response before caching it, because a retry may return the right one.
       unbind(ref, Buffer.from(plain));
       const [oldest] = this.#opened.keys();
       if (this.#opened.size >= OPENED_MAX && oldest !== undefined) this.#opened.delete(oldest);
@@ -89,13 +89,13 @@ export class WrappedKeys {
   }
 }
 
-/** The text for the key ring. @throws CryptoError KEY_SERVICE_UNAVAILABLE */
+/** Encrypts a key into its text for the key ring. @throws CryptoError KEY_SERVICE_UNAVAILABLE */
 export async function wrapKey(service: KeyService, ref: KeyRef, key: Uint8Array): Promise<string> {
   const wrapped = await service.wrap(Buffer.concat([nameOf(ref), key]));
   return WRAPPED + Buffer.from(wrapped).toString("base64");
 }
 
-/** Encrypted with the key, so that it can't be moved to another id or another ring. */
+/** Returns a label that is encrypted with a key, so the key can't move to another ID or ring. */
 function nameOf({ ringId, keyId }: KeyRef): Buffer {
   return Buffer.from(`${ringId}\0${keyId}\0`);
 }

@@ -13,7 +13,7 @@ import {
   toRevision,
 } from "./types.ts";
 
-/** An archive whose last writer is older than these counts as another history. */
+/** How many past leaders are remembered. An archive last written by an older one is foreign. */
 const WRITERS_MAX = 16;
 
 export const TIMELINE_ORIGINS: readonly TimelineOrigin[] = [
@@ -107,8 +107,8 @@ function applyLeaderStep(view: StateView, sink: EffectSink, step: LeaderStep): v
 }
 
 /**
- * Clients may have seen revisions of another history, so everything before `revision` counts as
- * compacted, as after a restore. An import keeps etcd's revisions.
+ * Raises the revision, and compacts everything before it as a restore does, because clients may
+ * have seen revisions of another history. An import keeps etcd's revisions.
  */
 function raiseRevision(view: StateView, sink: EffectSink, revision: number): void {
   if (view.settings.import?.isActive === true) return;
@@ -141,8 +141,8 @@ function demotionAfter(
 }
 
 /**
- * The settings at the first entry of a term, or null if they don't change. A segment in which a
- * writer has entries after its `end` is from another copy of the cluster.
+ * Returns the settings at the first entry of a term, or null if they don't change. Entries that a
+ * leader archived after its recorded `end` must come from another copy of the cluster.
  * @param end the last entry of the previous term
  */
 export function settingsAfterTerm(settings: ClusterSettings, end: number): ClusterSettings | null {

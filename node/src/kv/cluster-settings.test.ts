@@ -23,7 +23,7 @@ function isFromTheFuture(error: unknown): boolean {
 
 const other = { id: "other", fingerprint: "f" };
 
-/** The state before entry 9. */
+/** Returns a view of the state just before log entry 9. */
 function viewOf(settings: ClusterSettings): Parameters<typeof settingsAfter>[0] {
   return {
     ...{ index: 9, timestampMs: 80, revision: toRevision(70), settings },
@@ -41,7 +41,7 @@ function changeTo(
   };
 }
 
-test("settings decode to what was encoded", () => {
+test("cluster settings survive encoding and decoding", () => {
   for (const settings of [
     { featureVersion: 1, sealingKey: null },
     { featureVersion: 1, sealingKey },
@@ -54,7 +54,7 @@ test("settings decode to what was encoded", () => {
   }
 });
 
-test("a command from the future is distinguished from a damaged one", () => {
+test("a command from a newer version is distinguished from a damaged one", () => {
   const encoded = encodeCommand(header, changeTo({ featureVersion: 1, sealingKey }));
   const future = Uint8Array.from(encoded);
   future[0] = NEXT;
@@ -70,12 +70,12 @@ test("a command from the future is distinguished from a damaged one", () => {
   );
 });
 
-test("a change to settings that this version can't follow is rejected before it is applied", () => {
+test("a settings change that needs a newer version is rejected before it's applied", () => {
   const encoded = encodeCommand(header, changeTo({ featureVersion: NEXT, sealingKey }));
   assert.throws(() => decodeCommand(encoded), isFromTheFuture);
 });
 
-test("a change takes effect only for the members that the leader asked", () => {
+test("a settings change is ignored if the membership changed since the leader's check", () => {
   const present = { featureVersion: 2, sealingKey: null };
   const wanted = { featureVersion: 3, sealingKey };
   const view = viewOf(present);
@@ -84,7 +84,7 @@ test("a change takes effect only for the members that the leader asked", () => {
   assert.equal(settingsAfter(view, changeTo({ featureVersion: 1, sealingKey }, 5), 5), null);
 });
 
-test("an empty store has no values with another key, so there is nothing to encrypt again", () => {
+test("an empty store that gets its first key needs no re-encryption", () => {
   const wanted = { featureVersion: 1, sealingKey };
   const empty = { ...viewOf({ featureVersion: 1, sealingKey: null }), revision: toRevision(1) };
   const done = { startedAt: 9, keysDone: 0, next: null, revision: 0, endedAtMs: 80 };
@@ -96,7 +96,7 @@ test("an empty store has no values with another key, so there is nothing to encr
   for (const settings of others) assert.equal(settings?.reencryption, undefined);
 });
 
-test("a re-encryption continues where it was, once, and ends with the next sealing key", () => {
+test("a re-encryption applies each part once, in order, and resets at the next key", () => {
   const from = Buffer.from("m");
   const part = { type: "reencrypt", startedAt: 9, from: new Uint8Array(0), keys: 3 } as const;
   let settings: ClusterSettings = { featureVersion: 1, sealingKey };

@@ -23,7 +23,7 @@ export const FEATURE_VERSION = 1;
 /** The revision of a new store. */
 const FIRST_REVISION = 1;
 
-/** A cluster before its first change of the settings. */
+/** The settings of a new cluster. */
 export const FIRST_SETTINGS: ClusterSettings = { featureVersion: 1, sealingKey: null };
 
 const FORMAT_VERSION = 1;
@@ -36,9 +36,9 @@ export function checkFeatureVersion(needed: number): void {
 }
 
 /**
- * The settings after a command, or null when it changes nothing.
- * @param view the state before it
- * @param configurationIndex of the configuration in force
+ * Returns the settings after a command, or null if it changes nothing.
+ * @param view the state before the command
+ * @param configurationIndex the log index of the current Raft configuration
  */
 export function settingsAfter(
   view: Omit<ReencryptionView, "get">,
@@ -63,8 +63,8 @@ export function settingsAfter(
 }
 
 /**
- * The leader asked the members of one configuration. If that isn't in force any more, a member that
- * was never asked may lack what the settings require.
+ * Applies a settings change, unless the membership has changed since the leader checked that all
+ * members support it. A new member might not support the settings.
  */
 function changedSettings(
   view: Omit<ReencryptionView, "get">,
@@ -81,7 +81,7 @@ function changedSettings(
   if (isFirstKey && view.revision <= FIRST_REVISION) {
     return { ...settings, reencryption: nothingToReencrypt(view) };
   }
-  // With another sealing key, all values have to be encrypted again.
+  // The encryption key has changed, so all values have to be re-encrypted.
   return settings;
 }
 
@@ -94,7 +94,7 @@ export function writeSealingKey(writer: ByteWriter, key: SealingKey | null): voi
   if (key !== null) writer.text(key.id).text(key.fingerprint);
 }
 
-/** @throws DecodeError */
+/** Decodes the ID and fingerprint of the cluster's encryption key. @throws DecodeError */
 export function readSealingKey(reader: ByteReader): SealingKey | null {
   const flag = reader.u8();
   if (flag > 1) throw new DecodeError(`sealing key marked with ${flag}`);
@@ -107,7 +107,7 @@ export function writeClusterSettings(writer: ByteWriter, settings: ClusterSettin
 }
 
 /**
- * The feature version comes first: an older binary must not read further.
+ * Decodes the settings. The feature version comes first, so that an older binary stops there.
  * @throws DecodeError, NewerVersionError
  */
 export function readClusterSettings(reader: ByteReader): ClusterSettings {

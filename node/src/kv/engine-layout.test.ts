@@ -40,7 +40,7 @@ test("history keys sort by newest segment, key and newest version, and round-tri
   }
 });
 
-test("a history segment's range holds the versions of that history segment only", () => {
+test("a history segment's key range contains only that segment's versions", () => {
   const all = HISTORY_SEGMENTS.flatMap((segment) =>
     HARD_KEYS.flatMap((key) => REVISIONS.map((revision) => historyKey({ segment, key, revision }))),
   );
@@ -52,7 +52,7 @@ test("a history segment's range holds the versions of that history segment only"
   }
 });
 
-test("a seek for a revision finds versions of that key only, from that revision down", () => {
+test("a seek to a key and revision finds only that key's versions up to the revision", () => {
   const all = HARD_KEYS.flatMap((key) =>
     REVISIONS.map((revision) => historyKey({ segment, key, revision })),
   );
@@ -69,7 +69,7 @@ test("a seek for a revision finds versions of that key only, from that revision 
   }
 });
 
-test("ranges over current records and over history hold the same keys", () => {
+test("a key range covers the same keys in the current records and in the history", () => {
   for (const start of [new Uint8Array(0), ...HARD_KEYS]) {
     for (const end of [new Uint8Array(0), ...HARD_KEYS]) {
       const current = currentRange(start, end);
@@ -89,7 +89,7 @@ test("ranges over current records and over history hold the same keys", () => {
   }
 });
 
-test("event keys sort by revision and sub and decode to what they were", () => {
+test("event keys sort by revision and sub-revision, and round-trip", () => {
   const positions = REVISIONS.flatMap((revision) =>
     [0, 1, 2 ** 32 - 1].map((sub) => ({ revision, sub })),
   );
@@ -98,7 +98,7 @@ test("event keys sort by revision and sub and decode to what they were", () => {
   assert.deepEqual(stored.map(decodeEventKey), positions);
 });
 
-test("the end of a prefix is the first key behind it", () => {
+test("the end of a prefix is the first key after all keys with that prefix", () => {
   for (const [prefix, end] of [
     [[0x61], [0x62]],
     [[0x61, 0xff], [0x62]],
@@ -115,7 +115,7 @@ test("the end of a prefix is the first key behind it", () => {
   }
 });
 
-test("records, tombstones and events decode to what they were", () => {
+test("records, tombstones and events survive encoding and decoding", () => {
   const record = {
     modRevision: toRevision(2 ** 53 - 1),
     createRevision: toRevision(2 ** 40),
@@ -135,7 +135,7 @@ test("records, tombstones and events decode to what they were", () => {
   }
 });
 
-test("a block of events decodes to what it was, and rejects what is no block", () => {
+test("a block of events round-trips, and a malformed block is rejected", () => {
   const events = [1, 2].map((sub) => {
     const event = {
       type: "put",
@@ -156,7 +156,7 @@ test("a block of events decodes to what it was, and rejects what is no block", (
   }
 });
 
-test("a record that no history can lead to is rejected", () => {
+test("a record with an impossible combination of revisions and version is rejected", () => {
   const possible = {
     modRevision: toRevision(5),
     createRevision: toRevision(3),

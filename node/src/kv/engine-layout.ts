@@ -12,9 +12,8 @@
  *   0x06 ~segment u64, revision u64, key marks a detached value as superseded in the segment
  *   0x07 lease u64                       lease (codec/lease.ts)
  *   0x08 lease u64, key                  attaches the key to the lease
- *   0x09 number u64                      idempotency records from this one on
- *   (codec/idempotency.ts) 0x0a revision u64, sub u32           records superseded up to here
- *   (codec/packed-history.ts)
+ *   0x09 number u64                      block of idempotency records (codec/idempotency.ts)
+ *   0x0a revision u64, sub u32           records superseded up to here (codec/packed-history.ts)
  */
 import { DecodeError } from "../codec/index.ts";
 import { readU64, type Scratch, writeU64 } from "./codec/record.ts";
@@ -31,7 +30,7 @@ export const TAG_LEASE = 0x07;
 const TAG_LEASED_KEY = 0x08;
 export const TAG_IDEMPOTENCY = 0x09;
 export const TAG_PACKED_HISTORY = 0x0a;
-/** First tag that this version does not know. */
+/** The first row tag that this version doesn't know. */
 export const TAG_END = 0x0b;
 
 export const EVENT_KEY_BYTES = 13;
@@ -39,26 +38,26 @@ const ESCAPE = 0x00;
 const ESCAPED_ZERO = 0xff;
 const TERMINATOR = 0x01;
 const REVISION_BYTES = 8;
-/** The tag and the history segment of a history key. */
+/** The length of a history key's prefix: the tag and the history segment. */
 const HISTORY_SEGMENT_END = 1 + REVISION_BYTES;
-/** The tag and the lease. */
+/** The length of a lease row's key prefix: the tag and the lease ID. */
 const LEASE_END = 9;
 const NO_KEY = new Uint8Array(0);
 const RECORD_BLOCK_KEY_BYTES = 9;
 /**
- * Idempotency records in one row. With more, lone writes would store much more than they add; with
- * fewer, a node would have many more rows to read when it starts.
+ * The number of idempotency records per row. With more, a single write would rewrite much more than
+ * it adds. With fewer, a node would have many more rows to read at startup.
  */
 export const RECORDS_PER_BLOCK = 32;
 
-/** A half-open range of stored keys; both ends always set. */
+/** A half-open range of storage keys. Both ends are always set. */
 export interface KeyRange {
   readonly start: Uint8Array;
-  /** Exclusive. */
+  /** The end of the range, exclusive. */
   readonly end: Uint8Array;
 }
 
-/** Everything under one tag. */
+/** Returns the range of all storage keys that start with a tag. */
 export function tagRange(tag: number): KeyRange {
   return {
     start: Uint8Array.of(tag),
@@ -74,7 +73,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let at = prefix.length - 1; at >= 0; at -= 1) {
     const byte = prefix[at] ?? 0xff;
     if (byte === 0xff) continue;
-    // Not `slice`: that of a Buffer is a view, and the prefix itself would change.
+    // Copy explicitly: `slice` on a Buffer returns a view, so the prefix itself would change.
     const end = Uint8Array.from(prefix.subarray(0, at + 1));
     end[at] = byte + 1;
     return end;
@@ -82,7 +81,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   return new Uint8Array(0);
 }
 
-/** Where the current record of `key` is. */
+/** Returns the storage key of the current record of `key`. */
 export function currentKey(key: Uint8Array): Uint8Array {
   const stored = new Uint8Array(1 + key.length);
   stored[0] = TAG_KEY;
@@ -90,7 +89,7 @@ export function currentKey(key: Uint8Array): Uint8Array {
   return stored;
 }
 
-/** Current records of user keys in [start, end); an empty end: to the last key. */
+/** Returns the storage range of the current records in [start, end). An empty end is open. */
 export function currentRange(start: Uint8Array, end: Uint8Array): KeyRange {
   return {
     start: currentKey(start),
@@ -99,8 +98,8 @@ export function currentRange(start: Uint8Array, end: Uint8Array): KeyRange {
 }
 
 /**
- * The rows of one history segment. A segment is named by its first revision, and holds what was
- * superseded from then until the next segment starts. Segments sort from newest to oldest.
+ * Returns the storage range of a history segment. A segment is named by its first revision, and
+ * holds what was superseded until the next segment starts. Segments sort from newest to oldest.
  */
 export function historySegmentRange(segment: Revision): KeyRange {
   return {
@@ -109,7 +108,7 @@ export function historySegmentRange(segment: Revision): KeyRange {
   };
 }
 
-/** Where the value is that `revision` gave to `key`, when it is not in the record. */
+/** Returns the storage key of a large value that was written to `key` at `revision`. */
 export function valueKey(key: Uint8Array, revision: Revision): Uint8Array {
   const bytes = new Uint8Array(1 + REVISION_BYTES + key.length);
   bytes[0] = TAG_VALUE;
@@ -119,12 +118,12 @@ export function valueKey(key: Uint8Array, revision: Revision): Uint8Array {
   return bytes;
 }
 
-/** The key that the value at `stored`, a `valueKey`, was given to. */
+/** Returns the user key that a `valueKey` belongs to. */
 export function valueOwner(stored: Uint8Array): Uint8Array {
   return stored.subarray(1 + REVISION_BYTES);
 }
 
-/** Notes that the value at `stored`, a `valueKey`, was superseded in `segment` and goes with it. */
+/** Returns the key of a row that marks a large value for deletion with a history segment. */
 export function supersededValueKey(segment: Revision, stored: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(HISTORY_SEGMENT_END + stored.length - 1);
   bytes.set(stored, HISTORY_SEGMENT_END - 1);
@@ -134,15 +133,15 @@ export function supersededValueKey(segment: Revision, stored: Uint8Array): Uint8
   return bytes;
 }
 
-/** The `valueKey` that a `supersededValueKey` was made of. */
+/** Extracts the `valueKey` from a `supersededValueKey`. */
 export function supersededValue(note: Uint8Array): Uint8Array {
-  // Not `slice`: that of a Buffer is a view, and the note itself would change.
+  // Copy explicitly: `slice` on a Buffer returns a view, so the input itself would change.
   const stored = Uint8Array.from(note.subarray(HISTORY_SEGMENT_END - 1));
   stored[0] = TAG_VALUE;
   return stored;
 }
 
-/** The superseded values of `segments`, a range of whole segments of the history. */
+/** Returns the range of the superseded-value markers for a range of whole history segments. */
 export function supersededValueRange(segments: KeyRange): KeyRange {
   const start = Uint8Array.from(segments.start);
   const end = Uint8Array.from(segments.end);
@@ -151,7 +150,7 @@ export function supersededValueRange(segments: KeyRange): KeyRange {
   return { start, end };
 }
 
-/** History of user keys in [start, end) in one history segment; an empty end: to the last key. */
+/** Returns the storage range of [start, end) in one history segment. An empty end is open. */
 export function historyRange(segment: Revision, start: Uint8Array, end: Uint8Array): KeyRange {
   return {
     start: historyPrefix({ segment, key: start }, TERMINATOR),
@@ -171,7 +170,7 @@ export interface HistoryPosition {
   readonly revision: Revision;
 }
 
-/** The end of all versions of `key` in a history segment. */
+/** Returns the first storage key after all versions of `key` in a history segment. */
 export function historyEnd(position: Pick<HistoryPosition, "segment" | "key">): Uint8Array {
   return historyPrefix(position, TERMINATOR + 1);
 }
@@ -187,9 +186,9 @@ export function historyKeyBytes(key: Uint8Array): number {
 }
 
 /**
- * Encodes a history key at `at`. A zero byte becomes 00 FF and the key ends with 00 01: order is
- * kept, and no key's versions lie among another's (`a` and `a\0`). History segments and revisions
- * are inverted, so that the newest comes first. @returns the offset after it
+ * Encodes a history key at `at`. A zero byte becomes 00 FF and the key ends with 00 01, which keeps
+ * the order and keeps the versions of `a` and `a\0` from interleaving. History segments and
+ * revisions are inverted, so that the newest comes first. @returns the offset after it
  */
 export function writeHistoryKey(scratch: Scratch, at: number, position: HistoryPosition): number {
   const { bytes, view } = scratch;
@@ -207,7 +206,7 @@ function writeInverted(view: DataView, at: number, revision: Revision): void {
   view.setUint32(at + 4, ~(revision % 2 ** 32) >>> 0);
 }
 
-/** @throws DecodeError above 2^53 - 1 */
+/** Reads a revision that is stored inverted. @throws DecodeError above 2^53 - 1 */
 function readInverted(view: DataView, at: number): Revision {
   const high = ~view.getUint32(at) >>> 0;
   const revision = high * 2 ** 32 + (~view.getUint32(at + 4) >>> 0);
@@ -258,7 +257,7 @@ function historyPrefix(
   return bytes;
 }
 
-/** @throws DecodeError when the bytes are no history key */
+/** Decodes a history key. @throws DecodeError if the bytes aren't one */
 export function decodeHistoryKey(stored: Uint8Array): HistoryPosition {
   const keyEnd = stored.length - REVISION_BYTES - 2;
   if (keyEnd < HISTORY_SEGMENT_END || stored[0] !== TAG_HISTORY || stored[keyEnd] !== ESCAPE) {
@@ -288,27 +287,27 @@ function unescapeKey(escaped: Uint8Array): Uint8Array {
   return key.subarray(0, length);
 }
 
-/** Where a lease is. */
+/** Returns the storage key of a lease. */
 export function leaseKey(lease: bigint): Uint8Array {
   return leaseRowKey(TAG_LEASE, lease, NO_KEY);
 }
 
-/** Notes that `key` has `lease`. */
+/** Returns the storage key of the row that attaches `key` to `lease`. */
 export function leasedKey(lease: bigint, key: Uint8Array): Uint8Array {
   return leaseRowKey(TAG_LEASED_KEY, lease, key);
 }
 
-/** The lease at `stored`, a `leaseKey`. */
+/** Extracts the lease ID from a `leaseKey`. */
 export function leaseAt(stored: Uint8Array): bigint {
   return new DataView(stored.buffer, stored.byteOffset, stored.length).getBigUint64(1);
 }
 
-/** The key that a `leasedKey` was made of. */
+/** Extracts the user key from a `leasedKey`. */
 export function keyWithLease(stored: Uint8Array): Uint8Array {
   return stored.subarray(LEASE_END);
 }
 
-/** All keys of a lease. */
+/** Returns the storage range of the rows that attach keys to a lease. */
 export function leasedRange(lease: bigint): KeyRange {
   const start = leasedKey(lease, NO_KEY);
   const end = prefixEnd(start);
@@ -323,7 +322,7 @@ function leaseRowKey(tag: number, lease: bigint, key: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Where the block is that has the idempotency record with this number. */
+/** Returns the storage key of the block that holds the idempotency record with this number. */
 export function recordBlockKey(number: number): Uint8Array {
   const bytes = new Uint8Array(RECORD_BLOCK_KEY_BYTES);
   bytes[0] = TAG_IDEMPOTENCY;
@@ -331,12 +330,12 @@ export function recordBlockKey(number: number): Uint8Array {
   return bytes;
 }
 
-/** The number of the first record in the block at `stored`. */
+/** Returns the number of the first idempotency record in the block with this storage key. */
 export function firstRecordAt(stored: Uint8Array): number {
   return readU64(new DataView(stored.buffer, stored.byteOffset, stored.length), 1);
 }
 
-/** The blocks with the idempotency records from a number on. */
+/** Returns the storage range of the blocks with the idempotency records from `from` on. */
 export function recordBlockRange(from: number): KeyRange {
   return {
     start: recordBlockKey(from),
@@ -357,7 +356,7 @@ export function eventKey(position: EventPosition): Uint8Array {
   return eventScratch.bytes.slice();
 }
 
-/** The key of the row with the records that were superseded up to `position`. */
+/** Returns the storage key of the row with the records superseded up to `position`. */
 export function packedHistoryKey(position: EventPosition): Uint8Array {
   const bytes = eventKey(position);
   bytes[0] = TAG_PACKED_HISTORY;
@@ -380,7 +379,7 @@ export function writeEventKey(scratch: Scratch, at: number, position: EventPosit
   return at + EVENT_KEY_BYTES;
 }
 
-/** @throws DecodeError when the bytes are no event key */
+/** Decodes an event's storage key. @throws DecodeError if the bytes aren't one */
 export function decodeEventKey(stored: Uint8Array): EventPosition {
   return decodePosition(stored, TAG_EVENT);
 }
@@ -393,7 +392,7 @@ function decodePosition(stored: Uint8Array, tag: number): EventPosition {
   return { revision: toRevision(readU64(view, 1)), sub: view.getUint32(9) };
 }
 
-/** A DataView on a short key would make V8 move it off its heap, which is slow. */
+/** Allocates a scratch buffer. A DataView on each short key would be slow to create in V8. */
 function createScratch(length: number): Scratch {
   const bytes = new Uint8Array(length);
   return { bytes, view: new DataView(bytes.buffer) };

@@ -1,7 +1,7 @@
 /**
- * Re-encryption of all values with the cluster's sealing key, as part of the replicated state. The
- * leader reads and encrypts, all members apply the same bytes. It must never count a key as done
- * whose value could still have another encryption key.
+ * Re-encryption of all values with the cluster's current key, as part of the replicated state. The
+ * leader reads and encrypts, and all members apply the same bytes. A key must never count as done
+ * while its value could still use an older encryption key.
  *
  *   state    version (1), started at u64, keys done u64, revision u64, ended at u64, next
  *   next     0 for none; or 1, then the key
@@ -21,14 +21,14 @@ import type {
 import { toRevision } from "./types.ts";
 
 const FORMAT_VERSION = 1;
-/** A key's length, one byte of key, a revision and a value's length. */
+/** Minimum encoded size of a value: a key's length, one key byte, a revision and a length. */
 const VALUE_BYTES_MIN = 17;
-/** Where the id of the key is in a sealed value (crypto/value-cipher.ts): after its length. */
+/** The offset of the key ID in an encrypted value (crypto/value-cipher.ts), after its length. */
 const ID_AT = 2;
 
 export type ReencryptCommand = Extract<Command, { readonly type: "reencrypt" }>;
 
-/** The entry that is applied, and the state before it. */
+/** The log entry that is being applied, and the state before it. */
 export interface ReencryptionView {
   readonly index: number;
   readonly timestampMs: number;
@@ -37,7 +37,7 @@ export interface ReencryptionView {
   get(key: Uint8Array): StoredRecord | undefined;
 }
 
-/** Whether a value may be stored: not if a re-encryption could have missed it. */
+/** Whether a value may be stored. Once a re-encryption has begun, it must use the current key. */
 export function isSealedForNow(
   { sealingKey, reencryption }: ClusterSettings,
   value: Uint8Array,
@@ -51,7 +51,7 @@ export function isSealedForNow(
   return true;
 }
 
-/** The values that take effect: none if another leader has done this part already. */
+/** Yields the re-encrypted values to store: none if another leader has done this part. */
 export function* valuesInForce(
   view: ReencryptionView,
   command: ReencryptCommand,
@@ -67,20 +67,20 @@ export function* valuesInForce(
   }
 }
 
-/** The progress after a command; undefined if the command doesn't change it. */
+/** Returns the re-encryption's progress after a command, or undefined if it's unchanged. */
 export function reencryptionAfter(
   { index, timestampMs, revision, settings }: Omit<ReencryptionView, "get">,
   command: ReencryptCommand | { readonly type: "beginReencryption" },
 ): Reencryption | undefined {
   if (command.type === "beginReencryption") {
-    // All values since the last beginning have the sealing key: there is nothing to do again.
+    // Don't start again: all values written since the last start already use the current key.
     if (settings.reencryption !== undefined || settings.sealingKey === null) return undefined;
     const next = new Uint8Array(0);
     return { startedAt: index, keysDone: 0, next, revision: toRevision(0), endedAtMs: 0 };
   }
   const { reencryption } = settings;
   if (reencryption === undefined || !isNext(settings, command)) return undefined;
-  // A copy: the command is a view on a whole block of the log.
+  // Copy the key, because the command is a view that would keep a whole log block in memory.
   const next = command.next === null ? null : new Uint8Array(command.next);
   const keysDone = reencryption.keysDone + command.keys;
   const isDone = next === null;
@@ -92,7 +92,7 @@ export function reencryptionAfter(
   };
 }
 
-/** The progress of an empty store: complete, so adding a key to the key ring starts nothing. */
+/** Returns a completed re-encryption for an empty store, so that its first key starts none. */
 export function nothingToReencrypt({
   index,
   timestampMs,
@@ -117,7 +117,7 @@ function isNext({ reencryption }: ClusterSettings, { startedAt, from }: Reencryp
   );
 }
 
-/** The record with its value encrypted again. Nothing else about it changes. */
+/** Returns the record with its re-encrypted value. All other fields stay the same. */
 export function withValue(record: StoredRecord, value: Uint8Array): KvRecord {
   const { modRevision, createRevision, version, lease } = record;
   return { modRevision, createRevision, version, lease, value };
@@ -129,7 +129,7 @@ export function writeReencryption(writer: ByteWriter, state: Reencryption): void
   writeNext(writer, state.next);
 }
 
-/** @throws DecodeError */
+/** Decodes the stored progress of a re-encryption. @throws DecodeError */
 export function readReencryption(reader: ByteReader): Reencryption {
   const format = reader.u8();
   if (format !== FORMAT_VERSION) throw new DecodeError(`re-encryption of format ${format}`);
@@ -156,12 +156,12 @@ export function writeReencrypt(writer: ByteWriter, command: ReencryptCommand): v
   }
 }
 
-/** @throws DecodeError */
+/** Decodes a re-encryption command. @throws DecodeError */
 export function readReencrypt(reader: ByteReader): ReencryptCommand {
   const [startedAt, keys, from] = [reader.u64(), reader.u32(), reader.bytes()];
   const next = readNext(reader);
   const count = reader.u32();
-  // Checked before anything is allocated: a damaged count must not ask for gigabytes.
+  // Check the count before allocating, so that a damaged one can't allocate gigabytes.
   if (count * VALUE_BYTES_MIN > reader.remaining) {
     throw new DecodeError(`${count} values do not fit in ${reader.remaining} bytes`);
   }

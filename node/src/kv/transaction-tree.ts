@@ -7,7 +7,7 @@ import type { Transaction, TransactionOperation, TransactionPut } from "./types.
  */
 export const TRANSACTION_DEPTH_MAX = 129;
 
-/** The operations of all branches at all levels, including the nested transactions themselves. */
+/** Returns the operations of all branches at all levels, including nested transactions. */
 export function allOperations<C, R>(
   { success, failure }: Transaction<C, R>,
   found: TransactionOperation<C, R>[] = [],
@@ -31,7 +31,7 @@ function isNested({ type }: { readonly type: string }): boolean {
   return type === "transaction";
 }
 
-/** The comparisons at all levels. */
+/** Returns the comparisons of a transaction and of all its nested transactions. */
 export function allComparisons<C, R>(transaction: Transaction<C, R>): readonly C[] {
   const { comparisons, success, failure } = transaction;
   if (!(success.some(isNested) || failure.some(isNested))) return comparisons;
@@ -42,7 +42,7 @@ export function allComparisons<C, R>(transaction: Transaction<C, R>): readonly C
   return found;
 }
 
-/** The puts of all branches at all levels. */
+/** Returns the puts in all branches of a transaction, at all nesting levels. */
 export function allPuts<C, R>(transaction: Transaction<C, R>): readonly TransactionPut[] {
   return allOperations(transaction).filter((one) => one.type === "put");
 }
@@ -51,7 +51,7 @@ export function allPuts<C, R>(transaction: Transaction<C, R>): readonly Transact
 interface Conversions<C, R> {
   readonly comparison: (comparison: C) => Transaction["comparisons"][number];
   readonly put: (put: TransactionPut) => TransactionOperation;
-  /** Returns null to leave the read out. */
+  /** Converts a read. Returns null to leave it out of the log. */
   readonly range: (read: R) => TransactionOperation | null;
 }
 

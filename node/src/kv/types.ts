@@ -18,13 +18,13 @@ export function toRevision(value: number): Revision {
 
 /** A key's metadata, as in etcd's `mvccpb.KeyValue`. */
 export interface RecordMetadata {
-  /** Revision of the last change. */
+  /** The revision of the key's last change. */
   readonly modRevision: Revision;
   /** Revision at which the key was last created. */
   readonly createRevision: Revision;
-  /** 1 at creation, plus one for each later put. */
+  /** The key's version: 1 at creation, plus one for each later put. */
   readonly version: number;
-  /** All 64 bits are in use, as in etcd. 0: no lease. */
+  /** The ID of the key's lease, or 0 for none. All 64 bits are used, as in etcd. */
   readonly lease: bigint;
 }
 
@@ -40,17 +40,17 @@ export interface DetachedRecord extends RecordMetadata {
   readonly valueBytes: number;
 }
 
-/** A record as its row holds it. */
+/** A record in its stored form, with the value either inline or in a separate row. */
 export type StoredRecord = KvRecord | DetachedRecord;
 
 /** A compare-and-set guard on one key (RFC 9110 If-Match / If-None-Match). */
 export type Condition =
   | { readonly type: "none" }
-  /** If-None-Match: * */
+  /** The key must not exist (`If-None-Match: *`). */
   | { readonly type: "absent" }
-  /** If-Match: * */
+  /** The key must exist (`If-Match: *`). */
   | { readonly type: "exists" }
-  /** If-Match with an ETag. Revision 0 never matches. */
+  /** The key must have this modRevision (`If-Match` with an ETag). 0 never matches. */
   | { readonly type: "modRevision"; readonly revision: Revision };
 
 /** Creates or replaces a key. */
@@ -58,7 +58,7 @@ export interface PutOperation {
   readonly type: "put";
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** The key's lease from now on; "kept": the one that it has. Absent: none. */
+  /** The key's new lease. "kept" keeps the current one. If omitted, the key has no lease. */
   readonly lease?: bigint | "kept";
 }
 
@@ -68,43 +68,43 @@ export interface DeleteOperation {
   readonly key: Uint8Array;
 }
 
-/** What a write adds under a prefix, less what it replaces and deletes there. */
+/** The net growth that a write causes under a prefix: additions minus removals. */
 export interface Growth {
   readonly prefix: Uint8Array;
   readonly keys: number;
-  /** Of the keys and their encrypted values. */
+  /** The growth in bytes, counting keys and their encrypted values. */
   readonly bytes: number;
 }
 
-/** A write that is close to a quota. */
+/** A limit on a write's growth, which is set when the write comes close to a quota. */
 export interface LimitedGrowth {
-  /** The write fails with CONFLICT if it would add more. */
+  /** Per-prefix limits. The write fails with CONFLICT if it would add more than these. */
   readonly growthMax?: readonly Growth[];
 }
 
-/** When a lease ends, its keys are deleted. Renewals are in the memory of the leader only. */
+/** A lease. When it ends, its keys are deleted. Only the leader's memory has its renewals. */
 export interface Lease {
   /** Time after which the lease ends, unless it's renewed. */
   readonly ttlMs: number;
-  /** Describes its creator. Opaque here, except for `creatorOf` (service/lease/owner.ts). */
+  /** Describes the lease's creator. Only `creatorOf` parses it (service/lease/owner.ts). */
   readonly owner: string;
 }
 
 export type LeaseEnd = "expired" | "revoked";
 
-/** A lease as its row holds it. */
+/** A lease in its stored form. */
 export interface StoredLease extends Lease {
-  /** Upper bound on the bytes that deleting its keys writes (`deletionBytesMax`). */
+  /** Upper bound on the bytes written by deleting the lease's keys (`deletionBytesMax`). */
   readonly keyBytes: number;
-  /** The log entry that granted it. Distinguishes it from an earlier lease with this ID. */
+  /** The log index of the grant. It distinguishes the lease from an earlier one with this ID. */
   readonly grantedAt: number;
-  /** The lease hasn't been renewed since this time of the lease clock, in ms. null: it may have. */
+  /** The lease clock time, in ms, since which the lease wasn't renewed, or null if unknown. */
   readonly idleSinceMs: number | null;
-  /** In a sharded store: encloses all keys that were ever attached. Absent before the first. */
+  /** In a sharded store, an interval around all keys that were ever attached to the lease. */
   readonly span?: Interval;
 }
 
-/** Identifies a lease, although its ID can be granted again. */
+/** Identifies one grant of a lease, even if its ID is granted again later. */
 export interface LeaseRef {
   readonly lease: bigint;
   readonly grantedAt: number;
@@ -118,7 +118,7 @@ export interface KeySpan {
 
 export type ComparisonOperator = "=" | "!=" | "<" | ">";
 
-/** Compares a field of a key, or of every key in a range. It is 0 if there is no key. */
+/** Compares a field of a key, or of every key in a range. A missing key's fields are 0. */
 export interface MetadataComparison {
   readonly range: KeySpan;
   readonly target: keyof RecordMetadata;
@@ -134,7 +134,7 @@ export interface ComparedValues {
   readonly range: KeySpan;
   readonly target: "value";
   readonly holds: boolean;
-  /** The range had this many keys at `revision`. */
+  /** The number of keys that the range had at `revision`. */
   readonly keys: number;
   readonly revision: Revision;
 }
@@ -142,8 +142,8 @@ export interface ComparedValues {
 export type Comparison = MetadataComparison | ComparedValues;
 
 /**
- * All that the log has of a read at an explicit revision: the transaction fails if that revision is
- * compacted or in the future. Other reads aren't in the log.
+ * The log's form of a read at an explicit revision. It only makes the transaction fail if that
+ * revision is compacted or in the future. Other reads aren't in the log.
  */
 export interface PastRead {
   readonly revision: Revision;
@@ -167,8 +167,8 @@ export interface TransactionPut extends PutOperation {
   /** The key, which must exist, keeps its value (etcd's `ignore_value`). */
   readonly keepsValue?: boolean;
   /**
-   * With `keepsValue`: `value` is the value of this modRevision, encrypted with the current key.
-   * The stored one may have a key that is being retired. It is used only if it's a later version.
+   * With `keepsValue`: the modRevision from which `value` was re-encrypted, in case the stored
+   * value uses a key that is being retired. The stored value is used only if it's newer.
    */
   readonly valueRevision?: Revision;
 }
@@ -179,21 +179,21 @@ export type TransactionOperation<C = Comparison, R = PastRead> =
   | { readonly type: "delete"; readonly range: KeySpan; readonly returnsPrevious: boolean }
   | ({ readonly type: "range" } & R)
   | ({ readonly type: "transaction" } & Transaction<C, R>)
-  /** Fails the transaction if its branch runs. Replaces a put that the proposer doesn't allow. */
+  /** Fails the transaction if this branch runs. Replaces a put that the proposer has denied. */
   | { readonly type: "reject"; readonly code: CommandFailure };
 
 /** Limits on the ranges of a command. They're in the log so that all members use the same. */
 export interface RangeLimits {
-  /** Keys that are compared or deleted. */
+  /** Maximum number of keys that are compared or deleted. */
   readonly keysMax: number;
-  /** Size of the deletions (apply/range-budget.ts). */
+  /** Maximum size of the deletions (apply/range-budget.ts). */
   readonly bytesMax: number;
 }
 
-/** A key of the key ring that seals values. Exposes no key material. */
+/** Identifies the key in the key ring that encrypts values. Exposes no key material. */
 export interface SealingKey {
   readonly id: string;
-  /** Distinguishes different keys with the same ID. */
+  /** A fingerprint that distinguishes different encryption keys with the same ID. */
   readonly fingerprint: string;
 }
 
@@ -201,17 +201,17 @@ export interface SealingKey {
 export interface ClusterSettings {
   /** Commands and row formats up to this version may be used. Never decreases. */
   readonly featureVersion: number;
-  /** Every node seals new values with it; null before the first leader has chosen one. */
+  /** The key that all nodes encrypt new values with. null until a leader has chosen one. */
   readonly sealingKey: SealingKey | null;
-  /** Absent: values may be encrypted with any key. It begins again with each new sealing key. */
+  /** The progress of re-encryption with the current key. If absent, values may use any key. */
   readonly reencryption?: Reencryption;
   /** The latest import. Only `import` commands change it. */
   readonly import?: ImportState;
-  /** Absent if sharding was never configured. Only `shard` commands change it. */
+  /** The shard's state, if sharding was ever configured. Only `shard` commands change it. */
   readonly sharding?: ShardState;
-  /** Absent if the store was never archived. */
+  /** The state of continuous backups. Absent if the store was never archived. */
   readonly archive?: ArchiveState;
-  /** The revision at which the store became read-only. Absent: it accepts writes. */
+  /** The revision at which the store became read-only. Absent while it accepts writes. */
   readonly demotedAt?: number;
 }
 
@@ -230,50 +230,50 @@ export type TimelineOrigin =
 
 /** One history of a store in an archive. */
 export interface Timeline {
-  /** The cluster ID of shard 0 until it branches. A further shard has an ID for its own part. */
+  /** The timeline's ID: shard 0's cluster ID, unless it has branched. Other shards have theirs. */
   readonly id: string;
   readonly beganAtMs: number;
-  /** The timeline that its data came from; empty if there is none. */
+  /** The ID of the timeline that this one's data came from, or empty if there is none. */
   readonly parent: string;
   readonly origin: TimelineOrigin;
-  /** The last revision that it has in common with the parent. */
+  /** The last revision that this timeline has in common with its parent. */
   readonly parentRevision: number;
   readonly firstRevision: number;
 }
 
 /** How far the log is archived, as of the leader's last checkpoint. */
 export interface ArchiveProgress {
-  /** Members keep their log after this entry, and a new leader continues there. */
+  /** The last archived log index. Members keep later entries, and a new leader resumes here. */
   readonly index: number;
   /** The latest archived revision and time. */
   readonly revision: number;
   readonly timeMs: number;
-  /** The keys that the archive needs, each with the entry by which its use had ended. */
+  /** The encryption keys that the archive needs, each with the index at which its use ended. */
   readonly keys: readonly { readonly id: string; readonly until: number | null }[];
-  /** The keys that earlier timelines may need. */
+  /** The encryption keys that earlier timelines may need. */
   readonly inheritedKeys: readonly string[];
 }
 
 /** The replicated state of continuous backups (archive/). */
 export interface ArchiveState extends ArchiveProgress {
-  /** In a restored state, it names the earlier cluster until the new one archives. */
+  /** The archiving cluster's ID. After a restore, it's the old ID until archiving begins. */
   readonly clusterId: string;
   readonly timeline: Timeline;
-  /** On shard 0: the further shards that had archived to the parent timeline, by cluster ID. */
+  /** On shard 0: the cluster IDs of the other shards that archived to the parent timeline. */
   readonly inheritedShards: readonly string[];
   /** The latest leaders that could upload, oldest first, and the last entry of each one's term. */
   readonly writers: readonly { readonly id: string; readonly end: number | null }[];
   /** The term of the last leader that has compared the cluster with its archive, or has tried. */
   readonly checkedTerm: number;
-  /** A standby was promoted in this cluster's place. */
+  /** Whether a standby was promoted in this cluster's place. */
   readonly isReplaced: boolean;
-  /** Identifies a request to end the demotion, which has to be archived first; or is empty. */
+  /** The ID of a request to end the demotion, which must be archived first. Empty if none. */
   readonly cancellation: string;
-  /** Set by a restore, for the timeline that the new cluster begins. */
+  /** The origin and parent revision that a restore sets for the new cluster's timeline. */
   readonly restored: Pick<Timeline, "origin" | "parentRevision"> | null;
 }
 
-/** A step with a `term` does nothing in an entry of another term. */
+/** A change of the backup state. A step with a `term` is ignored in any other term. */
 export type ArchiveStep =
   /** Begins a timeline, unless its parent is no longer the current one. */
   | {
@@ -284,7 +284,7 @@ export type ArchiveStep =
       readonly inheritedShards: readonly string[];
       readonly progress: ArchiveProgress;
     }
-  /** Adds the leader to the writers, and raises the revision to `revisionMin`. */
+  /** Records the leader as a writer of the archive, and raises the revision to `revisionMin`. */
   | {
       readonly type: "claim";
       readonly term: number;
@@ -299,32 +299,32 @@ export type ArchiveStep =
       readonly progress: ArchiveProgress;
     }
   | { readonly type: "demote" }
-  /** Demotes a store that a standby has replaced. */
+  /** Makes a store read-only because a standby has replaced it. */
   | { readonly type: "fence" }
   /** Requests the end of a demotion. The store stays read-only until `resume`. */
   | { readonly type: "cancel"; readonly cancellation: string }
-  /** Ends the demotion if this request is still pending. */
+  /** Makes the store writable again, if the request with this ID is still pending. */
   | { readonly type: "resume"; readonly cancellation: string }
-  /** Ends the demotion at once. Only `clearsFence` does so in a replaced store. */
+  /** Makes the store writable at once. A store that a standby replaced needs `clearsFence`. */
   | { readonly type: "promote"; readonly clearsFence: boolean };
 
 /** The progress of an import from etcd (apply/import.ts). */
 export interface ImportState {
-  /** Identifies the etcd and the key range. Opaque here. */
+  /** Identifies the source etcd and the key range. The state machine doesn't parse it. */
   readonly source: string;
-  /** Of the latest step. */
+  /** Identifies the sender of the latest import step. */
   readonly run: string;
   readonly sequence: number;
-  /** Other writes are rejected, and leases don't expire. */
+  /** Whether the import is running. Meanwhile, other writes fail and leases don't expire. */
   readonly isActive: boolean;
-  /** The records of `base` may be incomplete. */
+  /** Whether the records at the `base` revision are still being loaded. */
   readonly isLoading: boolean;
   /** The latest imported revision, and how many of its changes have been replayed. */
   readonly revision: Revision;
   readonly changes: number;
   /** The revision at which the imported history starts. */
   readonly base: Revision;
-  /** The store was complete at this revision, so a loaded record must be newer. */
+  /** The last revision that was fully imported before a reload. Loaded records must be newer. */
   readonly floor: Revision;
 }
 
@@ -336,19 +336,19 @@ export interface ImportedChange extends KvRecord {
 /** A lease from etcd. Its remaining time counts from the end of the import. */
 export interface ImportedLease {
   readonly lease: bigint;
-  /** 0: the lease has ended. */
+  /** The lease's TTL, or 0 if the lease has ended. */
   readonly ttlMs: number;
   readonly remainingMs: number;
 }
 
 export type ImportStep =
-  /** Needs a store that has had no writes, except those imported from `source`. */
+  /** Starts an import. The store must have had no writes, except imports from `source`. */
   | { readonly type: "begin"; readonly source: string }
   /** Jumps to a later revision and compacts there. `load` steps follow. */
   | { readonly type: "rebase"; readonly revision: Revision }
   /** Sets records as of the base revision, without events. */
   | { readonly type: "load"; readonly changes: readonly ImportedChange[] }
-  /** Applies changes at their own revisions, and advances to `revision`, which may continue. */
+  /** Applies changes at their own revisions up to `revision`, which the next step may extend. */
   | {
       readonly type: "replay";
       readonly revision: Revision;
@@ -366,50 +366,50 @@ export interface ImportCommand {
   readonly step: ImportStep;
 }
 
-/** What one step of a move has read from its source. */
+/** The data that one copy step of a move has read from the source shard. */
 export interface CopiedBatch {
-  /** Where the next step starts. */
+  /** The position at which the next copy step starts. */
   readonly cursor: CopyCursor;
-  /** The current records of distinct keys. Version 0: the key no longer exists. */
+  /** The current records, one for each key. Version 0 means that the key no longer exists. */
   readonly changes: readonly ImportedChange[];
   readonly records: readonly IdempotencyRecord[];
 }
 
 /** A change of a shard's state (apply/shard.ts). A `move` is a move or its ID. */
 export type ShardStep =
-  /** Stores the map. The first one also tells the cluster which shard it is. */
+  /** Stores the shard map. The first such step also assigns the cluster its shard number. */
   | { readonly type: "configure"; readonly shard: number; readonly map: ShardMap }
   /** Raises the revision: the shard will never write at or below it. */
   | { readonly type: "advance"; readonly revision: number }
-  /** Compacts, and drops the tenures that have no history left. */
+  /** Compacts the history, and drops past ownerships of ranges that have no history left. */
   | { readonly type: "forget"; readonly revision: number }
-  /** In a recovery: drops its history and its part of any move, and owns exactly `ranges`. */
+  /** In a recovery, drops the shard's history and moves, and makes it own exactly `ranges`. */
   | {
       readonly type: "reset";
-      /** The `fingerprintOf` the state that it was planned for. */
+      /** The fingerprint of the shard state that the reset was planned for. */
       readonly expected: string;
       readonly ranges: readonly Interval[];
       readonly revision: number;
       readonly map: ShardMap;
-      /** No late step of a move up to this ID may apply. */
+      /** Delayed steps of moves up to this ID are rejected after the reset. */
       readonly move: number;
     }
-  /** On the target: starts the copy. */
+  /** On the target shard: starts to copy the moving range. */
   | { readonly type: "begin"; readonly move: Move }
-  /** On the target: installs a batch that was read after `steps` earlier ones. */
+  /** On the target shard: stores a copied batch that follows `steps` earlier ones. */
   | {
       readonly type: "copy";
       readonly move: number;
       readonly steps: number;
       readonly batch: CopiedBatch;
     }
-  /** On the source: rejects writes to the range. */
+  /** On the source shard: starts to reject writes to the moving range. */
   | { readonly type: "freeze"; readonly move: Move }
-  /** On the source: ends the freeze of this revision. The move may freeze the range again. */
+  /** On the source shard: lifts the freeze that began at `revision`. It may freeze again. */
   | { readonly type: "thaw"; readonly revision: number }
-  /** On the source: decides that the move never happens. */
+  /** On the source shard: cancels the move for good. */
   | { readonly type: "cancel"; readonly move: number }
-  /** On the source: gives the range up, if the copy is complete as of its freeze. */
+  /** On the source shard: gives up the range, if the copy has all writes before the freeze. */
   | {
       readonly type: "release";
       readonly move: Move;
@@ -417,28 +417,28 @@ export type ShardStep =
       readonly targetRevision: number;
       readonly size: Size;
     }
-  /** On the target, after the release: starts to serve the range. */
+  /** On the target shard: starts to serve the range after the source has released it. */
   | { readonly type: "adopt"; readonly move: number; readonly until: number }
-  /** On the target, after the cancellation: turns the copy into garbage. */
+  /** On the target shard: marks the copy of a canceled move for deletion. */
   | { readonly type: "discard"; readonly move: number }
-  /** Deletes a part of the move's garbage. */
+  /** Deletes a batch of the records that a move has left behind. */
   | { readonly type: "purge"; readonly move: number }
-  /** For a backup: keeps keys and tenures as they are. The result's revision names the pause. */
+  /** Pauses changes of keys and ownership for a backup. Returns the pause's revision. */
   | { readonly type: "pause" }
-  /** Ends the pause of this revision. It fails if that has ended before. */
+  /** Ends the backup pause that began at `revision`. Fails if it has already ended. */
   | { readonly type: "resume"; readonly revision: number }
   /** On shard 0: records that the lease may get keys in `span`. */
   | { readonly type: "widenLease"; readonly lease: bigint; readonly span: Interval }
   /** Deletes the keys of a lease that has ended, unless one was attached after `grantedAt`. */
   | { readonly type: "endGuest"; readonly lease: bigint; readonly grantedAt: number };
 
-/** The progress of re-encrypting all values with the sealing key. */
+/** The progress of re-encrypting all values with the cluster's current encryption key. */
 export interface Reencryption {
-  /** The log entry that began it. Later entries store no value with another key. */
+  /** The log index at which it began. Later entries store values only with the current key. */
   readonly startedAt: number;
   /** Number of keys processed so far. */
   readonly keysDone: number;
-  /** The current values of all keys before this one are done; null: those of all keys. */
+  /** The first key whose current value isn't re-encrypted yet, or null when all are done. */
   readonly next: Uint8Array | null;
   /**
    * The store's revision at completion. Values that were superseded by then weren't re-encrypted.
@@ -448,10 +448,10 @@ export interface Reencryption {
   readonly endedAtMs: number;
 }
 
-/** A current value, encrypted again. */
+/** A current value that has been re-encrypted with the new key. */
 export interface ReencryptedValue {
   readonly key: Uint8Array;
-  /** Of the value that it replaces. If the key was changed since, nothing happens to it. */
+  /** The modRevision of the value to replace. A key that has changed since is skipped. */
   readonly modRevision: Revision;
   readonly value: Uint8Array;
 }
@@ -460,18 +460,18 @@ export interface ReencryptedValue {
 export interface IdempotencyMark {
   /** 16 bytes, derived from the idempotency key and the caller's identity. */
   readonly id: Uint8Array;
-  /** 16 bytes that only the same request has. Opaque here. */
+  /** A 16-byte fingerprint that only an identical request has. Not interpreted here. */
   readonly fingerprint: Uint8Array;
   /**
-   * A key of the request (see `toBound`), with which its record moves between shards. `LAST`: it
-   * never moves. Absent: the key is unknown, so every move copies the record.
+   * One of the request's keys (see `toBound`). The idempotency record moves between shards with
+   * that key. With `LAST`, it never moves. If it's absent, every move copies the record.
    */
   readonly key?: string;
 }
 
 /** The stored result of a write with an idempotency key. */
 export interface IdempotencyRecord extends IdempotencyMark {
-  /** The replicated clock when it was made. */
+  /** When the record was created, by the replicated clock. */
   readonly atMs: number;
   readonly result: CommandResult;
 }
@@ -502,18 +502,18 @@ export type Command =
   | { readonly type: "shard"; readonly step: ShardStep }
   | (PutOperation & { readonly condition: Condition } & LimitedGrowth)
   | (DeleteOperation & { readonly condition: Condition })
-  /** Deletes [start, end); an empty end means to the last key. Rejected whole above its limits. */
+  /** Deletes [start, end), where an empty end is open. Deletes nothing if over its limits. */
   | ({
       readonly type: "deleteRange";
       readonly start: Uint8Array;
       readonly end: Uint8Array;
     } & RangeLimits)
-  /** All or nothing, in one revision. Rejected if it names a key twice. */
+  /** Applies puts and deletes atomically in one revision. Rejected if it names a key twice. */
   | ({
       readonly type: "batch";
       readonly operations: readonly (PutOperation | DeleteOperation)[];
     } & LimitedGrowth)
-  /** All or nothing, in one revision. */
+  /** Applies a transaction atomically, in one revision. */
   | ({ readonly type: "transaction" } & Transaction & RangeLimits & LimitedGrowth)
   /**
    * Reports a transaction that its proposer evaluated at `revision`, and that changed nothing.
@@ -524,18 +524,18 @@ export type Command =
       readonly revision: Revision;
       readonly succeeded: boolean;
     }
-  /** Rejected if there are `leasesMax` leases, or if its creator has its share of them. */
+  /** Grants a lease, unless `leasesMax` leases exist or the client has used up its share. */
   | ({ readonly type: "grantLease"; readonly lease: bigint; readonly leasesMax: number } & Lease)
   /** Ends a lease: deletes all of its keys in one revision. */
   | {
       readonly type: "revokeLease";
       readonly lease: bigint;
-      /** At least one. It fails with CONDITION_FAILED if a key has none of these prefixes. */
+      /** If set, it's not empty, and each key needs one of these prefixes (CONDITION_FAILED). */
       readonly prefixes?: readonly Uint8Array[];
     }
   /**
-   * As `revokeLease`, when the leader of `term` decides that the lease has expired. In an entry of
-   * another term it does nothing: a later leader may have renewed the lease. Neither does it if the
+   * Ends a lease that the leader of `term` has found expired. It does nothing in an entry of
+   * another term, because a later leader may have renewed the lease. It also does nothing if the
    * lease was revoked and its ID granted again before this entry.
    */
   | {
@@ -561,7 +561,7 @@ export type Command =
       readonly mark: IdempotencyMark;
       readonly command: RetryableCommand;
     }
-  /** Fails. Inside `idempotent`, it keeps retries of a rejected request from taking effect. */
+  /** Always fails. Inside `idempotent`, it keeps retries of a rejected request from applying. */
   | { readonly type: "reject"; readonly code: CommandFailure }
   /** Discards the history before `revision`. Reads there then fail with REVISION_COMPACTED. */
   | { readonly type: "compact"; readonly revision: Revision }
@@ -570,26 +570,26 @@ export type Command =
    * that has another hash for that index has diverged.
    */
   | { readonly type: "verifyHash"; readonly index: number; readonly hash: number }
-  /** All members of the configuration made by entry `configurationIndex` support `settings`. */
+  /** Changes the settings, which all members as of entry `configurationIndex` support. */
   | {
       readonly type: "changeSettings";
       readonly settings: ClusterSettings;
       readonly configurationIndex: number;
     }
-  /** From now on, only values that the sealing key encrypts are stored. */
+  /** Starts a re-encryption. From then on, only values with the current key are stored. */
   | { readonly type: "beginReencryption" }
   /**
-   * Replaces values by the same ones, encrypted with the sealing key. That is no change of a key:
-   * it has no revision and no event. It does nothing unless the re-encryption that began at
-   * `startedAt` continues at `from`.
+   * Replaces values with their re-encrypted form. The keys don't count as changed: there is no new
+   * revision and no event. It does nothing unless the re-encryption that began at `startedAt` is
+   * due to continue at `from`.
    */
   | {
       readonly type: "reencrypt";
       readonly startedAt: number;
       readonly from: Uint8Array;
-      /** All keys between `from` and this one are done; null: up to the last key. */
+      /** The key at which the next part starts, or null if this part reaches the last key. */
       readonly next: Uint8Array | null;
-      /** How many keys those are. */
+      /** The number of keys between `from` and `next`. */
       readonly keys: number;
       readonly values: readonly ReencryptedValue[];
     };
@@ -598,9 +598,9 @@ export type Command =
 export interface CommandHeader {
   /** A random 48-bit number for each run of a process, so that results never reach a later run. */
   readonly origin: number;
-  /** Counts the proposals of that run. It has 64 bits, because 32 would overflow within days. */
+  /** Numbers a process's proposals. It has 64 bits, because 32 would overflow within days. */
   readonly sequence: number;
-  /** Wall clock of the leader when it proposed, ms since 1970; the only time a command knows. */
+  /** The leader's clock at the proposal, in ms since 1970. Commands use no other time. */
   readonly timestampMs: number;
 }
 
@@ -610,10 +610,10 @@ export type CommandResult =
       readonly type: "put";
       readonly revision: Revision;
       readonly created: boolean;
-      /** The one that the put named, if any. */
+      /** The lease that the put named, if any. */
       readonly lease?: bigint;
     }
-  /** `count` 0: there was nothing, and the revision did not move. */
+  /** The result of a delete. If `count` is 0, nothing matched and the revision is unchanged. */
   | { readonly type: "deleted"; readonly revision: Revision; readonly count: number }
   | {
       readonly type: "batch";
@@ -624,29 +624,29 @@ export type CommandResult =
   | {
       readonly type: "transaction";
       readonly revision: Revision;
-      /** Whether the outermost comparisons held. */
+      /** Whether the transaction's top-level comparisons succeeded. */
       readonly succeeded: boolean;
-      /** Number of keys that changed. 0: the revision didn't move. */
+      /** The number of keys that changed. If it's 0, the revision is unchanged. */
       readonly changes: number;
     }
   | { readonly type: "checkpointed"; readonly revision: Revision }
   | { readonly type: "granted"; readonly revision: Revision; readonly lease: bigint }
-  /** A duplicate, which changed nothing. The idempotency record with this number has the result. */
+  /** The write was a duplicate and changed nothing. Idempotency record `record` has its result. */
   | { readonly type: "repeated"; readonly revision: Revision; readonly record: number }
   | { readonly type: "compacted"; readonly revision: Revision; readonly compactRevision: Revision }
   | { readonly type: "verified"; readonly revision: Revision }
-  /** A settings, re-encryption or import command was applied. The summary has the settings. */
+  /** A settings, re-encryption or import command was applied. */
   | { readonly type: "settings"; readonly revision: Revision }
   | {
       readonly type: "failed";
       readonly code: CommandFailure;
-      /** The store's revision when it was rejected; it did not move. */
+      /** The store's revision, which the rejected command didn't change. */
       readonly revision: Revision;
-      /** CONDITION_FAILED: modRevision of the key, 0 when absent. */
+      /** For CONDITION_FAILED, the key's modRevision, or 0 if the key doesn't exist. */
       readonly current: Revision;
     };
 
-/** Rejections decided by the state machine, the same on every replica. Codes of the error table. */
+/** The error codes with which the state machine rejects a command, equally on all replicas. */
 export type CommandFailure =
   | "CONDITION_FAILED"
   /** Values that a transaction compared have changed. Its proposer retries; no client sees this. */
@@ -655,10 +655,10 @@ export type CommandFailure =
   | "RANGE_TOO_LARGE"
   | "LEASE_EXISTS"
   | "LEASE_NOT_FOUND"
-  /** The lease has as many keys as one command can delete. */
+  /** The lease is full: it has as many keys as one command can delete. */
   | "LEASE_FULL"
   | "TOO_MANY_LEASES"
-  /** Decided by a node before it proposes a write; only `reject` has it. */
+  /** A quota is exceeded. A node decides this before proposing, so only `reject` carries it. */
   | "QUOTA_EXCEEDED"
   /** A value is encrypted with a key that the cluster has replaced. */
   | "SEALING_KEY_REPLACED"
@@ -672,7 +672,7 @@ export type CommandFailure =
   | "REVISION_COMPACTED"
   | "REVISION_IN_FUTURE";
 
-/** The lease of a key that has none. */
+/** The lease ID that means "no lease". */
 export const NO_LEASE = 0n;
 
 export const LEASE_ID_MAX: bigint = 2n ** 64n - 1n;

@@ -7,15 +7,15 @@ import type { KeySpan, TransactionPut } from "./types.ts";
 /** A key that was put, or a range that was deleted. */
 export interface Written {
   readonly range: KeySpan;
-  /** null: the range was deleted. */
+  /** The put, or null if the range was deleted. */
   readonly put: TransactionPut | null;
 }
 
 export class WriteSet {
-  /** Disjoint, in key order. */
+  /** The writes so far, disjoint and in key order. */
   readonly #writes: Written[] = [];
 
-  /** Returns false, and adds nothing, if the key was already put or deleted. */
+  /** Adds a put. Returns false, and adds nothing, if the key was already put or deleted. */
   put(put: TransactionPut): boolean {
     const range = { start: put.key, end: null };
     const at = this.#search((written) => !endsBefore(written, put.key));
@@ -39,7 +39,7 @@ export class WriteSet {
     return parts;
   }
 
-  /** The writes that affect a range, in key order. */
+  /** Returns the writes that affect a range, in key order. */
   overlapping(range: KeySpan): readonly Written[] {
     if (isEmptySpan(range)) return [];
     const first = this.#search((written) => !endsBefore(written, range.start));
@@ -52,7 +52,7 @@ export class WriteSet {
     this.#writes.splice(at, 0, write);
   }
 
-  /** The index of the first write that passes a test which all later ones pass, too. */
+  /** Returns the index of the first write that passes a monotonic test, by binary search. */
   #search(passes: (written: KeySpan) => boolean): number {
     let [low, high] = [0, this.#writes.length];
     while (low < high) {
@@ -65,7 +65,7 @@ export class WriteSet {
   }
 }
 
-/** The gaps that overlapping writes leave in a range. Some may be empty. */
+/** Returns the parts of a range that the writes don't cover. Some may be empty. */
 function subtract(range: KeySpan, writes: readonly Written[]): readonly KeySpan[] {
   if (range.end === null) return writes.length === 0 ? [range] : [];
   const gaps: KeySpan[] = [];
@@ -88,7 +88,7 @@ export function isEmptySpan(span: KeySpan): boolean {
   return span.end !== null && endsBefore(span, span.start);
 }
 
-/** The smallest key that sorts after `key`. */
+/** Returns the smallest key that sorts after `key`. */
 export function nextKey(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);

@@ -7,22 +7,22 @@ import type { ReplicaStatus } from "../replica/index.ts";
 
 /** How often `WriteFailures.sample` must be called. */
 export const SAMPLE_MS = 5_000;
-/** One minute. */
+/** The number of sampling intervals that are kept, which cover one minute. */
 const INTERVALS_MAX = 12;
-/** The burst of failures during an election touches at most two intervals. */
+/** Failing intervals needed for an alarm. An election's failures span at most two. */
 const FAILING_INTERVALS_MIN = 3;
-/** The threshold of the alert KVClusterWritesFailing. */
+/** The share of failed writes that raises the alarm, as in the alert KVClusterWritesFailing. */
 const FAILED_SHARE_MIN = 0.05;
 
 type Counts = Pick<ReplicaStatus["counters"], "proposalsAccepted" | "proposalsFailed">;
 
 /** Detects writes that keep failing, whatever the cause: a disk that stalls, or overload. */
 export class WriteFailures {
-  /** Oldest first. */
+  /** The write counts of the recent sampling intervals, oldest first. */
   readonly #intervals: { readonly accepted: number; readonly failed: number }[] = [];
   #last: Counts = { proposalsAccepted: 0, proposalsFailed: 0 };
 
-  /** @param counts totals since the replica started */
+  /** Records one sampling interval. @param counts totals since the replica started */
   sample(counts: Counts): void {
     this.#intervals.push({
       accepted: counts.proposalsAccepted - this.#last.proposalsAccepted,
@@ -42,9 +42,9 @@ export class WriteFailures {
 }
 
 export interface AlarmSources {
-  /** Less than the reserve is free. */
+  /** Whether the free disk space is below the reserve. */
   readonly isDiskFull: boolean;
-  /** A client's writes are rejected because it has used up its share of the remaining space. */
+  /** Whether a client's writes are rejected because it has used up its share of the disk. */
   readonly isLimitingWriters: boolean;
   readonly areWritesFailing: boolean;
 }

@@ -15,7 +15,7 @@ function someone(subject: string): { readonly issuer: string; readonly subject: 
   };
 }
 
-/** Whether each of the commands is taken from this writer. */
+/** Returns, for each command, whether it's accepted from this client. */
 function take(
   allowances: DiskAllowances,
   subject: string,
@@ -26,7 +26,7 @@ function take(
   );
 }
 
-test("a client that has used its allowance can still delete, and others can write", () => {
+test("a client that has used its disk allowance can still delete, and others can write", () => {
   const allowances = new DiskAllowances({ monotonicMs: () => 0 });
   assert.deepEqual(take(allowances, "greedy", put, put, put), [true, true, false]);
   const batch: Command = {
@@ -47,7 +47,7 @@ test("a client that has used its allowance can still delete, and others can writ
   assert.deepEqual(take(allowances, "modest", put, batch), [true, true]);
 });
 
-test("an allowance is renewed after half an hour", () => {
+test("a client's disk allowance is renewed after half an hour", () => {
   const clock = { nowMs: 5 };
   const allowances = new DiskAllowances({ monotonicMs: () => clock.nowMs });
   assert.deepEqual(take(allowances, "greedy", put, put, put), [true, true, false]);
@@ -57,7 +57,7 @@ test("an allowance is renewed after half an hour", () => {
   assert.deepEqual(take(allowances, "greedy", put), [true]);
 });
 
-test("more writers than can be counted share an allowance", () => {
+test("clients beyond the tracking limit share one disk allowance", () => {
   const allowances = new DiskAllowances({ monotonicMs: () => 0 });
   for (let i = 0; i < 10_000; i += 1) assert.deepEqual(take(allowances, `${i}`, put), [true]);
   assert.deepEqual(take(allowances, "late", put, put), [true, true]);

@@ -8,10 +8,10 @@
 import { allPuts, type Command, type DeleteOperation, type PutOperation } from "../kv/index.ts";
 import { type ClientIdentity, ReplicaError, type Runtime } from "../replica/index.ts";
 
-/** Through three nodes, and with the overhead of history and RocksDB, a client takes a quarter. */
+/** A client gets 1/32 of the reserve per node: a quarter in all, with three nodes and overhead. */
 const RESERVE_DIVISOR = 32;
 const PERIOD_MS = 30 * 60_000;
-/** Further clients share one allowance. */
+/** Maximum number of clients that are tracked separately. Further ones share one allowance. */
 const WRITERS_MAX = 10_000;
 /** The overhead of a row in the log, the state and the history. */
 const ROW_BYTES = 128;

@@ -16,7 +16,7 @@ function shares(volumeBytes: number, logBytes = 0, historyBytes = 0): readonly n
   return [logBytesMax, historyBytesMax];
 }
 
-test("log and history get a tenth of the volume each, within bounds, unless they are set", () => {
+test("log and history each default to a tenth of the volume, within bounds", () => {
   assert.deepEqual(shares(10 * GIB), [GIB, GIB]);
   assert.deepEqual(shares(1000 * GIB), [4 * GIB, 100 * GIB]);
   assert.deepEqual(shares(100 * MIB), [32 * MIB, 16 * MIB]);
@@ -29,7 +29,7 @@ const index = toLogIndex(1);
 const key = Uint8Array.of(1);
 const condition = { type: "none" } as const;
 
-/** A node whose disk rejects puts, with what it gets and sends. */
+/** Returns a transport on a nearly full disk, and the messages that it receives and sends. */
 function guarded(takesEntries: boolean) {
   const received: PeerMessage[] = [];
   const sent: PeerMessage[] = [];
@@ -94,7 +94,7 @@ test("a leader with a full disk rejects forwarded puts, not forwarded deletes", 
   ]);
 });
 
-test("a follower takes entries until half of its reserve is used, and heartbeats always", () => {
+test("a follower with half its disk reserve used drops entries, but not heartbeats", () => {
   const entry: Entry = { index, term, type: "command", data: key };
   for (const takesEntries of [true, false]) {
     const node = guarded(takesEntries);
@@ -104,7 +104,7 @@ test("a follower takes entries until half of its reserve is used, and heartbeats
   }
 });
 
-test("the reserve grows with the volume up to 1 GiB, unless there is none", () => {
+test("the disk reserve grows with the volume up to 1 GiB, unless it's disabled", () => {
   assert.equal(reserveBytes(64 * MIB, GIB), 64 * MIB);
   assert.equal(reserveBytes(64 * MIB, 10 * GIB), GIB / 2);
   assert.equal(reserveBytes(64 * MIB, 1000 * GIB), GIB);
@@ -112,7 +112,7 @@ test("the reserve grows with the volume up to 1 GiB, unless there is none", () =
   assert.equal(reserveBytes(0, 1000 * GIB), 0);
 });
 
-test("on a disk that fills up puts are rejected first, then deletes, never a compaction", () => {
+test("as a disk fills up, puts are rejected first, then deletes, but never a compaction", () => {
   const put = { type: "put", key, value: key } as const;
   const remove = { type: "delete", key } as const;
   const commands: readonly [Command, number][] = [

@@ -32,29 +32,29 @@ import {
 import { ApiError } from "../service/index.ts";
 import { allowanceOf } from "./disk-allowances.ts";
 
-/** Clients can write a good part of the reserve within a second. */
+/** How often free space is checked. Clients can fill much of the reserve within a second. */
 const CHECK_MS = 250;
 const GIBIBYTE = 1024 ** 3;
-/** The part of the reserve that deletes leave. */
+/** Deletes are rejected once less than this fraction (1/4) of the disk reserve is free. */
 const DELETE_DIVISOR = 4;
-/** The part of the reserve that entries of other nodes leave. */
+/** Replicated entries are rejected once less than this fraction (1/2) of the reserve is free. */
 const ENTRIES_DIVISOR = 2;
 /** Each client's allowance applies when less than this multiple of the reserve is free. */
 const ALLOWANCE_RESERVES = 2;
 
-/** The reserve: as configured, but also a twentieth of the volume up to 1 GiB. 0 stays 0. */
+/** Returns the disk reserve: the setting, or 1/20 of the volume up to 1 GiB if more. 0 stays 0. */
 export function reserveBytes(freeBytesMin: number, sizeBytes: number): number {
   return freeBytesMin === 0
     ? 0
     : Math.max(freeBytesMin, Math.min(GIBIBYTE, Math.floor(sizeBytes / 20)));
 }
 
-/** The last part of the reserve, which remains when nothing else may be written. */
+/** Returns the last part of the disk reserve, which even deletes may not use. */
 export function lastReserveBytes(freeBytesMin: number, sizeBytes: number): number {
   return reserveBytes(freeBytesMin, sizeBytes) / DELETE_DIVISOR;
 }
 
-/** Free bytes that a command needs, given the reserve. */
+/** Returns how many bytes must be free to accept a command, given the disk reserve. */
 export function freeBytesFor(command: Command, reserve: number): number {
   switch (command.type) {
     case "put":
@@ -83,11 +83,11 @@ export function freeBytesFor(command: Command, reserve: number): number {
 }
 
 /**
- * Log and history get a tenth each. RocksDB's files can need three times the size of what is
- * stored.
+ * The log and the history each get a tenth of the volume. RocksDB's files can take three times the
+ * size of the stored data.
  */
 const VOLUME_DIVISOR = 10;
-/** Followers that lag further behind get a snapshot, which is faster than a longer log. */
+/** Upper bound on the default log size. For a follower further behind, a snapshot is faster. */
 const LOG_BYTES_MAX = 4 * 1024 ** 3;
 const HISTORY_BYTES_MIN = 16 * 1024 ** 2;
 
@@ -115,9 +115,9 @@ export function diskShares(
 }
 
 /**
- * The write buffer of a node with this reserve of disk space. A flush writes the buffer once more
- * before it frees anything, and must fit into the part of the reserve that deletes leave.
- * @param reserveBytes 0: there is no reserve
+ * Returns the write buffer size that fits a disk reserve. A flush writes the whole buffer before it
+ * frees anything, so the buffer must fit into the part of the reserve that deletes can't use.
+ * @param reserveBytes 0 if there is no reserve
  */
 export function writeBufferWithin(wantedBytes: number, reserveBytes: number): number {
   return reserveBytes === 0 ? wantedBytes : Math.min(wantedBytes, reserveBytes / 4);
@@ -125,7 +125,7 @@ export function writeBufferWithin(wantedBytes: number, reserveBytes: number): nu
 
 export interface DiskMonitorOptions {
   readonly path: string;
-  /** 0: no reserve. */
+  /** The disk space to keep free, or 0 for no reserve. */
   readonly freeBytesMin: number;
   readonly runtime: Pick<Runtime, "every">;
   /** Called when the free space falls below the reserve, and when it recovers. */
@@ -165,12 +165,12 @@ export class DiskMonitor {
     );
   }
 
-  /** Whether less than the reserve is free. */
+  /** Whether the free disk space is below the reserve. */
   get isLow(): boolean {
     return this.#isLow;
   }
 
-  /** Entries of a leader with a larger disk may use half of the reserve. */
+  /** Whether to accept a leader's entries. They may use up to half of the disk reserve. */
   takesEntries(): boolean {
     return this.#keeps(ENTRIES_DIVISOR);
   }
@@ -188,14 +188,14 @@ export class DiskMonitor {
     return freeBytes < ALLOWANCE_RESERVES * reserve ? allowanceOf(reserve) : null;
   }
 
-  /** Free bytes above the level at which allowances apply. Unlimited before the first check. */
+  /** Returns the bytes left until per-client limits apply. Unlimited before the first check. */
   spareBytes(): number {
     if (this.#space === null) return Number.MAX_SAFE_INTEGER;
     const { freeBytes, sizeBytes } = this.#space;
     return freeBytes - ALLOWANCE_RESERVES * reserveBytes(this.#options.freeBytesMin, sizeBytes);
   }
 
-  /** null until the file system has responded for the first time. */
+  /** Returns the free and total disk space, or null before the first successful check. */
   space(): DiskSpace | null {
     return this.#space;
   }
@@ -229,7 +229,7 @@ export class DiskMonitor {
   }
 }
 
-/** A replica whose proposals first pass the check of the disk space, and the archiver's hold. */
+/** Wraps a replica, and checks each proposal against the free space and the archiver's hold. */
 export class GuardedReplica implements ReplicaService {
   readonly reader: StateReader;
   readonly #replica: ReplicaService;
@@ -285,10 +285,10 @@ type Monitor = Pick<DiskMonitor, "rejection" | "takesEntries" | "isLow">;
 type Forward = Extract<PeerMessage, { readonly type: "forward" }>;
 
 /**
- * Keeps the disk from being filled through other nodes. A leader rejects the puts that they forward
- * as it rejects those of its own clients. A follower whose disk is smaller than the leader's takes
- * no entries once half of the reserve is used: it stays alive and falls behind. When space is free
- * again, or a snapshot fits beside its state, it catches up.
+ * Keeps other nodes from filling this node's disk. A leader rejects forwarded puts as it rejects
+ * those of its own clients. A follower with a smaller disk than the leader's drops entries once
+ * half of the reserve is used, so it stays alive and falls behind. It catches up when space is free
+ * again, or when a snapshot fits beside its state.
  */
 export class GuardedTransport implements Transport {
   readonly #transport: Transport;
@@ -325,13 +325,13 @@ export class GuardedTransport implements Transport {
     this.#transport.sendSnapshot(...parameters);
   }
 
-  /** A leader repeats entries that got no response. */
+  /** Whether to drop a message for lack of space. The leader resends unacknowledged entries. */
   #isRejected(message: PeerMessage): boolean {
     if (message.type !== "raft" || message.message.type !== "appendEntries") return false;
     return message.message.entries.length > 0 && !this.#monitor.takesEntries();
   }
 
-  /** The message without the proposals that need more space. Their node gets a rejection. */
+  /** Removes forwarded proposals that need too much space, and sends their node a rejection. */
   #admitted(from: NodeId, message: Forward): Forward {
     const { origin, term } = message;
     const rejected = message.proposals.filter(({ data }) => this.#needsSpace(data));

@@ -36,7 +36,7 @@ export class HaltedNode implements NodeService, Sealer {
   readonly #reason: () => string;
   readonly #incarnation = toIncarnation(randomBytes(16).toString("hex"));
 
-  /** @param reason names the damaged file, the unsupported format, or the key service */
+  /** @param reason describes the damaged file, the unsupported format, or the key service error */
   constructor(name: string, phase: keyof typeof codes, reason: () => string) {
     this.name = name;
     this.#phase = phase;
@@ -47,7 +47,7 @@ export class HaltedNode implements NodeService, Sealer {
     return this.#phase;
   }
 
-  /** The directory may have one that this version can't read. */
+  /** Reports no identity, although the data directory may have one that can't be read. */
   identity(): null {
     return null;
   }
@@ -77,7 +77,7 @@ export class HaltedNode implements NodeService, Sealer {
   }
 
   async drain(): Promise<void> {
-    // It isn't a leader, so there's nothing to transfer.
+    // A halted node is never the leader, so there's no leadership to transfer.
   }
 
   async openSnapshot(): Promise<SnapshotSource> {

@@ -73,7 +73,7 @@ function hexadecimal(hash: number): string {
   return hash.toString(16).padStart(8, "0");
 }
 
-/** Logged by the replica that differs. */
+/** Returns the log line of a replica whose state hash differs from the expected one. */
 function describeDivergence({ index, expected, actual }: Divergence): LogLine {
   return [
     { index, majorityHash: hexadecimal(expected), ownHash: hexadecimal(actual) },
@@ -81,7 +81,7 @@ function describeDivergence({ index, expected, actual }: Divergence): LogLine {
   ];
 }
 
-/** Logged by the leader. */
+/** Returns the leader's log line about members whose state hashes differ. */
 function describeComparison({ index, majority, members }: HashComparison): LogLine {
   const namesWhere = (isWanted: (report: (typeof members)[number]["report"]) => boolean) =>
     members.filter(({ report }) => isWanted(report)).map(({ name }) => name);
@@ -110,7 +110,7 @@ function describeComparison({ index, majority, members }: HashComparison): LogLi
  */
 export class NodeUsage implements UsageMeter {
   #prefixes: readonly Uint8Array[] = [];
-  /** Of the storage that is open. */
+  /** The usage meter of the open storage, or null before the storage is opened. */
   #meter: UsageMeter | null = null;
   #shards: Shards | null = null;
 
@@ -124,7 +124,7 @@ export class NodeUsage implements UsageMeter {
     return (this.#shards ?? this.#meter)?.usage ?? [];
   }
 
-  /** Without that of other shards. */
+  /** Returns the quota usage on this shard only. */
   local(): readonly QuotaUsage[] {
     const usage = this.#meter?.usage ?? [];
     return this.#prefixes.map((prefix, at) => ({
@@ -135,7 +135,7 @@ export class NodeUsage implements UsageMeter {
     }));
   }
 
-  /** Called once the storage is open. */
+  /** Connects the usage meter once the storage is open. */
   attach(meter: UsageMeter, shards: Shards | null): void {
     this.#shards = shards;
     this.#meter = meter;
@@ -150,20 +150,20 @@ export interface KvNodeSetup {
   readonly peerCertificate: CertificateSource;
   readonly keys: SealingKeys;
   readonly usage: NodeUsage;
-  /** Left out: continuous backups are off. */
+  /** Where continuous backups are uploaded. Omitted if they are off. */
   readonly destination?: CountedDestination | undefined;
   readonly runtime: Runtime;
   readonly log: Logger;
   onTiming(timing: StorageTiming): void;
   onLeaseExpired(expired: ExpiredLease): void;
-  /** The disk has failed: the process must exit. */
+  /** Called when the disk has failed. The process must then exit. */
   onFatal(error: StorageError): void;
 }
 
 /** The history is compacted one segment at a time, so it needs several to stay within its limit. */
 const HISTORY_SEGMENTS_MIN = 4;
 
-/** What runs once the node has an identity. */
+/** The components that run once the node has an identity. */
 interface Running {
   readonly replica: Replica;
   readonly guarded: ReplicaService;
@@ -191,7 +191,7 @@ function logPending(log: Logger, pending: readonly PendingChange[]): void {
 export class KvNode implements NodeService {
   readonly name: string;
   readonly applied: AppliedListeners = new Set();
-  /** For the service, which exists before the transport does. */
+  /** Sends queries to peers. It's a stand-in, since the service exists before the transport. */
   readonly peers: PeerQueries = {
     send: async (...query) => {
       if (this.#running === null) throw new Error("this node isn't connected to its cluster");
@@ -225,7 +225,7 @@ export class KvNode implements NodeService {
   readonly #allowances: DiskAllowances;
   #running: Running | null = null;
   #isStarting = false;
-  /** Monotonic ms. */
+  /** When the current drain ends, in monotonic ms. */
   #drainsUntilMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
   /** Why the node has stopped serving. Its process keeps running. */
@@ -298,14 +298,14 @@ export class KvNode implements NodeService {
 
   async bootstrap(): Promise<Identity> {
     this.#assertBlank();
-    return this.#become(this.#setup.directory.bootstrap(this.#setup.config.advertise));
+    return this.#startAs(this.#setup.directory.bootstrap(this.#setup.config.advertise));
   }
 
   async join(request: JoinRequest): Promise<Identity> {
     this.#assertBlank();
     const problem = this.#setup.directory.admissionError(request);
     if (problem !== null) throw new ReplicaError("STALE_ADMISSION", problem);
-    return this.#become(this.#setup.directory.join(request));
+    return this.#startAs(this.#setup.directory.join(request));
   }
 
   async drain(durationMs: number = Number.POSITIVE_INFINITY): Promise<void> {
@@ -331,17 +331,17 @@ export class KvNode implements NodeService {
     return new Promise((resolve) => running.opened.storage.openSnapshot(resolve, "backup"));
   }
 
-  /** null while the node is blank. */
+  /** Returns the statistics of the peer connections, or null while the node is blank. */
   transportStats(): TransportStats | null {
     return this.#running?.transport.stats() ?? null;
   }
 
-  /** null while the node is blank. */
+  /** Returns the free and total disk space, or null while the node is blank. */
   diskSpace(): DiskSpace | null {
     return this.#running?.monitor.space() ?? null;
   }
 
-  /** See `Archiver.execute`. */
+  /** Runs a continuous-backup command; see `Archiver.execute`. */
   async backup(name: string, deadlineMs: number): Promise<ShardReport> {
     const action = BACKUP_ACTIONS.find((one) => one === name);
     if (action === undefined) throw new ReplicaError("UPGRADE_PENDING", `unknown action ${name}`);
@@ -349,7 +349,7 @@ export class KvNode implements NodeService {
     return await this.#running.archiver.execute(action, deadlineMs);
   }
 
-  /** null without continuous backups. Only a leader has a status. */
+  /** Returns backup statistics, or null if backups are off. Only a leader has a status. */
   backupStats(): {
     readonly status: ShardBackupStatus | null;
     readonly gaps: number;
@@ -385,8 +385,8 @@ export class KvNode implements NodeService {
   }
 
   /**
-   * A restart repairs neither damaged data nor data that is too new. The node stops taking part in
-   * its cluster, but the process keeps running and reports why.
+   * Halts the node on damaged or too-new data, which a restart wouldn't repair. The node stops
+   * taking part in its cluster, but the process keeps running and reports why.
    */
   #halt(phase: HaltedPhase, error: Error): void {
     if (this.#halted !== null) return;
@@ -422,8 +422,8 @@ export class KvNode implements NodeService {
     throw new ReplicaError("ALREADY_BOOTSTRAPPED", `${this.name} has an identity already${who}`);
   }
 
-  /** The identity is on the disk: if the node can't start with it, it must exit and recover. */
-  async #become(identity: Identity): Promise<Identity> {
+  /** Starts with a newly stored identity. On failure, the node must exit and recover from disk. */
+  async #startAs(identity: Identity): Promise<Identity> {
     try {
       await this.#open(identity);
     } catch (error) {
@@ -612,7 +612,7 @@ export class KvNode implements NodeService {
           STORAGE_DEFAULTS.historySegmentBytes,
           shares.historyBytesMax / HISTORY_SEGMENTS_MIN,
         ),
-        // Above the level at which allowances apply, or deletes wouldn't lift them.
+        // Must be above the level at which per-client limits apply, or deletes wouldn't lift them.
         freeBytesLow: Math.max(3 * reserve, volumeBytes / 4),
         freeBytesMin: lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
         segmentBytes: config.log.segmentBytes,

@@ -24,7 +24,7 @@ const phases: readonly NodePhase[] = [
   "corrupt",
 ];
 
-/** One sample for each kind of auth file. */
+/** Returns one sample for each kind of auth file. */
 function bySource(
   { auth }: Snapshot,
   read: (counters: Snapshot["auth"]["reloads"]["keys"]) => number,
@@ -43,7 +43,7 @@ function bySource(
   ];
 }
 
-/** One sample for each port that has a certificate. */
+/** Returns one sample for each port that has a certificate. */
 function byPort({ auth }: Snapshot, at: "notBefore" | "notAfter"): readonly Sample[] {
   const ports = { client: auth.certificate, peer: auth.peerCertificate };
   return Object.entries(ports).flatMap(([port, certificate]) =>

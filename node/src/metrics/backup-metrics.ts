@@ -15,7 +15,7 @@ const REPORTER = "Only the leader reports it.";
 
 type Read = (status: ShardBackupStatus) => number | null | undefined;
 
-/** A new leader omits the metric until it has listed the archive. */
+/** Wraps a metric so that a new leader omits it until it has listed the archive. */
 function listed(read: Read): PulledMetric["read"] {
   return ({ backup }) => single(backup?.status?.isListed ? read(backup.status) : null);
 }
@@ -27,12 +27,12 @@ function listedMs(read: Read): PulledMetric["read"] {
   });
 }
 
-/** A leader that hasn't begun to archive measures no lag. A 0 would silence the alerts. */
+/** Returns the backup lag, or null before archiving begins, when a 0 would silence alerts. */
 function lagSecondsOf({ isListed, lagMs }: ShardBackupStatus): number | null {
   return isListed || lagMs > 0 ? lagMs / 1000 : null;
 }
 
-/** While listings fail, the leader wouldn't notice that objects are gone. */
+/** Returns 1 if restorable, else 0. Unknown while listings fail, since objects may be gone. */
 function restorableOf({ isRestorable, problems }: ShardBackupStatus): number | null {
   return isRestorable && problems.some(({ task }) => task === "list") ? null : Number(isRestorable);
 }

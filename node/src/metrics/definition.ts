@@ -13,13 +13,13 @@ import type { TransportStats } from "../transport/index.ts";
 
 export type MetricUnit = "seconds" | "bytes" | "entries" | "items" | "ratio" | "boolean" | "info";
 
-/** What the reference says of a metric. */
+/** A metric's entry in the reference documentation. */
 export interface MetricDoc {
   readonly name: string;
   readonly type: "counter" | "gauge" | "histogram";
   readonly unit: MetricUnit;
   readonly labels: readonly string[];
-  /** One or two sentences; also the HELP line. */
+  /** A description of one or two sentences, which is also the Prometheus HELP line. */
   readonly help: string;
 }
 
@@ -33,24 +33,24 @@ export interface Snapshot {
   readonly version: string;
   readonly phase: NodePhase;
   readonly identity: Identity | null;
-  /** null while blank or starting, as are the next two. */
+  /** The replica's status. It and the next two fields are null while blank or starting. */
   readonly replica: ReplicaStatus | null;
   readonly store: StorageStats | null;
   readonly stalenessMs: number | null;
   readonly transport: TransportStats | null;
-  /** null while blank and until the file system has responded. */
+  /** The disk space, or null while the node is blank or before the first check. */
   readonly disk: { readonly freeBytes: number; readonly sizeBytes: number } | null;
   readonly auth: AuthStats;
   readonly encryption: EncryptionStats | null;
   readonly watches: WatchStats;
   readonly memory: readonly MemoryUsage[];
-  /** null: there is no audit log. */
+  /** The audit log's statistics, or null if there is no audit log. */
   readonly audit: AuditStats | null;
   /** Requests rejected because their client was at its limit. */
   readonly limited: ReadonlyMap<ClientLimitName, number>;
-  /** null unless the store has several shards. */
+  /** The sharding statistics, or null unless the store has several shards. */
   readonly sharding: ShardingStats | null;
-  /** null: backups are off. Only the leader has a status. */
+  /** The backup statistics, or null if backups are off. Only the leader has a status. */
   readonly backup: {
     readonly status: ShardBackupStatus | null;
     readonly gaps: number;
@@ -58,7 +58,7 @@ export interface Snapshot {
   } | null;
 }
 
-/** A metric whose samples are read when the page is asked for; none: it is absent from the page. */
+/** A metric whose samples are read at each scrape. It's omitted if it has no samples. */
 export interface PulledMetric extends MetricDoc {
   readonly type: "counter" | "gauge";
   readonly read: (snapshot: Snapshot) => readonly Sample[];
@@ -66,17 +66,17 @@ export interface PulledMetric extends MetricDoc {
 
 const noLabels: Readonly<Record<string, string>> = {};
 
-/** One sample without labels; nothing when the metric is not known now. */
+/** Returns one sample without labels, or none if the value is unknown. */
 export function single(value: number | null | undefined): readonly Sample[] {
   return value === null || value === undefined ? [] : [{ labels: noLabels, value }];
 }
 
-/** 1 for true. */
+/** Returns one sample, 1 for true and 0 for false, or none if the value is unknown. */
 export function flag(value: boolean | null | undefined): readonly Sample[] {
   return value === null || value === undefined ? [] : single(value ? 1 : 0);
 }
 
-/** One sample for each possible value of `label`: 1 for the one that holds, 0 for the others. */
+/** Returns one sample for each value of `label`: 1 for the current one, 0 for the others. */
 export function stateSet<S extends string>(
   label: string,
   states: readonly S[],
@@ -92,7 +92,7 @@ function inUnit(unit: MetricUnit) {
   };
 }
 
-/** Each defines a metric in its unit: a counter if the name ends in `_total`, or else a gauge. */
+/** These helpers define a metric in a unit: a counter if named `…_total`, or else a gauge. */
 export const items: ReturnType<typeof inUnit> = inUnit("items");
 export const entries: typeof items = inUnit("entries");
 export const bytes: typeof items = inUnit("bytes");

@@ -5,7 +5,7 @@ import { createDurationHistogram, renderHistograms, requestBuckets } from "./dur
 
 const doc = { name: "x_seconds", help: "Some durations." };
 
-test("what is printed equals what prom-client prints for the same observations", async () => {
+test("the histogram's output equals prom-client's for the same observations", async () => {
   const registry = new Registry();
   const theirs = new Histogram({
     name: doc.name,
@@ -24,7 +24,7 @@ test("what is printed equals what prom-client prints for the same observations",
   assert.equal(`${renderHistograms(doc, [ours])}\n`, await registry.metrics());
 });
 
-test("what is no duration does not spoil the sum", () => {
+test("an invalid duration doesn't corrupt the histogram's sum", () => {
   const histogram = createDurationHistogram({ name: "x", labels: {}, buckets: [1] });
   for (const odd of [-1, Number.NaN, Number.POSITIVE_INFINITY]) histogram.observe(odd);
   assert.deepEqual(histogram.render(), [

@@ -1,39 +1,39 @@
 /**
- * A histogram whose recording is a few additions to numbers in an array. prom-client's costs an
- * order of magnitude more, because it hashes the labels again at every observation; three nodes on
- * two cores pay that for each request. What it prints equals what prom-client prints.
+ * A fast histogram: recording only adds to numbers in an array. prom-client's histogram costs ten
+ * times as much, because it hashes the labels at every observation, and each request is observed.
+ * The output is identical to prom-client's.
  */
 
-/** Observations since start, by duration. */
+/** A histogram of the durations observed since startup. */
 export interface Durations {
-  /** Ascending upper bounds in seconds. */
+  /** The buckets' upper bounds in seconds, ascending. */
   readonly bounds: readonly number[];
-  /** One more than there are bounds. */
+  /** The count in each bucket. There is one more bucket than there are bounds. */
   readonly cells: readonly number[];
 }
 
 export interface DurationHistogram {
-  /** What is no duration (below zero after a clock was set back) counts as zero. */
+  /** Records a duration. An invalid one, such as a negative one, counts as zero. */
   observe(seconds: number): void;
-  /** Observations since start. */
+  /** Returns the number of observations since startup. */
   count(): number;
-  /** For comparing two moments. */
+  /** Returns a copy of the bucket counts, for comparing two points in time. */
   read(): Durations;
-  /** The lines of the text format for this one set of labels, without HELP and TYPE. */
+  /** Renders this label set's lines in the Prometheus text format, without HELP and TYPE. */
   render(): readonly string[];
 }
 
-/** Upper bounds in seconds: half a millisecond for a cached read, ten seconds for a lost quorum. */
+/** Request latency buckets in seconds, from 0.5 ms (a cached read) to 10 s (a lost quorum). */
 export const requestBuckets: readonly number[] = [
   0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
-/** For disk and state machine: a fast SSD syncs in 0.1 ms, a stalled disk takes seconds. */
+/** Storage latency buckets in seconds: a fast SSD syncs in 0.1 ms, a stalled disk in seconds. */
 export const storageBuckets: readonly number[] = [
   0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ];
 
-/** As the text format wants label values: backslash, quote and line break escaped. */
+/** Escapes backslashes, quotes and line breaks in a Prometheus label value. */
 function escapeLabel(value: string): string {
   return value.replaceAll("\\", "\\\\").replaceAll('"', '\\"').replaceAll("\n", "\\n");
 }
@@ -47,11 +47,11 @@ function formatLabels(labels: Readonly<Record<string, string>>): string {
 export function createDurationHistogram(options: {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
-  /** Ascending upper bounds in seconds; +Inf is added. */
+  /** The buckets' upper bounds in seconds, ascending. A +Inf bucket is added. */
   readonly buckets: readonly number[];
 }): DurationHistogram {
   const { name, buckets } = options;
-  // Not cumulative here: an observation touches one cell, and rendering adds them up.
+  // These counts aren't cumulative: an observation touches one bucket, and rendering sums them.
   const cells = new Float64Array(buckets.length + 1);
   const labels = formatLabels(options.labels);
   const bounds = Float64Array.from(buckets);
@@ -86,7 +86,7 @@ export function createDurationHistogram(options: {
   };
 }
 
-/** HELP and TYPE of a histogram, then its lines. */
+/** Renders a histogram's HELP and TYPE lines, followed by its samples. */
 export function renderHistograms(
   doc: { readonly name: string; readonly help: string },
   histograms: Iterable<DurationHistogram>,

@@ -31,14 +31,14 @@ function totalsAt(reads: number): Totals {
   };
 }
 
-test("a quantile is that of the span, not of everything since the start", () => {
+test("a quantile covers only its own interval, not everything since startup", () => {
   const before = durations(1_000, 0, 0, 0);
   assert.equal(quantileMs(before, durations(1_000, 10, 0, 0), 0.5)?.toFixed(3), "5.500");
   assert.equal(quantileMs(before, before, 0.5), null);
   assert.equal(quantileMs(none, durations(0, 0, 0, 5), 0.99), 100, "beyond the last bound");
 });
 
-test("a span has the rate of its time, and an hour of them is kept", () => {
+test("the metric history has a rate for each interval, and keeps an hour of them", () => {
   const history = new MetricHistory();
   for (let second = 0; second <= 5 * (SPANS_MAX + 10); second += 1) {
     history.tick(second * 1_000, () => totalsAt(second * 7));
@@ -53,7 +53,7 @@ test("a span has the rate of its time, and an hour of them is kept", () => {
   assert.equal(history.read(60_000, 0).everyMs, spanLengthsMs[1]);
 });
 
-test("totals are read only when a span ends, and a clock that jumps back harms nothing", () => {
+test("totals are read only when an interval ends, and a clock set back does no harm", () => {
   const history = new MetricHistory();
   let reads = 0;
   const read = (): Totals => {
@@ -68,7 +68,7 @@ test("totals are read only when a span ends, and a clock that jumps back harms n
   assert.deepEqual(history.read(0, 0).at, [5_000, 6_000]);
 });
 
-test("the log of leaders has changes only, and not more than its limit", () => {
+test("the leader log records only changes, up to its size limit", () => {
   const log = new LeaderLog();
   log.tick({ at: 1, term: 1, leader: "node-1" });
   log.tick({ at: 2, term: 1, leader: "node-1" });

@@ -29,24 +29,24 @@ export class LeaderLog {
   }
 }
 
-/** Counters since start, and current gauges. A span is the difference between two readings. */
+/** Counters since startup, and current gauges. An interval's metrics come from two readings. */
 export interface Totals {
   readonly reads: number;
   readonly writes: number;
   readonly transactions: number;
   readonly writeDurations: Durations;
   readonly syncDurations: Durations;
-  /** Null if the operating system didn't report it. */
+  /** The process's resident memory, or null if the operating system didn't report it. */
   readonly memoryBytes: number | null;
   readonly diskBytes: number;
 }
 
-/** Of each length: an hour, a day and two weeks. */
+/** Intervals kept at each resolution. They cover an hour, a day and two weeks. */
 export const SPANS_MAX = 720;
 
 /**
- * The duration that a part of all observations doesn't exceed, in ms; null without observations.
- * Within a bucket, they count as evenly spread.
+ * Returns a quantile, in ms, of the durations observed between two readings, or null if there are
+ * none. It interpolates linearly within a bucket.
  */
 export function quantileMs(before: Durations, after: Durations, part: number): number | null {
   const { bounds, cells } = after;
@@ -85,11 +85,11 @@ function statsOf(
   };
 }
 
-/** Spans of one length. */
+/** A ring buffer of the metrics of equally long intervals. */
 class Ring {
   readonly everyMs: number;
   readonly #at = new Float64Array(SPANS_MAX);
-  /** The metrics of a span lie side by side; NaN stands for null. */
+  /** The metrics of all intervals, one interval after another. NaN stands for null. */
   readonly #stats = new Float32Array(SPANS_MAX * metricNames.length);
   #written = 0;
   #begin: { readonly atMs: number; readonly totals: Totals } | null = null;
@@ -98,7 +98,7 @@ class Ring {
     this.everyMs = everyMs;
   }
 
-  /** Whether a span ends now. A clock that was set back begins a new one. */
+  /** Whether the current interval has ended. A clock that was set back also ends it. */
   isDue(nowMs: number): boolean {
     if (this.#begin === null) return true;
     const elapsedMs = nowMs - this.#begin.atMs;
@@ -118,7 +118,7 @@ class Ring {
     this.#written += 1;
   }
 
-  /** The spans that ended after a moment. */
+  /** Returns the intervals that ended after `sinceMs`. */
   read(sinceMs: number): MetricSeries {
     const count = Math.min(this.#written, SPANS_MAX);
     const slots = Array.from(
@@ -152,7 +152,7 @@ class Ring {
 export class MetricHistory {
   readonly #rings: readonly Ring[] = spanLengthsMs.map((everyMs) => new Ring(everyMs));
 
-  /** @param read asked only when a span ends */
+  /** Records the intervals that have ended. @param read called only if one has ended */
   tick(nowMs: number, read: () => Totals): void {
     const due = this.#rings.filter((ring) => ring.isDue(nowMs));
     if (due.length === 0) return;
@@ -160,7 +160,7 @@ export class MetricHistory {
     for (const ring of due) ring.add(nowMs, totals);
   }
 
-  /** The spans of the length that is next above the wanted one. */
+  /** Returns the history at the finest resolution whose intervals last at least `everyMs`. */
   read(everyMs: number, sinceMs: number): MetricSeries {
     const ring = this.#rings.find((one) => one.everyMs >= everyMs) ?? this.#rings.at(-1);
     if (ring === undefined) throw new Error("there is no ring");

@@ -36,7 +36,7 @@ async function start(render?: () => Promise<string>): Promise<Running> {
   return { server, errors, url, [Symbol.asyncDispose]: () => server.close() };
 }
 
-test("the page is served with its content type, and without a body to HEAD", async () => {
+test("/metrics is served with its content type, and without a body for HEAD", async () => {
   await using running = await start();
   const response = await fetch(`${running.url}/metrics`);
   assert.equal(response.status, 200);
@@ -47,7 +47,7 @@ test("the page is served with its content type, and without a body to HEAD", asy
   assert.ok(Number(head.headers.get("content-length")) > 1000);
 });
 
-test("health checks respond with the status of the health port", async () => {
+test("the health check endpoints respond with the status that the node reports", async () => {
   await using running = await start();
   const live = await fetch(`${running.url}/livez?verbose`);
   assert.deepEqual([live.status, await live.json()], [200, { path: "/livez", verbose: true }]);
@@ -55,7 +55,7 @@ test("health checks respond with the status of the health port", async () => {
   assert.deepEqual([ready.status, await ready.json()], [503, { path: "/readyz", verbose: false }]);
 });
 
-test("other paths and methods are rejected, and a body closes the connection", async () => {
+test("the metrics port rejects other paths and methods, and closes after a body", async () => {
   await using running = await start();
   assert.equal((await fetch(`${running.url}/v1/kv/a`)).status, 404);
   assert.equal((await fetch(`${running.url}/metrics/`)).status, 404);
@@ -65,7 +65,7 @@ test("other paths and methods are rejected, and a body closes the connection", a
   assert.equal(post.headers.get("connection"), "close");
 });
 
-test("a page that cannot be made is a 500, and its cause is for the log alone", async () => {
+test("a failure to render the metrics returns 500, and its cause is only logged", async () => {
   await using running = await start(() => Promise.reject(new Error("disk on fire")));
   const response = await fetch(`${running.url}/metrics`);
   assert.equal(response.status, 500);
@@ -73,7 +73,7 @@ test("a page that cannot be made is a 500, and its cause is for the log alone", 
   assert.match(String(running.errors[0]?.cause), /disk on fire/);
 });
 
-test("a port in use is an error at the start", async () => {
+test("the metrics server fails to start if its port is in use", async () => {
   await using running = await start();
   const again = startMetricsServer({
     host: "127.0.0.1",
@@ -85,7 +85,7 @@ test("a port in use is an error at the start", async () => {
   await assert.rejects(again, /EADDRINUSE/);
 });
 
-test("closing does not wait for idle connections", async () => {
+test("closing the metrics server doesn't wait for idle connections", async () => {
   const running = await start();
   const socket = connect(running.server.port, "127.0.0.1");
   const closed = new Promise((resolve) => socket.once("close", resolve));

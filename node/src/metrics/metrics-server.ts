@@ -16,7 +16,7 @@ export interface MetricsPage {
 
 export interface MetricsServerOptions {
   readonly host: string;
-  /** 0: any free port. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly page: MetricsPage;
   readonly health: Pick<Health, "check">;
@@ -29,14 +29,14 @@ export interface MetricsServer {
   close(): Promise<void>;
 }
 
-/** Scrapers and probes are few; when more connections come, others are closed. */
+/** Maximum number of connections to the metrics port. A new one beyond it evicts an old one. */
 export const METRICS_CONNECTIONS_MAX = 64;
-/** For headers, for a whole request, and for a response of which nothing more is read. */
+/** Time limit for receiving headers or a whole request, and for a client that stops reading. */
 const REQUEST_TIMEOUT_MS = 5_000;
 const TIMEOUTS_CHECKED_MS = 1_000;
 const HEADER_BYTES_MAX = 8192;
 
-/** Rendering the page takes longer than most client requests. */
+/** Minimum time between two renderings of the metrics, which cost more than most requests. */
 const RENDER_INTERVAL_MS = 1_000;
 
 interface Reply {
@@ -138,7 +138,7 @@ function portOf(address: AddressInfo | string | null): number {
   return typeof address === "object" && address !== null ? address.port : 0;
 }
 
-/** Listens. @throws the system's error when the address is in use or not allowed */
+/** Starts the metrics server. @throws the system's error if the address is in use or denied */
 export async function startMetricsServer(options: MetricsServerOptions): Promise<MetricsServer> {
   const connections = new Connections();
   const shared = { ...options, page: shareRendering(options.page) };
@@ -151,7 +151,7 @@ export async function startMetricsServer(options: MetricsServerOptions): Promise
     },
     (request, response) => {
       connections.respond(request, response);
-      // A body is not read: the connection is closed after the response when there is one.
+      // Request bodies aren't read, so close the connection after a request that has one.
       if (request.headers["content-length"] ?? request.headers["transfer-encoding"]) {
         response.shouldKeepAlive = false;
       }

@@ -6,7 +6,7 @@ import { createMetrics, metricGroups } from "./metrics.ts";
 
 const docs = metricGroups.flatMap(({ metrics }) => metrics);
 
-test("the page is the text format, with every metric of its documented type", async () => {
+test("/metrics is in Prometheus text format, with each metric's documented type", async () => {
   const metrics = createMetrics(makeSources(() => leaderStatus));
   metrics.finished({ method: "GET", route: "/v1/kv", status: 200, code: "OK", seconds: 0.002 });
   const page = parseExposition(await metrics.render());
@@ -22,7 +22,7 @@ test("the page is the text format, with every metric of its documented type", as
   assert.ok(page.has("nodejs_eventloop_lag_p99_seconds"));
 });
 
-test("labels are those of the documents, and their values are few", async () => {
+test("each metric has its documented labels, with only a few values", async () => {
   const metrics = createMetrics(makeSources(() => leaderStatus));
   metrics.finished({ method: "GET", route: "/v1/kv", status: 200, code: "OK", seconds: 0.002 });
   const page = parseExposition(await metrics.render());
@@ -40,7 +40,7 @@ test("labels are those of the documents, and their values are few", async () => 
   }
 });
 
-test("metrics are those of the node's parts, in the units that the names say", async () => {
+test("metrics report the values of the node's components, in their named units", async () => {
   const page = parseExposition(await createMetrics(makeSources(() => leaderStatus)).render());
   const value = (name: string, labels = ""): number | undefined =>
     page.get(name)?.samples.get(name + labels);
@@ -89,7 +89,7 @@ test("metrics are those of the node's parts, in the units that the names say", a
   assert.equal(value("kvcluster_peer_round_trip_seconds", '{peer="id-9"}'), undefined);
 });
 
-test("a blank node has a page: what it cannot know is absent, not zero", async () => {
+test("a blank node serves metrics, and omits unknown values instead of using 0", async () => {
   const page = parseExposition(await createMetrics(makeSources(null)).render());
   const samples = (name: string): number | undefined => page.get(name)?.samples.size;
   for (const name of ["kvcluster_keys", "kvcluster_has_leader", "kvcluster_node_info"]) {
@@ -99,7 +99,7 @@ test("a blank node has a page: what it cannot know is absent, not zero", async (
   assert.equal(page.get("kvcluster_ready")?.samples.get("kvcluster_ready"), 0);
 });
 
-test("a scrape reads the node's state once, and each scrape again", async () => {
+test("each scrape reads the node's state exactly once", async () => {
   let reads = 0;
   const metrics = createMetrics(
     makeSources(() => {
@@ -115,7 +115,7 @@ test("a scrape reads the node's state once, and each scrape again", async () => 
   assert.equal(third.get("kvcluster_keys")?.samples.get("kvcluster_keys"), 2);
 });
 
-test("a scrape that failed does not spoil the next", async () => {
+test("a failed scrape doesn't affect the next one", async () => {
   let broken = true;
   const metrics = createMetrics(
     makeSources(() => {
@@ -128,7 +128,7 @@ test("a scrape that failed does not spoil the next", async () => {
   assert.match(await metrics.render(), /kvcluster_keys 40/);
 });
 
-test("a peer that was removed is gone from the page", async () => {
+test("the metrics of a removed peer disappear", async () => {
   const status = structuredClone(leaderStatus);
   const metrics = createMetrics(makeSources(() => status));
   assert.match(await metrics.render(), /kvcluster_peer_lag_entries\{peer="node-3"\}/);
@@ -136,7 +136,7 @@ test("a peer that was removed is gone from the page", async () => {
   assert.doesNotMatch(await metrics.render(), /kvcluster_peer_lag_entries\{peer="node-3"\}/);
 });
 
-test("durations of the store are observed where they happen", async () => {
+test("storage latencies are recorded in their histograms as they are observed", async () => {
   const metrics = createMetrics(makeSources(() => leaderStatus));
   metrics.observeLogSync(0.003);
   metrics.observeLogSync(20);
@@ -148,7 +148,7 @@ test("durations of the store are observed where they happen", async () => {
   assert.match(page, /kvcluster_apply_duration_seconds_count 1\n/);
 });
 
-test("names follow the conventions of Prometheus", () => {
+test("metric names follow the Prometheus conventions", () => {
   for (const { name, type, unit, help } of docs) {
     assert.match(name, /^kvcluster_[a-z][a-z_]*$/);
     assert.equal(name.endsWith("_total"), type === "counter", name);
@@ -160,7 +160,7 @@ test("names follow the conventions of Prometheus", () => {
   assert.equal(new Set(docs.map(({ name }) => name)).size, docs.length);
 });
 
-test("the history goes on while the process has no free descriptor", (t) => {
+test("the metric history continues while the process is out of file descriptors", (t) => {
   const metrics = createMetrics(makeSources(() => leaderStatus));
   metrics.keepHistory(0);
   t.mock.method(process.memoryUsage, "rss", () => {
@@ -171,7 +171,7 @@ test("the history goes on while the process has no free descriptor", (t) => {
   assert.deepEqual([stats.memoryBytes, stats.reads], [[null], [0]]);
 });
 
-test("every sample of a shard's node has its number", async () => {
+test("every sample from a node of a sharded store has a shard label", async () => {
   const hot = { shard: 1, kind: "hot" } as const;
   const metrics = createMetrics({
     ...makeSources(() => leaderStatus),

@@ -1,6 +1,7 @@
 /**
- * The metrics of one node: pulled from its parts when the page is asked for, except durations,
- * which are observed where they happen. Owns the only registry; nothing is registered globally.
+ * The metrics of one node. They are read from its components at each scrape, except durations,
+ * which are recorded as they happen. This file owns the only registry; nothing is registered
+ * globally.
  */
 import type { MemberHistory } from "@kvcluster/protocol";
 import { Counter, collectDefaultMetrics, Gauge, Registry } from "prom-client";
@@ -32,16 +33,16 @@ import {
 } from "./request-recorder.ts";
 import { shardMetrics } from "./shard-metrics.ts";
 
-/** Where the metrics come from; each is asked once for each scrape. */
+/** The sources of the metrics. Each is called once for each scrape. */
 export interface MetricsSources {
   readonly node: NodeService;
   readonly version: string;
-  /** null while there is no transport (a blank node). */
+  /** Returns the statistics of the peer connections, or null while the node is blank. */
   readonly transport: () => TransportStats | null;
-  /** null while it is not known. */
+  /** Returns the disk space, or null while it's unknown. */
   readonly disk: () => Snapshot["disk"];
   readonly auth: () => AuthStats;
-  /** null when there is no key ring. */
+  /** Returns the encryption statistics, or null if there is no key ring. */
   readonly encryption: () => EncryptionStats | null;
   readonly watches: () => WatchStats;
   readonly memory: () => Snapshot["memory"];
@@ -54,13 +55,13 @@ export interface MetricsSources {
 }
 
 export interface Metrics extends MetricsPage, RequestMetrics {
-  /** A log write became durable: the time from its hand-over to the end of its sync. */
+  /** Records the time from submitting a log write until the end of its sync. */
   observeLogSync(seconds: number): void;
-  /** A batch of entries was applied to the state. */
+  /** Records how long it took to apply a batch of entries to the state. */
   observeApply(seconds: number): void;
-  /** To be called every second. @param nowMs since 1970 */
+  /** Updates the metric history. Call it every second. @param nowMs the time since 1970 */
   keepHistory(nowMs: number): void;
-  /** The recent past of this node, in spans that ended after `sinceMs`. */
+  /** Returns this node's metric history: the intervals that ended after `sinceMs`. */
   history(everyMs: number, sinceMs: number): MemberHistory;
 }
 
@@ -93,7 +94,7 @@ const pulledGroups: readonly { readonly title: string; readonly metrics: PulledM
   { title: "Encryption", metrics: [...encryptionMetrics] },
 ];
 
-/** All metrics under the names of KVCluster, in groups, for the reference. */
+/** All of KVCluster's own metrics, grouped for the reference documentation. */
 export const metricGroups: readonly {
   readonly title: string;
   readonly metrics: readonly MetricDoc[];
@@ -103,7 +104,7 @@ export const metricGroups: readonly {
   ...pulledGroups,
 ];
 
-/** Samples of Node's event-loop delay are this far apart. */
+/** The sampling interval for Node's event-loop delay. */
 const EVENT_LOOP_SAMPLE_MS = 20;
 
 function takeSnapshot(sources: MetricsSources): Snapshot {
@@ -129,7 +130,7 @@ function takeSnapshot(sources: MetricsSources): Snapshot {
   };
 }
 
-/** Registers a metric whose samples `read` gives when it is collected. */
+/** Registers a metric whose samples come from calling `read` at each scrape. */
 function register(registry: Registry, doc: MetricDoc, read: () => readonly Sample[]): void {
   const shared = {
     name: doc.name,
@@ -142,7 +143,7 @@ function register(registry: Registry, doc: MetricDoc, read: () => readonly Sampl
       ...shared,
       collect: () => {
         counter.reset();
-        // Without labels `reset` leaves a zero, which would pass for a metric.
+        // `reset` leaves an unlabeled counter at zero, which would look like a real value.
         if (doc.labels.length === 0) counter.remove();
         for (const { labels, value } of read()) counter.inc({ ...labels }, value);
       },
@@ -173,7 +174,7 @@ function makeStorageHistogram({ name }: MetricDoc, labels: Sample["labels"]): Du
   return createDurationHistogram({ name, labels, buckets: storageBuckets });
 }
 
-/** Reading the RSS opens a file, which fails if the process is out of file descriptors. */
+/** Returns the RSS, or null. Reading it fails if the process is out of file descriptors. */
 function memoryBytesNow(): number | null {
   try {
     return process.memoryUsage.rss();
@@ -204,7 +205,7 @@ function describeNode({
   };
 }
 
-/** Makes the metrics of a node; cheap until the page is asked for. */
+/** Creates the metrics of a node. They cost little until they are scraped. */
 export function createMetrics(sources: MetricsSources): Metrics {
   const labels = sources.shard < 0 ? {} : { shard: String(sources.shard) };
   const requests = createRequestRecorder(labels);
@@ -238,7 +239,7 @@ export function createMetrics(sources: MetricsSources): Metrics {
   return {
     contentType: registry.contentType,
     render: () => {
-      // Scrapers that come together share one page: it costs more than any request.
+      // Concurrent scrapes share one rendering, which costs more than any client request.
       underway ??= renderPage().finally(() => {
         underway = null;
       });

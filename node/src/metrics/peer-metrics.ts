@@ -1,20 +1,19 @@
 /**
- * Metrics of the peers: their lag, and the traffic to and from them.
- * The label `peer` is a member's name, so there are as many values as members; the samples of a
- * member that was removed are gone.
+ * Metrics of the peers: their lag, and the traffic to and from them. The label `peer` is a member's
+ * name, so it has one value for each member. A removed member's samples disappear.
  */
 import type { PeerStats } from "../transport/index.ts";
 import type { PulledMetric, Sample, Snapshot } from "./definition.ts";
 import { boolean, bytes, entries, items, labelled, seconds, single } from "./definition.ts";
 
-/** Names by id; a peer that isn't a member yet is labeled with its id. */
+/** Returns a lookup of peer names by ID. A peer that isn't a member yet is labeled by its ID. */
 function namePeers({ replica }: Snapshot): (id: number) => string {
   const names = new Map<number, string>();
   for (const member of replica?.raft.configuration.members ?? []) names.set(member.id, member.name);
   return (id) => names.get(id) ?? `id-${id}`;
 }
 
-/** One sample for each peer of the transport for which the metric is known. */
+/** Builds a metric with one sample for each peer for which the value is known. */
 function pullPeers(read: (peer: PeerStats) => number | null): PulledMetric["read"] {
   return (snapshot) => {
     const nameOf = namePeers(snapshot);

@@ -22,7 +22,7 @@ test("requests are counted by method, route and code", () => {
   assert.match(recorder.renderDurations(), /_count\{method="GET",route="\/v1\/kv"\} 3/);
 });
 
-test("methods that a client invents share one label", () => {
+test("unknown HTTP methods share one label value", () => {
   const recorder = createRequestRecorder();
   for (let i = 0; i < 1000; i += 1) recorder.finished({ ...request, method: `M${i}` });
   assert.deepEqual(recorder.readCounts(), [
@@ -30,7 +30,7 @@ test("methods that a client invents share one label", () => {
   ]);
 });
 
-test("routes and codes beyond their limits are counted together, and none is lost", () => {
+test("requests beyond the limits on routes and codes are counted under a catch-all label", () => {
   const recorder = createRequestRecorder();
   for (let i = 0; i < REQUEST_ROUTES_MAX * 3; i += 1) {
     recorder.finished({ ...request, route: `/r${i}` });

@@ -38,9 +38,9 @@ const methods: ReadonlySet<string> = new Set([
   "OPTIONS",
 ]);
 
-/** More routes than the API has; what would be beyond is counted as `unknown`. */
+/** Maximum number of route labels, more than the API has. Further ones count as `unknown`. */
 export const REQUEST_ROUTES_MAX = 128;
-/** More codes than the error table has; what would be beyond is counted as `other`. */
+/** Maximum number of code labels, more than there are errors. Further ones count as `other`. */
 export const REQUEST_CODES_MAX = 128;
 
 interface Counts {
@@ -50,12 +50,12 @@ interface Counts {
   readonly codes: Map<string, number>;
 }
 
-/** Requests since start, by what they ask for. */
+/** The number of requests since startup, by kind. */
 export interface RequestTotals {
   readonly reads: number;
   readonly writes: number;
   readonly transactions: number;
-  /** Of the latter two. */
+  /** The durations of writes and transactions. */
   readonly writeDurations: Durations;
 }
 
@@ -96,7 +96,7 @@ function makeCounts(method: string, route: string, labels: Sample["labels"]): Co
   return { method, route, duration, codes: new Map() };
 }
 
-/** @param labels added to the histograms, which the registry doesn't render */
+/** Creates a recorder. @param labels added to the histograms, which bypass the registry */
 export function createRequestRecorder(labels: Sample["labels"] = {}): RequestRecorder {
   const routes = new Map<string, Map<string, Counts>>();
 

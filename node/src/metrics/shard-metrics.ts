@@ -1,4 +1,4 @@
-/** Metrics of sharding. The label `shard` is the node's own, and `target` the one described. */
+/** Metrics of sharding. The label `shard` is the node's own, and `target` the shard measured. */
 import type { PulledMetric, Sample, Snapshot } from "./definition.ts";
 import { boolean, bytes, items, labelled, seconds, single } from "./definition.ts";
 

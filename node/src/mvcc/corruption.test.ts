@@ -17,16 +17,16 @@ import { StateMachine } from "./state-machine.ts";
 
 const KEYS = ["a", "b", "c"].map(bytes);
 
-/** A state with a few rows of each kind. */
+/** Fills an engine with a few rows of each kind. */
 function fill(engine: MemoryEngine): void {
   const state = StateMachine.open(engine);
   applyAll(state, put("a", "1"), put("b", "2"), put("a", "3"), put("c", "4"), remove("b"));
-  // Rows of packed records, and one of a version by itself.
+  // Create rows of packed history, and one row that holds a single old version.
   for (let n = 0; n < 5; n += 1) applyAll(state, put("a", `a${n}`), put("c", `c${n}`));
   applyAll(state, put("a", "8"), put("a", "9"));
 }
 
-/** Every read there is, by what it asks. */
+/** Returns every possible read of the test state, keyed by a description. */
 function reads(engine: MemoryEngine): ReadonlyMap<string, () => unknown> {
   const reader = readerOf(engine);
   const found = new Map<string, () => unknown>();
@@ -49,7 +49,7 @@ async function responseOf(read: () => unknown): Promise<unknown> {
   }
 }
 
-test("with any one row corrupt, every read is right or rejected", async () => {
+test("with any one row corrupt, every read returns correct data or fails", async () => {
   const sound = new MemoryEngine("sound");
   fill(sound);
   const rows = sound.approximateBytes();

@@ -16,17 +16,17 @@ export interface EngineRow {
 }
 
 export interface EngineRange {
-  /** Inclusive. */
+  /** The first key of the range, inclusive. */
   readonly start: Uint8Array;
-  /** Exclusive. */
+  /** The end of the range, exclusive. */
   readonly end: Uint8Array;
-  /** From the end to the start. Default false. */
+  /** Whether to iterate from the end to the start. Default false. */
   readonly reverse?: boolean;
-  /** false: rows have empty values, which costs less. Default true. */
+  /** Whether to read values. Without them, iterating is cheaper. Default true. */
   readonly values?: boolean;
   /** Whether to keep the blocks that are read in the block cache. Default false. */
   readonly cached?: boolean;
-  /** `next` also stops after this many bytes. Default 1 MiB. */
+  /** Maximum number of bytes that one call of `next` reads. Default 1 MiB. */
   readonly batchBytesMax?: number;
   /**
    * Lets the rows of one `next` share a buffer, which is faster. Copy what you keep, because one
@@ -39,12 +39,12 @@ export interface EngineRange {
 export interface EngineIterator {
   /** Returns 1 to `rowsMax` rows, or no rows at the end of the range. */
   next(rowsMax: number): readonly EngineRow[];
-  /** Like `next`, but only returns the number of rows. */
+  /** Skips up to `rowsMax` rows, and returns how many it skipped. */
   skip(rowsMax: number): number;
   /**
-   * Passes a few thousand deleted rows at most, and returns false if more of them follow. `next`
-   * blocks until it has passed them all, which takes seconds after a large delete. RocksDB can only
-   * pause with the native add-on, in a forward iterator with `sharesMemory`.
+   * Skips at most a few thousand deleted rows, and returns false if more follow. `next` would block
+   * until it has skipped them all, which takes seconds after a large delete. RocksDB can only pause
+   * with the native add-on, in a forward iterator with `sharesMemory`.
    */
   skipDeleted(): boolean;
   /**
@@ -52,7 +52,7 @@ export interface EngineIterator {
    * `target`, which must be in its range.
    */
   seek(target: Uint8Array): void;
-  /** Must be called, because an open iterator keeps old data on disk. Idempotent. */
+  /** Closes the iterator, which keeps old data on disk while it's open. Idempotent. */
   close(): void;
 }
 
@@ -62,34 +62,34 @@ export interface EngineBatch {
   delete(key: Uint8Array): void;
   /** Whether `deleteRange` may be called. RocksDB needs the native add-on for it. */
   readonly canDeleteRange: boolean;
-  /** Like `Engine.deleteRange`. `start` must be before `end`. */
+  /** Adds a range tombstone for [start, end) to the batch. `start` must be before `end`. */
   deleteRange(start: Uint8Array, end: Uint8Array): void;
   /**
    * Adds one to a counter (64 bits, little-endian) without reading it. Unlike a put of the total,
    * this reveals an earlier batch that was lost.
    */
   increment(key: Uint8Array): void;
-  /** Puts, deletes and increments so far. */
+  /** The number of puts, deletes and increments in the batch. */
   readonly operations: number;
-  /** Bytes of keys and values so far. */
+  /** The total size of the keys and values in the batch. */
   readonly bytes: number;
 }
 
 /** Fills an empty engine. Until `finish`, any of the rows may be missing. */
 export interface EngineLoader {
-  /** Keys must be in ascending order. Bytes are copied at once. */
+  /** Adds a row, and copies its bytes at once. Keys must be in ascending order. */
   put(key: Uint8Array, value: Uint8Array): void;
   /** Makes all rows visible. They're durable after the next synced write. */
   finish(): void;
 }
 
 export interface WriteOptions {
-  /** true: this batch and all before it are durable when `write` returns. */
+  /** If true, this batch and all earlier ones are durable when `write` returns. */
   readonly sync: boolean;
 }
 
 export interface Engine {
-  /** The directory, for error messages. */
+  /** The engine's directory, for error messages. */
   readonly path: string;
   /**
    * Reads many keys from one consistent view. The result has undefined for a missing key. The
@@ -99,9 +99,9 @@ export interface Engine {
    */
   getMany(keys: readonly Uint8Array[], msMax?: number): readonly (Uint8Array | undefined)[];
   iterate(range: EngineRange): EngineIterator;
-  /** An empty batch of this engine. */
+  /** Creates an empty write batch. */
   createBatch(): EngineBatch;
-  /** A faster way to fill an empty engine. Closing the engine abandons an unfinished load. */
+  /** Creates a bulk loader for an empty engine. Closing the engine abandons an unfinished load. */
   createLoader(): EngineLoader;
   /** Writes the batch atomically and clears it for reuse. */
   write(batch: EngineBatch, options: WriteOptions): void;
@@ -122,13 +122,13 @@ export interface Engine {
    */
   flush(): void;
   /**
-   * Asks for a flush in the background. It costs little, and the engine may ignore it.
-   * @param waits returns only when the flush is done. Default false.
+   * Requests a background flush of the memtables. It's cheap, and the engine may ignore it.
+   * @param waits whether to return only when the flush is done. Default false.
    */
   suggestFlush(waits?: boolean): void;
-  /** Estimated size on disk, in bytes. Cheap. */
+  /** Returns the estimated size on disk, in bytes. It's cheap to call. */
   approximateBytes(): number;
-  /** Nothing may be called afterwards. What was not synced may still be lost. */
+  /** Closes the engine, which must not be used afterwards. Unsynced writes may still be lost. */
   close(): Promise<void>;
 }
 

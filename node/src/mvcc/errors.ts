@@ -9,7 +9,7 @@ import { RAFT_GROUP } from "../raft/index.ts";
 export type StorageErrorCode =
   /** Data on disk is damaged. The message names the file and, if known, the offset. */
   | "CORRUPT"
-  /** ENOSPC or EDQUOT. */
+  /** The disk is full (ENOSPC), or its quota is exceeded (EDQUOT). */
   | "DISK_FULL"
   /** Any other failure of a system call. */
   | "IO"
@@ -27,7 +27,7 @@ export type StorageErrorCode =
   | "NEWER_VERSION"
   /** The data directory has nothing to salvage. */
   | "NO_DATA"
-  /** Bootstrap or join of a directory that already has an identity. */
+  /** A bootstrap or join was attempted on a data directory that already has an identity. */
   | "ALREADY_BOOTSTRAPPED";
 
 /** A failure to read or write the data directory. */
@@ -87,7 +87,7 @@ export function unknownFormat({ path, what, found, known }: UnknownFormat): Stor
   return new StorageError("UNSUPPORTED_FORMAT", message);
 }
 
-/** @throws StorageError NEWER_VERSION: only a later release has other groups */
+/** Checks a file's Raft group. @throws StorageError NEWER_VERSION for an unknown group */
 export function checkGroup(path: string, group: number): void {
   if (group === RAFT_GROUP) return;
   const message = `${path} belongs to unsupported Raft group ${group} (expected ${RAFT_GROUP})`;

@@ -47,7 +47,7 @@ import { corrupt, decodeRow } from "./errors.ts";
 
 const FORMAT_VERSION = 1;
 
-/** Every member records its hash at the multiples of this index. */
+/** Every member records its state hash at each log index that is a multiple of this. */
 export const HASH_CHECKPOINT_ENTRIES = 1024;
 /** Number of checkpoints that are kept. A comparison with an older one is skipped. */
 export const HASH_CHECKPOINTS_MAX = 64;
@@ -60,16 +60,16 @@ function name(text: string): Uint8Array {
 }
 
 export const STATS_KEY: Uint8Array = name("s");
-/** Each batch increments it. A smaller count than in the stats means that a batch was lost. */
+/** The key of the batch counter. A smaller count than in the stats means a batch was lost. */
 export const BATCHES_KEY: Uint8Array = name("n");
 export const HISTORY_SIZES_KEY: Uint8Array = name("e");
 export const CONFIGURATION_KEY: Uint8Array = name("c");
-/** Read first, because it determines whether this version can read the other rows. */
+/** The key of the settings. Read first: they determine if this version can read the rest. */
 export const SETTINGS_KEY: Uint8Array = name("f");
 export const IDEMPOTENCY_KEY: Uint8Array = name("t");
 const CHECKPOINT_PREFIX: Uint8Array = name("h");
 
-/** Rows of checkpoints: a ring, so that an old one is overwritten. */
+/** The storage range of the hash checkpoints. It's a ring, so new ones overwrite old ones. */
 const CHECKPOINT_RANGE: { readonly start: Uint8Array; readonly end: Uint8Array } = {
   start: CHECKPOINT_PREFIX,
   end: name("i"),
@@ -82,7 +82,7 @@ function checkpointKey(index: LogIndex): Uint8Array {
   );
 }
 
-/** The stats that every batch carries. */
+/** The state's counters and positions, which are written with every batch. */
 export interface StateStats {
   appliedIndex: LogIndex;
   appliedTerm: Term;
@@ -90,15 +90,15 @@ export interface StateStats {
   compactRevision: Revision;
   /** The history is intact from this revision on; at most compactRevision. Replicas may differ. */
   retainedRevision: Revision;
-  /** Background compaction has removed everything before this revision; at most the former. */
+  /** Compaction has deleted everything before this revision. At most `retainedRevision`. */
   removedRevision: Revision;
   keys: number;
-  /** Batches written so far, this one included. Replicas may differ. */
+  /** The number of batches written so far, including this one. Replicas may differ. */
   batches: number;
-  /** Time that leaders have counted for idle leases, in ms (replica/leases/lessor.ts). */
+  /** The lease clock: the time that leaders have counted, in ms (replica/leases/lessor.ts). */
   leaseClockMs: number;
   hash: number;
-  /** The entry that last changed the shard's state, so that readers can cache it. 0: none. */
+  /** The index of the last change to the shard's state, or 0. Lets readers cache that state. */
   shardingIndex: number;
 }
 
@@ -135,7 +135,7 @@ export function encodeStats(stats: StateStats): Uint8Array {
   return writer.finish();
 }
 
-/** @throws DecodeError if the stats are malformed or inconsistent */
+/** Decodes the state's stats. @throws DecodeError if they are malformed or inconsistent */
 export function decodeStats(bytes: Uint8Array): StateStats {
   const reader = openRow(bytes);
   const stats = {
@@ -160,13 +160,13 @@ export function decodeStats(bytes: Uint8Array): StateStats {
   return stats;
 }
 
-/** @throws DecodeError */
+/** Decodes the counter of written batches. @throws DecodeError */
 export function decodeBatches(bytes: Uint8Array): number {
   if (bytes.length !== 8) throw new DecodeError(`${bytes.length} bytes for a number of 64 bits`);
   return Number(new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0, true));
 }
 
-/** The members, and the entry that made them so. */
+/** The Raft membership, and the index of the log entry that set it. */
 export interface ConfigurationState {
   readonly configuration: Configuration;
   readonly index: LogIndex;
@@ -177,19 +177,19 @@ export const NO_CONFIGURATION: ConfigurationState = {
   index: toLogIndex(0),
 };
 
-/** @param data the configuration as its log entry holds it */
+/** Encodes the Raft configuration's row. @param data the configuration as in its log entry */
 export function encodeConfigurationRow(index: LogIndex, data: Uint8Array): Uint8Array {
   return new ByteWriter(9 + data.length).u8(FORMAT_VERSION).u64(index).raw(data).finish();
 }
 
-/** @throws DecodeError */
+/** Decodes the stored Raft configuration and its log index. @throws DecodeError */
 export function decodeConfigurationRow(bytes: Uint8Array): ConfigurationState {
   const reader = openRow(bytes);
   const index = toLogIndex(reader.u64());
   return { index, configuration: decodeConfiguration(reader.raw(reader.remaining)) };
 }
 
-/** All are above the first byte of a re-encryption. */
+/** Markers of the settings row's optional parts. All exceed a re-encryption's first byte. */
 const IMPORT_MARK = 0xff;
 const SHARDING_MARK = 0xfe;
 const ARCHIVE_MARK = 0xfd;
@@ -206,7 +206,7 @@ export function encodeSettings(settings: ClusterSettings): Uint8Array {
   return writer.finish();
 }
 
-/** @throws DecodeError, NewerVersionError */
+/** Decodes the row with the cluster settings. @throws DecodeError, NewerVersionError */
 export function decodeSettings(bytes: Uint8Array): ClusterSettings {
   const reader = new ByteReader(bytes);
   let settings = readClusterSettings(reader);
@@ -224,9 +224,9 @@ export function decodeSettings(bytes: Uint8Array): ClusterSettings {
 
 /** The replicated clock, and the range of idempotency records that exist. */
 export interface IdempotencyStats {
-  /** The latest time of a leader at which a record was made. Never goes backwards. */
+  /** The latest leader time at which a record was created. It never goes backwards. */
   clockMs: number;
-  /** Records are numbered in order. */
+  /** The number of the oldest idempotency record. Records are numbered in order. */
   first: number;
   next: number;
 }
@@ -236,7 +236,7 @@ export function encodeIdempotencyStats(stats: IdempotencyStats): Uint8Array {
   return new ByteWriter(25).u8(FORMAT_VERSION).u64(clockMs).u64(first).u64(next).finish();
 }
 
-/** @throws DecodeError */
+/** Decodes the clock and the range of the idempotency records. @throws DecodeError */
 export function decodeIdempotencyStats(bytes: Uint8Array): IdempotencyStats {
   const reader = openRow(bytes);
   const stats = { clockMs: reader.u64(), first: reader.u64(), next: reader.u64() };
@@ -248,7 +248,7 @@ function encodeCheckpoint(checkpoint: HashCheckpoint): Uint8Array {
   return new ByteWriter(13).u8(FORMAT_VERSION).u64(checkpoint.index).u32(checkpoint.hash).finish();
 }
 
-/** @throws DecodeError */
+/** Decodes a hash checkpoint: a log index and the state hash there. @throws DecodeError */
 function decodeCheckpoint(bytes: Uint8Array): HashCheckpoint {
   const reader = openRow(bytes);
   const checkpoint = { index: toLogIndex(reader.u64()), hash: reader.u32() };
@@ -274,7 +274,7 @@ export class HashCheckpoints {
   readonly #hashes = new Map<number, number>();
   #latest: HashCheckpoint | null = null;
 
-  /** Reads what was noted before a restart. @throws StorageError CORRUPT */
+  /** Reads the hash checkpoints that were stored before a restart. @throws StorageError CORRUPT */
   static load(engine: Engine): HashCheckpoints {
     const checkpoints = new HashCheckpoints();
     const rows = engine.iterate(CHECKPOINT_RANGE);
@@ -294,12 +294,12 @@ export class HashCheckpoints {
     return this.#latest;
   }
 
-  /** The hash after entry `index`; undefined when it is not remembered. */
+  /** Returns the state hash after entry `index`, or undefined if it isn't stored. */
   hashAt(index: number): number | undefined {
     return this.#hashes.get(index);
   }
 
-  /** Notes the hash after `index` when it is a checkpoint. @returns the row to write, or null */
+  /** Records the hash after `index` if that is a checkpoint. @returns the row to write, or null */
   maybeNote(
     index: LogIndex,
     hash: number,
@@ -311,7 +311,7 @@ export class HashCheckpoints {
     return { key: checkpointKey(index), value: encodeCheckpoint(checkpoint) };
   }
 
-  /** A checkpoint after `appliedIndex` means that the rows of two states were mixed. */
+  /** Rejects a checkpoint after `appliedIndex`, which means that two states' rows were mixed. */
   assertNotAfter(appliedIndex: LogIndex, path: string): void {
     if (this.#latest === null || this.#latest.index <= appliedIndex) return;
     throw corrupt(path, `hash at entry ${this.#latest.index}, but applied only ${appliedIndex}`);

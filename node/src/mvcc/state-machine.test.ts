@@ -67,7 +67,7 @@ test("entries must follow the applied index without a gap, a repeat or an older 
   assert.throws(() => state.apply([older], ORIGIN), /term 1 cannot follow/);
 });
 
-test("only commands of this life of this node are settled", () => {
+test("results are returned only for commands that this process proposed", () => {
   const { state } = open();
   const { proposalResults } = state.apply(
     [commandEntry(1, put("a", "1"), ORIGIN), commandEntry(2, put("a", "2"), ORIGIN + 1)],
@@ -78,7 +78,7 @@ test("only commands of this life of this node are settled", () => {
   ]);
 });
 
-test("commands of one call see each other's effects, also over a range", () => {
+test("commands that are applied together see each other's effects, even in ranges", () => {
   const { state } = open();
   const commands: Command[] = [
     put("a", "1"),
@@ -116,7 +116,7 @@ test("an entry that is not a known command is corruption, and nothing is applied
   assert.equal(StateMachine.open(engine).summary.appliedIndex, 0);
 });
 
-test("the configuration is kept with the entry that made it", () => {
+test("the Raft configuration is stored with the index of the entry that set it", () => {
   const { engine, state } = open();
   state.apply([configurationEntry(1, members(1)), noopEntry(2)], ORIGIN);
   const { hash } = state.summary;
@@ -128,7 +128,7 @@ test("the configuration is kept with the entry that made it", () => {
   }
 });
 
-test("what sync returned for survives a crash that loses everything else", () => {
+test("synced state survives a crash that loses all unsynced writes", () => {
   const { engine, state } = open();
   state.apply([commandEntry(1, put("a", "1"))], ORIGIN);
   state.sync();
@@ -137,7 +137,7 @@ test("what sync returned for survives a crash that loses everything else", () =>
   assert.deepEqual(StateMachine.open(engine.crash(0)).summary, synced);
 });
 
-test("every replica notes its hash at the same entries, and the last ones are kept", () => {
+test("every replica records its state hash at the same indexes, and keeps the latest", () => {
   const { engine, state } = open();
   const last = HASH_CHECKPOINT_ENTRIES * (HASH_CHECKPOINTS_MAX + 2);
   state.apply([commandEntry(1, put("a", "1"))], ORIGIN);
@@ -193,13 +193,13 @@ test("metadata that does not match the data is reported as corruption on opening
   }
 });
 
-test("rows without meta data are rejected: an import that never ended", () => {
+test("a state with rows but no metadata is rejected as an unfinished import", () => {
   const engine = new MemoryEngine();
   engine.overwrite(Uint8Array.of(2, 1), Uint8Array.of(1));
   assert.throws(() => StateMachine.open(engine), isCorrupt(/has data but no applied index/));
 });
 
-test("a write-back is due after so many bytes, and neither again before nor after a sync", () => {
+test("a background sync is due after enough bytes, and any sync resets the count", () => {
   const engine = new MemoryEngine();
   const options = { ...STATE_MACHINE_DEFAULTS, writeBackBytes: 10_000 };
   const state = StateMachine.open(engine, options);
@@ -222,7 +222,7 @@ test("a write-back is due after so many bytes, and neither again before nor afte
   assert.equal(state.isWriteBackDue, false);
 });
 
-/** At revision 10, an import has loaded a large value, removed it and loaded it again. */
+/** Returns a state at revision 10 whose import loaded a large value, removed and reloaded it. */
 function reloaded(): ReturnType<typeof open> {
   const { engine, state } = open();
   const revisions = { modRevision: toRevision(5), createRevision: toRevision(5) };
@@ -240,13 +240,13 @@ function reloaded(): ReturnType<typeof open> {
   return { engine, state };
 }
 
-test("a record that is loaded again stays in the history after its deletion", () => {
+test("a record that an import reloads stays in the history after its deletion", () => {
   const { engine, state } = reloaded();
   applyAll(state, remove("a"));
   assert.equal(readerOf(engine).getAt(bytes("a"), toRevision(10)).type, "found");
 });
 
-test("a compaction keeps the value of a record that is loaded again", () => {
+test("a compaction keeps the value of a record that an import has reloaded", () => {
   const { engine, state } = reloaded();
   while (state.isCompactionPending) state.removeCompacted();
   assert.equal(readerOf(engine).getAt(bytes("a"), null).type, "found");

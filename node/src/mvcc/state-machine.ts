@@ -65,11 +65,11 @@ import { type EffectsOptions, PendingEffects } from "./write/pending-effects.ts"
 import { IDEMPOTENCY_LIMITS } from "./write/pending-idempotency.ts";
 
 export interface StateMachineOptions extends EffectsOptions {
-  /** A batch is written after the entry that takes it to this size. */
+  /** The write batch is flushed once an applied entry brings it to this size. */
   readonly batchBytesMax: number;
   /** Bytes written between two background syncs. */
   readonly writeBackBytes: number;
-  /** Records that are prefetched at once. Each takes at most about a kilobyte. */
+  /** Maximum number of records to prefetch at once. Each takes at most about a kilobyte. */
   readonly prefetchKeysMax: number;
   /**
    * Values that one step of `removeCompacted` deletes, and keys that one step of `readUsage` reads.
@@ -80,7 +80,7 @@ export interface StateMachineOptions extends EffectsOptions {
   readonly largeCompactionBytes: number;
   /** Maximum payload of a snapshot chunk. */
   readonly snapshotPayloadBytes: number;
-  /** Is called before each command. What it throws ends `apply`, like a crash. */
+  /** Called before each command. An exception from it ends `apply`, like a crash. */
   readonly onCommand?: (command: Command) => void;
 }
 
@@ -103,7 +103,7 @@ export const STATE_MACHINE_DEFAULTS: StateMachineOptions = {
   ...HISTORY_SEGMENT_DEFAULTS,
 };
 
-/** What `open` found. */
+/** The metadata that `open` has read from the engine. */
 interface Found {
   readonly stats: StateStats;
   readonly configuration: ConfigurationState;
@@ -117,11 +117,11 @@ export class StateMachine {
   readonly #checkpoints: HashCheckpoints;
   #configuration: ConfigurationState;
   #usage: PrefixUsage | null = null;
-  /** Takes the effects of commands. */
+  /** Receives the effects of the applied commands. */
   #sink: EffectSink;
   #keepFrom = Number.POSITIVE_INFINITY;
   #hasUnsynced = false;
-  /** Written since the last write-back or sync. */
+  /** The number of bytes written since the last background or explicit sync. */
   #bytesAhead = 0;
 
   private constructor(engine: Engine, options: StateMachineOptions, found: Found) {
@@ -173,7 +173,7 @@ export class StateMachine {
     };
   }
 
-  /** The hash after the entry at a checkpoint; null: not yet applied, or forgotten. */
+  /** Returns the state hash at a checkpoint index, or null if it's not applied yet or too old. */
   hashAt(index: LogIndex): number | null {
     return this.#checkpoints.hashAt(index) ?? null;
   }
@@ -183,12 +183,12 @@ export class StateMachine {
     return this.#configuration.configuration;
   }
 
-  /** The entry that made `configuration`; 0 before the first. */
+  /** The log index of the current Raft configuration, or 0 before the first. */
   get configurationIndex(): LogIndex {
     return this.#configuration.index;
   }
 
-  /** `removeCompacted` has work to do. */
+  /** Whether compacted history is still waiting to be deleted by `removeCompacted`. */
   get isCompactionPending(): boolean {
     return isCompactionPending(this.#effects, this.#keepFrom);
   }
@@ -247,7 +247,7 @@ export class StateMachine {
     };
   }
 
-  /** Everything applied so far is durable when it returns. */
+  /** Makes all entries that have been applied so far durable. */
   sync(): void {
     if (!this.#hasUnsynced) return;
     this.#effects.write({ sync: true });
@@ -269,7 +269,7 @@ export class StateMachine {
     this.#engine.writeBack(done);
   }
 
-  /** The revision to compact at to leave at most `bytesMax` of history; 0 if none is needed. */
+  /** Returns the revision to compact at to leave at most `bytesMax` of history, or 0 if it fits. */
   historyBeyond(bytesMax: number): number {
     return this.#effects.historyBeyond(bytesMax);
   }
@@ -292,14 +292,14 @@ export class StateMachine {
     }
   }
 
-  /** Counts what is under these prefixes from now on, and no others. */
+  /** Sets the prefixes whose keys and bytes are counted for quotas. */
   countUsage(prefixes: readonly Uint8Array[]): void {
     const before = this.#usage;
     this.#usage = prefixes.length === 0 ? null : new PrefixUsage(this.#engine, prefixes, before);
     this.#sink = this.#usage?.watching(this.#effects) ?? this.#effects;
   }
 
-  /** See `PrefixUsage`; null: nothing is counted. */
+  /** The usage counts of the prefixes with quotas, or null if nothing is counted. */
   get usage(): Pick<PrefixUsage, "isReading" | "stats"> | null {
     return this.#usage;
   }
@@ -309,12 +309,12 @@ export class StateMachine {
     this.#usage?.read(this.#options.valuesPerStep);
   }
 
-  /** An unchanging view of the whole state as of the applied index. */
+  /** Opens a snapshot of the whole state as of the applied index. */
   exportSnapshot(): SnapshotExport {
     return this.#export(allRows(this.#engine, this.#options.snapshotPayloadBytes));
   }
 
-  /** Like `exportSnapshot`, but without the history. */
+  /** Opens a snapshot of the state without its history, for a backup. */
   exportBackup(): SnapshotExport {
     const { snapshotPayloadBytes } = this.#options;
     const { revision } = this.#effects;
@@ -342,7 +342,7 @@ export class StateMachine {
 
   #applyCommand(command: Command): ProposalResult["result"] {
     this.#options.onCommand?.(command);
-    // A range is read from the engine, so what is pending must be there first.
+    // Ranges are read from the engine, so write the pending changes first.
     if (readsRange(command) && this.#effects.operations > 0) this.#write();
     const settings = settingsAfter(this.#effects, command, this.#configuration.index);
     const result = applyCommand(this.#effects, this.#sink, command);
@@ -380,13 +380,13 @@ export class StateMachine {
   }
 }
 
-/** Null when there is no such row. @throws StorageError CORRUPT, NEWER_VERSION */
+/** Reads a metadata row, or null if it's missing. @throws StorageError CORRUPT, NEWER_VERSION */
 function readMeta<T>(engine: Engine, key: Uint8Array, decode: (row: Uint8Array) => T): T | null {
   const [row] = engine.getMany([key]);
   return row === undefined ? null : decodeRow({ path: engine.path, key }, row, decode);
 }
 
-/** Data without stats: an import that never ended, or a row that was lost. */
+/** Rejects data without a stats row, which means an unfinished import or a lost row. */
 function assertBlank(engine: Engine): void {
   const rows = engine.iterate({ start: Uint8Array.of(0), end: Uint8Array.of(0xff), values: false });
   try {
@@ -398,9 +398,8 @@ function assertBlank(engine: Engine): void {
 }
 
 /**
- * Proves that the state has every batch up to the applied index. The stats are copied from batch
- * to batch, so they can't show that an earlier one is missing; the row that each batch adds one to
- * can.
+ * Checks that the state has every batch up to the applied index. Each batch overwrites the stats,
+ * so they can't reveal a lost earlier batch. The counter that each batch increments can.
  */
 function assertNoGap(
   engine: Engine,
@@ -414,7 +413,7 @@ function assertNoGap(
   throw corrupt(engine.path, `part of the state is missing: ${lost}`);
 }
 
-/** The latest event always has the latest revision: one seek that finds mixed or lost files. */
+/** Checks that the last event has the latest revision, which detects mixed or lost files. */
 function assertLastEvent(engine: Engine, stats: StateStats): void {
   const rows = engine.iterate({ ...tagRange(TAG_EVENT), reverse: true, values: false });
   try {
@@ -451,7 +450,7 @@ function* prefetchGroups(entries: Iterable<Entry>, keysMax: number) {
     group.push({ entry, decoded });
     if (decoded === null) continue;
     for (const key of keysRead(decoded.command)) keys.push(key);
-    // A command without keys takes memory, too.
+    // Also limit the number of commands, because those without keys take memory too.
     if (Math.max(keys.length, group.length) < keysMax && !readsRange(decoded.command)) continue;
     yield { group, keys };
     group = [];
@@ -464,7 +463,7 @@ function decodeEntry(entry: Entry): Decoded | null {
   return entry.type === "command" ? decodeFromLog(entry, decodeCommand) : null;
 }
 
-/** @throws StorageError CORRUPT, NEWER_VERSION */
+/** Decodes a log entry's payload. @throws StorageError CORRUPT, NEWER_VERSION */
 function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
   try {
     return decode(entry.data);
@@ -479,7 +478,7 @@ function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
   }
 }
 
-/** Matches no command header, so that no results are collected. */
+/** An origin that matches no command's header, so that `apply` collects no results. */
 export const NO_ORIGIN = -1;
 
 /**

@@ -2,13 +2,13 @@
 import { test } from "node:test";
 import { runModel } from "../../testing/mvcc/model-run.ts";
 
-test("the state responds as the model does, over crashes, snapshots and small limits", async () => {
+test("the state machine matches the model across crashes, snapshots and small limits", async () => {
   for (let seed = 1; seed <= 16; seed += 1) {
     await runModel({ seed, engine: "memory", entries: 4000 });
   }
 });
 
-test("so it does on RocksDB", async () => {
+test("the state machine matches the model on RocksDB", async () => {
   for (let seed = 1; seed <= 3; seed += 1) {
     await runModel({ seed, engine: "rocksdb", entries: 1000 });
   }

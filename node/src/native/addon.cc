@@ -49,7 +49,7 @@ class Call {
     Check(napi_get_cb_info(env, info, &count, arguments_, nullptr, nullptr));
   }
 
-  // Saturates, because a limit that wraps around to 0 would end a scan early.
+  // Reads a uint32 argument. It saturates: a limit that wrapped to 0 would end a scan early.
   uint32_t Number(int at) const {
     double number;
     Check(napi_get_value_double(env_, arguments_[at], &number));
@@ -151,7 +151,7 @@ napi_value CreateCipher(const Call& call) {
   return call.Wrap(std::move(cipher));
 }
 
-// Seals `plain` into the end of `record`, or opens the end of `record` into `plain`.
+// Encrypts `plain` into the end of `record`, or decrypts the end of `record` into `plain`.
 template <bool seals>
 napi_value Crypt(const Call& call) {
   EVP_CIPHER_CTX* context = call.Unwrap<Cipher>(0).context;
@@ -172,7 +172,7 @@ napi_value Crypt(const Call& call) {
       EVP_CipherFinal_ex(context, unused, &written) > 0 &&
       (!seals || EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_GCM_GET_TAG, kTagBytes, tag) > 0);
   if (!ok) {
-    // Node would blame its next TLS operation for an error that stays in the queue.
+    // Clear OpenSSL's error queue, or Node would blame the error on its next TLS operation.
     ERR_clear_error();
     Require(!seals, "encryption failed");
     std::fill(plain.begin(), plain.end(), 0);
@@ -182,7 +182,7 @@ napi_value Crypt(const Call& call) {
 
 #ifdef WITH_ROCKSDB
 
-// These repeat the layouts in the package's binding.cc. scripts/addon.ts pins its version.
+// These structs mirror the `rocksdb` package's binding.cc. scripts/addon.ts pins its version.
 struct Closable {
   virtual ~Closable() {}
   virtual rocksdb::Status Close() = 0;
@@ -193,7 +193,7 @@ struct Database {
   std::unique_ptr<rocksdb::DB> db;
   std::map<int32_t, void*> unused_columns;
   std::mutex mutex;
-  // The binding closes these before the database, also when the process exits.
+  // Objects that the binding closes before the database, including at process exit.
   std::set<Closable*> closables;
 };
 
@@ -212,7 +212,7 @@ rocksdb::Slice ToSlice(Bytes bytes) {
   return {reinterpret_cast<char*>(bytes.data()), bytes.size()};
 }
 
-// In a packed list, each item follows its length.
+// In a packed list, each item is prefixed with its length.
 using Length = int32_t;
 constexpr Length kMissing = -1;
 
@@ -240,15 +240,15 @@ long BlocksReadByThisThread() {
 
 struct Lookups {
   static constexpr size_t kThreadsMax = 8, kKeysPerThreadMin = 4;
-  // In the kernel's unit of 512 bytes: about one block of RocksDB for every other key.
+  // Disk reads per key that mark a batch as cold, in 512-byte units: about half a RocksDB block.
   static constexpr long kColdBlocksPerKey = 8;
 
   const std::vector<rocksdb::Slice> keys;
   std::vector<rocksdb::PinnableSlice> values{keys.size()};
   std::vector<rocksdb::Status> statuses{keys.size()};
 
-  // MultiGet waits for the disk once for each file in turn. So if the previous batch came from the
-  // disk, several threads read this one. For cached keys, starting them would only cost time.
+  // MultiGet waits for the disk once per file, in sequence. So if the previous batch hit the disk,
+  // several threads read the next batch. For cached keys, starting threads would only cost time.
   void Run(rocksdb::DB& db, const rocksdb::ReadOptions& options) {
     thread_local bool was_cold = false;
     size_t threads = std::min(kThreadsMax, keys.size() / kKeysPerThreadMin);
@@ -258,7 +258,7 @@ struct Lookups {
     was_cold = BlocksReadByThisThread() - blocks_before >= kColdBlocksPerKey * std::max(count, 1L);
   }
 
-  // Both return the number of keys that the calling thread has read.
+  // `RunHere` and `RunInParallel` return the number of keys that the calling thread has read.
   long RunHere(rocksdb::DB& db, const rocksdb::ReadOptions& options) {
     db.MultiGet(options, db.DefaultColumnFamily(), keys.size(), keys.data(), values.data(),
                 statuses.data());
@@ -273,7 +273,7 @@ struct Lookups {
       long count = 0;
       for (size_t at; (at = next++) < keys.size(); count++) {
         statuses[at] = db.Get(options, db.DefaultColumnFamily(), keys[at], &values[at]);
-        // The result ends before this key.
+        // Stop at a timeout. The result is cut off before this key.
         if (statuses[at].IsTimedOut()) break;
       }
       return count;
@@ -314,11 +314,11 @@ napi_value GetMany(const Call& call) {
 
 struct Scan final : Closable {
   static constexpr napi_type_tag kTag = {0x6b76636c75737465, 2};
-  // Far more than RocksDB skips of one key before it seeks, so a pause is always at a later key.
+  // Far more than RocksDB skips of one key before it seeks, so each step reaches a later key.
   static constexpr uint64_t kSkipsPerStep = 512;
   std::string end;
   rocksdb::Slice bound;
-  // Valid while there's an iterator.
+  // The scan's database. The pointer is valid while the iterator exists.
   Database* database = nullptr;
   std::unique_ptr<rocksdb::Iterator> iterator;
   // The iterator advances as late as possible, because it may have to skip many tombstones.
@@ -354,7 +354,7 @@ struct Scan final : Closable {
 
   bool IsPaused() const { return !Rows().Valid() && iterator->status().IsIncomplete(); }
 
-  // Returns false at the end, or at a pause unless the batch needs its first row.
+  // Moves to the next row. Returns false at the end, or if it pauses and `is_first` is false.
   bool Advance(bool is_first) {
     while (!Step()) {
       if (!is_first) return false;
@@ -443,11 +443,11 @@ struct Table {
   std::string path;
   rocksdb::Options options;
   std::vector<uint8_t> rows;
-  // Last, because destroying it waits for the thread that uses the other members.
+  // Declared last, because its destructor waits for the thread that uses the other members.
   std::future<void> written;
 };
 
-// Doesn't use the database, which may close meanwhile.
+// Writes the table file without using the database, which may close meanwhile.
 void FillTable(Table& table) {
   rocksdb::Options options = std::move(table.options);
   std::vector<uint8_t> rows = std::move(table.rows);
@@ -482,7 +482,7 @@ napi_value IngestTable(const Call& call) {
   options.move_files = true;
   rocksdb::DB& db = *DatabaseOf(call).db;
   rocksdb::Status status = db.IngestExternalFile({table.path}, options);
-  // RocksDB moves the file with a hard link, and doesn't expect EPERM where there are none.
+  // RocksDB moves the file with a hard link, and mishandles EPERM if links aren't supported.
   if (status.ToString().find("while link file") != std::string::npos) {
     options.move_files = false;
     Check(db.IngestExternalFile({table.path}, options));
@@ -510,7 +510,7 @@ napi_value Reopen(const Call& call) {
   rocksdb::Options options;
   Check(rocksdb::GetOptionsFromString(database->db->GetOptions(),
                                       ToSlice(call.Buffer(1)).ToString(), &options));
-  // Tombstones are small, so RocksDB would leave them above the rows that they delete for long.
+  // Compact files with many tombstones early. They're small, so RocksDB would otherwise wait long.
   constexpr size_t kWindowRows = 32768, kTombstonesInWindow = 16384;
   options.table_properties_collector_factories.push_back(
       rocksdb::NewCompactOnDeletionCollectorFactory(kWindowRows, kTombstonesInWindow));
@@ -523,7 +523,7 @@ napi_value Reopen(const Call& call) {
 
 #endif
 
-// Must match `INTERFACE_VERSION` in addon.ts.
+// The add-on's API version. It must match `INTERFACE_VERSION` in addon.ts.
 constexpr uint32_t kInterfaceVersion = 4;
 
 }  // namespace

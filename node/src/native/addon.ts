@@ -4,7 +4,7 @@
  */
 import module from "node:module";
 
-/** Raise it with any change of the functions, so that an older build is ignored. */
+/** The add-on's API version. Raise it with every change, so that an older build is ignored. */
 const INTERFACE_VERSION = 4;
 
 type Cipher = { readonly __native: "cipher" };
@@ -12,7 +12,7 @@ type Scan = { readonly __native: "scan" };
 /** A table file that is being written. */
 export type Table = { readonly __native: "table" };
 
-/** The arguments are those of `Gcm` (crypto/gcm.ts). */
+/** Encrypts or decrypts one record. The arguments are the same as in `Gcm` (crypto/gcm.ts). */
 type Crypt = (cipher: Cipher, ...buffers: [Uint8Array, Uint8Array, Uint8Array]) => boolean;
 
 /** AES-256-GCM with a context that keeps the expanded key. */
@@ -25,31 +25,31 @@ export interface CipherAddon {
 
 /**
  * Reads RocksDB with one allocation for each call. `database` is the binding's handle, and must be
- * open. In a packed list, each item follows its length (int32, little-endian; -1: missing).
+ * open. In a packed list, each item has a length prefix (int32, little-endian; -1: missing).
  */
 export interface StorageAddon {
-  /** Returns the packed values of packed keys, up to the first one after `msMax` (0: no limit). */
+  /** Returns the packed values of packed keys. It stops early after `msMax` (0: no limit). */
   getMany(database: bigint, keys: Uint8Array, msMax: number): Buffer;
   /** Creates an iterator that stops before `end`. */
   openScan(database: bigint, end: Uint8Array, fillsCache: 0 | 1): Scan;
   seekScan(scan: Scan, key: Uint8Array): void;
-  /** Returns packed keys and values in turn. It stops after the row that exceeds `bytesMax`. */
+  /** Returns alternating keys and values, packed. Stops after the row that exceeds `bytesMax`. */
   readScan(scan: Scan, rowsMax: number, bytesMax: number): Buffer;
   /** Skips up to `rowsMax` rows, and returns their number. */
   skipScan(scan: Scan, rowsMax: number): number;
-  /** See `EngineIterator.skipDeleted`. */
+  /** Skips a bounded number of tombstones. See `EngineIterator.skipDeleted`. */
   skipDeleted(scan: Scan): boolean;
   closeScan(scan: Scan): void;
   /** Writes a batch in RocksDB's own format. */
   write(database: bigint, batch: Uint8Array, syncs: 0 | 1): void;
   /**
-   * Writes and syncs a file with the database's options, in another thread.
-   * @param rows packed keys and values in turn, at least one row, ascending. They're copied.
+   * Writes and syncs a table file with the database's options, in another thread.
+   * @param rows alternating keys and values, packed and ascending; at least one row. It's copied.
    */
   writeTable(database: bigint, path: Uint8Array, rows: Uint8Array): Table;
   /** Waits until the file is written, and moves it into the database. */
   ingestTable(database: bigint, table: Table): void;
-  /** Waits for the thread, and ignores its result. */
+  /** Waits for the thread that writes the table file, and ignores its result. */
   closeTable(table: Table): void;
   /** Flushes the memtables in the background. With `waits` 1, it returns when that is done. */
   startFlush(database: bigint, waits: 0 | 1): void;
@@ -61,7 +61,7 @@ export interface StorageAddon {
 export interface Addon {
   readonly cipher: CipherAddon | null;
   readonly storage: StorageAddon | null;
-  /** Why it didn't load; empty if it did. */
+  /** Why the add-on didn't load. Empty if it loaded. */
   readonly problem: string;
 }
 
@@ -79,7 +79,7 @@ function load(path: string): Addon {
   }
 }
 
-/** The environment variable `KV_ADDON` names another build, or is `off`. */
+/** The loaded add-on. The environment variable `KV_ADDON` names another build, or is `off`. */
 export const addon: Addon = load(
   process.env["KV_ADDON"] || `rocksdb/addon/${process.platform}-${process.arch}.node`,
 );

@@ -18,10 +18,10 @@ import type {
 export interface RaftOptions {
   readonly electionTimeoutTicks: number;
   readonly heartbeatTicks: number;
-  /** Bytes of entry data in one AppendEntries. */
+  /** Maximum bytes of entry data in one AppendEntries message. */
   readonly appendBytesMax: number;
   /**
-   * Appends that are sent to a follower without waiting for its response; fewer if they are large.
+   * Number of appends sent to a follower without waiting for a response; fewer if they're large.
    * Further entries are batched until the batch is full, a response arrives, or the first entry is
    * durable locally, because a message costs more than the entries in it.
    */
@@ -30,7 +30,7 @@ export interface RaftOptions {
   readonly inflightBytesMax: number;
   /** Maximum size of the leader's uncommitted proposals. More are rejected as `overloaded`. */
   readonly uncommittedBytesMax: number;
-  /** Recent entries that the core keeps in memory to serve followers without reading the disk. */
+  /** Maximum size of the recent entries kept in memory, to serve followers without disk reads. */
   readonly cacheBytesMax: number;
   /** A learner that is at most this many entries behind counts as caught up. */
   readonly promotionGapMax: number;
@@ -42,9 +42,9 @@ export interface RaftOptions {
 
 /** Why the core rejected an input; each maps to one code of the protocol's error table. */
 export type RejectionReason =
-  /** Not the leader; forward to `leader` of the status. */
+  /** This node isn't the leader. Forward the request to the leader in its status. */
   | "notLeader"
-  /** The leader is handing over, or has not yet committed in its term. */
+  /** The leader is transferring leadership, or hasn't yet committed an entry in its term. */
   | "leaderNotReady"
   /** The uncommitted tail of the log is at its byte limit. */
   | "overloaded"
@@ -54,11 +54,11 @@ export type RejectionReason =
   | "changeInvalid"
   /** The resulting voters would have no active quorum (etcd's strict reconfiguration check). */
   | "quorumAtRisk"
-  /** The learner's gap is above the promotion limit. */
+  /** The learner is too far behind the leader to be promoted. */
   | "learnerLagging"
   /** The transfer's target is unknown, a learner or did not catch up in an election timeout. */
   | "transferFailed"
-  /** Leadership moved while the read waited; safe to ask again. */
+  /** Leadership changed while the read was waiting. It's safe to retry. */
   | "readDropped";
 
 /** An event for the core. The driver assigns the IDs and never reuses them in a process. */
@@ -67,7 +67,7 @@ export type Input =
   | {
       readonly type: "message";
       readonly message: Message;
-      /** If set, an impossible message is ignored. Otherwise it fails an assertion. */
+      /** If set, an invalid message is ignored. Otherwise it fails an assertion. */
       readonly isUntrusted?: boolean;
     }
   /**
@@ -85,24 +85,23 @@ export type Input =
   | {
       readonly type: "transferLeadership";
       readonly id: number;
-      /** null: the most caught-up voter. */
+      /** The member to transfer leadership to. Null picks the most caught-up voter. */
       readonly target: NodeId | null;
     }
   /**
-   * The write whose last entry is (`index`, `term`), its hard state and every write before it are
-   * durable. One for each `Effects.write` with entries, in order; none for a write without entries.
+   * The write that ends at (`index`, `term`) is durable, with its hard state and all earlier
+   * writes. The driver sends this input once for each `Effects.write` that has entries, in order.
    */
   | { readonly type: "persisted"; readonly index: LogIndex; readonly term: Term }
   /** The state machine has applied up to `index`. */
   | { readonly type: "applied"; readonly index: LogIndex }
   /**
-   * A received snapshot is installed and durable; the log before it is gone. From the moment the
-   * store begins to replace its state until this input the driver steps the core with ticks only
-   * and starts no install of a snapshot at or below `commitIndex`: an entry appended meanwhile
-   * could be written behind a log that the install has cut.
+   * A received snapshot is installed and durable, and the log before it is deleted. During the
+   * install, the driver must give the core only ticks, because a new entry could be written after
+   * the log was cut. It must not start to install a snapshot at or below `commitIndex`.
    */
   | { readonly type: "snapshotInstalled"; readonly snapshot: SnapshotMetadata }
-  /** The bytes of a snapshot for `to`, ending at `index`, were delivered or were not. */
+  /** Reports whether the snapshot that ends at `index` was delivered to the member `to`. */
   | {
       readonly type: "snapshotSent";
       readonly to: NodeId;
@@ -118,11 +117,11 @@ export type Input =
   /** This node's state has diverged. It keeps voting and acknowledging, but never leads. */
   | { readonly type: "barFromLeading" };
 
-/** What must be written in one durable step, in this order, before `messagesAfterWrite` leave. */
+/** Data to write in one durable step, in this order, before `messagesAfterWrite` are sent. */
 export interface LogWrite {
-  /** Present when it changed. Term and vote always travel together (hashicorp/raft #661). */
+  /** The term and vote, if changed. They're always written together (hashicorp/raft #661). */
   readonly hardState: HardState | null;
-  /** Contiguous. When entries[0].index ≤ the last index on disk, that suffix is replaced. */
+  /** Contiguous entries to append. They replace any entries on disk from their first index on. */
   readonly entries: readonly Entry[];
 }
 
@@ -130,7 +129,7 @@ export interface LogWrite {
 export interface Rejection {
   readonly id: number;
   readonly reason: RejectionReason;
-  /** What was attempted, with values. */
+  /** A description of the rejected input, with the values involved. */
   readonly detail: string;
 }
 
@@ -158,9 +157,9 @@ export interface EntriesToRead {
 /** What the driver must do after a step. All lists are in order and may be empty. */
 export interface Effects {
   readonly write: LogWrite | null;
-  /** May leave at once, in parallel with the write (thesis §10.2.1). */
+  /** Messages that may be sent at once, in parallel with the write (thesis §10.2.1). */
   readonly messages: readonly Message[];
-  /** Must wait until `write` (or, without one, every earlier write) is durable. */
+  /** Messages to send only after `write` and every earlier write are durable. */
   readonly messagesAfterWrite: readonly Message[];
   /** Commit index after the step: the driver applies up to it, in order. */
   readonly commitIndex: LogIndex;
@@ -168,9 +167,9 @@ export interface Effects {
   readonly rejected: readonly Rejection[];
   readonly reads: readonly ReadGrant[];
   readonly entriesToRead: readonly EntriesToRead[];
-  /** Followers that need the state itself; the driver opens a snapshot and streams it. */
+  /** Followers that need a snapshot. The driver opens one and streams it. */
   readonly snapshotsToSend: readonly NodeId[];
-  /** Ids of transfers that ended well (another leader is known). */
+  /** IDs of the leadership transfers that succeeded, which means that another leader is known. */
   readonly transferred: readonly number[];
 }
 
@@ -180,7 +179,7 @@ export interface Progress {
   readonly matchIndex: LogIndex;
   readonly nextIndex: LogIndex;
   readonly state: "probe" | "replicate" | "snapshot";
-  /** Heard from within the last election timeout. */
+  /** Whether the follower has responded within the last election timeout. */
   readonly recentActive: boolean;
 }
 
@@ -195,13 +194,13 @@ export interface RaftStatus {
   readonly lastIndex: LogIndex;
   /** Term of the entry at `lastIndex`. */
   readonly lastTerm: Term;
-  /** Durable on this node. */
+  /** The highest log index that is durable on this node. */
   readonly persistedIndex: LogIndex;
   readonly firstIndex: LogIndex;
   readonly configuration: Configuration;
   readonly configurationIndex: LogIndex;
   readonly transferTarget: NodeId | null;
-  /** The leader's view of the others; empty on other roles. */
+  /** The replication progress of the other members. Empty unless this node is the leader. */
   readonly progress: readonly Progress[];
 }
 
@@ -209,17 +208,17 @@ export interface RaftStatus {
 export interface RaftRestore {
   readonly id: NodeId;
   readonly hardState: HardState;
-  /** Everything up to here was compacted; (0, 0) when the log starts at 1. */
+  /** The index of the last compacted entry. It's 0, with term 0, if the log starts at 1. */
   readonly compactedIndex: LogIndex;
   readonly compactedTerm: Term;
   /** Start index of each run of equal terms in the log after `compactedIndex`, ascending. */
   readonly termRuns: readonly { readonly index: LogIndex; readonly term: Term }[];
   readonly lastIndex: LogIndex;
-  /** Applied by the state machine, hence committed. */
+  /** The highest index that the state machine has applied. It's therefore committed. */
   readonly appliedIndex: LogIndex;
-  /** As of `appliedIndex`. */
+  /** The membership configuration as of `appliedIndex`. */
   readonly configuration: Configuration;
   readonly configurationIndex: LogIndex;
-  /** Configuration entries in (appliedIndex, lastIndex], ascending: in force though uncommitted. */
+  /** The configuration entries after `appliedIndex`, ascending. They apply even if uncommitted. */
   readonly configurationEntries: readonly Entry[];
 }

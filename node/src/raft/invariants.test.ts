@@ -31,7 +31,7 @@ function status(change: Partial<RaftStatus> = {}): RaftStatus {
   };
 }
 
-/** A member whose log has these terms from index 1 on. */
+/** Builds a member whose log has entries with these terms, starting at index 1. */
 function view(terms: readonly number[], change: Partial<RaftStatus> = {}): RaftView {
   return {
     status: () =>
@@ -44,7 +44,7 @@ function view(terms: readonly number[], change: Partial<RaftStatus> = {}): RaftV
   };
 }
 
-test("what only grows may not go back", () => {
+test("the checker detects a decrease in a value that must only grow", () => {
   const broken: [RegExp, Partial<RaftStatus>, Partial<RaftStatus>][] = [
     [/terms only grow/, {}, { term: inTerm(1) }],
     [/commit index only grows/, {}, { commitIndex: at(2) }],
@@ -68,7 +68,7 @@ test("what only grows may not go back", () => {
   checkInvariants(status({ votedFor: toNodeId(1) }), status({ term: inTerm(3) }));
 });
 
-test("Election Safety: two leaders of a term are found", () => {
+test("Election Safety: the checker detects two leaders in one term", () => {
   const cluster = new ClusterInvariants();
   cluster.observe(view([1], { role: "leader", leader: toNodeId(1), commitIndex: at(0) }));
   const other = {
@@ -80,7 +80,7 @@ test("Election Safety: two leaders of a term are found", () => {
   assert.throws(() => cluster.observe(view([1], other)), /Election Safety/);
 });
 
-test("Log Matching: the same entry after different ones is found", () => {
+test("Log Matching: the checker detects logs that share an entry but differ before it", () => {
   const observed = (log: RaftView): ObservedLog => ({ ...log, status: log.status() });
   const matching = (a: readonly number[], b: readonly number[]): void =>
     checkLogMatching(observed(view(a)), observed(view(b, { id: toNodeId(2) })));
@@ -90,7 +90,7 @@ test("Log Matching: the same entry after different ones is found", () => {
   matching([1, 1, 1, 4], [1, 1, 1, 2, 3]);
 });
 
-test("State Machine Safety: different committed entries at one index are found", () => {
+test("State Machine Safety: the checker detects different committed entries at one index", () => {
   const cluster = new ClusterInvariants();
   cluster.observe(view([1, 1], { commitIndex: at(2) }));
   const other = view([1, 2], { id: toNodeId(2), commitIndex: at(2) });
@@ -99,7 +99,7 @@ test("State Machine Safety: different committed entries at one index are found",
   assert.throws(() => cluster.applied(toNodeId(2), entry(1, 1, 4)), /State Machine Safety/);
 });
 
-test("Leader Completeness: a leader without a committed entry is found", () => {
+test("Leader Completeness: the checker detects a leader that lacks a committed entry", () => {
   const cluster = new ClusterInvariants();
   cluster.observe(view([1, 1], { term: inTerm(1), commitIndex: at(2) }));
   const leader = {

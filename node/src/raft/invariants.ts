@@ -8,7 +8,7 @@ import { assertInvariant } from "./assertion.ts";
 import type { TermRun } from "./log/term-runs.ts";
 import { type Entry, type LogIndex, type NodeId, type Term, toLogIndex } from "./types.ts";
 
-/** What the checks need to see of a member; `Raft` has it. */
+/** The part of a member's `Raft` object that the invariant checks read. */
 export interface RaftView {
   status(): RaftStatus;
   term(index: LogIndex): Term | null;
@@ -16,7 +16,7 @@ export interface RaftView {
 }
 
 /**
- * One member across one step: nothing that only grows went back, and a vote was not changed.
+ * Checks that one step of a member decreased no monotonic value and didn't change its vote.
  * @throws InvariantViolation naming the rule.
  */
 export function checkInvariants(before: RaftStatus, after: RaftStatus): void {
@@ -53,7 +53,7 @@ interface ObservedMember extends ObservedLog {
   readonly lastRun: TermRun | undefined;
 }
 
-/** The whole cluster over its whole life. Feed it every member after each of its steps. */
+/** Checks cluster-wide invariants over a whole run. Call `observe` after every member's step. */
 export class ClusterInvariants {
   readonly #leaders = new Map<Term, NodeId>();
   /** By index: the term of the committed entry, and the term in which its commit was first seen. */
@@ -75,7 +75,7 @@ export class ClusterInvariants {
     this.#checkCommitted(view, status, before?.status.commitIndex ?? 0);
     if (status.role === "leader" && isElectionDurable(view, status))
       this.#checkLeader(view, status);
-    // Every change of a log changes its end.
+    // Any change to a log changes its last index or term, so an unchanged end needs no check.
     if (before?.lastRun === lastRun && before?.status.lastIndex === status.lastIndex) return status;
     for (const other of this.#members.values()) {
       if (other !== member) checkLogMatching(member, other);
@@ -83,7 +83,7 @@ export class ClusterInvariants {
     return status;
   }
 
-  /** The member crashed: what it forgot by that is not held against it. */
+  /** Forgets a crashed member's last state, so that losing unsynced data isn't a violation. */
   forget(id: NodeId): void {
     this.#members.delete(id);
   }
@@ -137,9 +137,9 @@ export class ClusterInvariants {
 }
 
 /**
- * Whether a crash can no longer undo the election. Votes of others prove that the own one is
- * durable; a sole voter leads before that, and says nothing until its noop, written together with
- * its vote, is durable.
+ * Reports whether a leader's election would survive a crash. Votes from others prove that its own
+ * vote is durable. A sole voter leads earlier, but sends nothing until its noop, which is written
+ * together with its vote, is durable.
  */
 function isElectionDurable(view: RaftView, status: RaftStatus): boolean {
   const voters = status.configuration.members.filter((member) => member.role === "voter");
@@ -172,12 +172,12 @@ function lastAgreement(a: readonly TermRun[], b: readonly TermRun[], upper: numb
     const right = b.findLast((run) => run.index <= at);
     if (left === undefined || right === undefined) return 0;
     if (left.term === right.term) return at;
-    // Terms never fall along a log, so below the start of the later run is the next candidate.
+    // Terms never decrease along a log, so continue just before the run with the higher term.
     at = (left.term > right.term ? left.index : right.index) - 1;
   }
 }
 
-/** The runs that hold an index within [lower, upper]. */
+/** Returns the runs of equal terms that overlap the indexes [lower, upper]. */
 function clip(runs: readonly TermRun[], lower: number, upper: number): readonly TermRun[] {
   const first = runs.findLastIndex(({ index }) => index <= lower);
   return runs.slice(first, runs.findLastIndex(({ index }) => index <= upper) + 1);

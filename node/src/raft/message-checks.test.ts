@@ -19,14 +19,14 @@ function from(message: Message): Message {
   return { ...message, from: STRANGER };
 }
 
-test("a node that isn't a member is heard only while no leader is known", () => {
+test("a non-member's messages are accepted only while no leader is known", () => {
   const raft = loneMember();
   raft.step([received(append(7, [3, 1]))]);
   const { leader: known } = raft.status();
   raft.step([received(from(append(8, [3, 1])))]);
   assert.deepEqual([raft.status().term, raft.status().leader], [7, known]);
   raft.step(ticks(T));
-  // It may have been admitted after the end of this log, and lead since.
+  // The unknown sender may have joined after the end of this log, and become the leader.
   raft.step([received(from(append(9, [3, 1])))]);
   assert.deepEqual([raft.status().term, raft.status().leader], [9, STRANGER]);
 });
@@ -40,7 +40,7 @@ test("a leader isn't deposed by a node that isn't a member", () => {
   assert.deepEqual([raft.status().role, raft.status().term], ["leader", term]);
 });
 
-test("a term that no number of elections could have reached is never stored", () => {
+test("an implausibly high term is never stored", () => {
   const raft = loneMember();
   const { term } = raft.status();
   const { write } = raft.step([received(append(LAST_TERM, [3, 1]))]);
@@ -48,21 +48,21 @@ test("a term that no number of elections could have reached is never stored", ()
   assert.equal(raft.status().term, term);
 });
 
-test("no entry is stored that is of a later term than its leader", () => {
+test("an entry with a later term than its leader's is never stored", () => {
   const raft = loneMember();
   const { write } = raft.step([received(append(7, [3, 1], { entries: [entry(4, 8)] }))]);
   assert.equal(write, null);
   assert.equal(raft.status().lastIndex, 3);
 });
 
-test("a member that has reached the last term stays up, and never campaigns", () => {
+test("a member at the highest possible term keeps running, and never campaigns", () => {
   const hardState = { currentTerm: inTerm(LAST_TERM), votedFor: null };
   const raft = loneMember({}, { hardState });
   assert.deepEqual(raft.step(ticks(10 * T)).messages, []);
   assert.deepEqual([raft.status().role, raft.status().lastIndex], ["follower", at(3)]);
 });
 
-test("a lie about the next term doesn't end a node that begins to lead it in the same step", () => {
+test("forged messages for the next term don't crash a node that wins that term in the same step", () => {
   const raft = loneMember();
   raft.step(ticks(T));
   const term = inTerm(raft.status().term + 1);
@@ -76,7 +76,7 @@ test("a lie about the next term doesn't end a node that begins to lead it in the
   assert.deepEqual([raft.status().role, raft.status().term], ["leader", term]);
 });
 
-test("what no member can truthfully say is recognized before the core hears it", () => {
+test("messages that no correct member could send are detected before they reach the core", () => {
   const raft = loneMember();
   elect(raft);
   const status = raft.status();

@@ -13,10 +13,10 @@ import { becomeFollower } from "./roles.ts";
 import type { NodeId, Term } from "./types.ts";
 
 /**
- * How far ahead the term of a message may be. With an election every second, a node would have to
- * be away for 12 days to see more. Terms can't go back, so a node must never get near their end: it
- * couldn't take part in another election. Many messages could raise the term step by step, but at
- * 100,000 a second that takes a day.
+ * How far a message's term may be ahead of this node's. At one election per second, a node would
+ * have to be down for 12 days to fall further behind. Terms never decrease, so a node that reached
+ * the highest term could never hold another election. Many messages could still raise the term step
+ * by step, but at 100,000 a second that takes a day.
  */
 const TERMS_AHEAD_MAX = 2 ** 20;
 
@@ -63,9 +63,9 @@ export function isImpossible(
   return isUntrusted && whyImpossible({ role, term, lastIndex: log.lastIndex }, message) !== null;
 }
 
-/** @returns whether the message is to be handled in the term that the node then has. */
+/** @returns whether to handle the message, after adopting its term if necessary */
 export function admit(node: NodeState, message: Message): boolean {
-  // A wiped node that came back has another id: what is meant for its former self is not for it.
+  // A wiped node rejoins with a new ID, and must ignore messages addressed to its old ID.
   if (message.to !== node.id || message.from === node.id) return false;
   if (!isHeard(node, message.from) || !isPossible(node, message)) return false;
   if (message.term === node.currentTerm) return true;
@@ -73,16 +73,16 @@ export function admit(node: NodeState, message: Message): boolean {
 }
 
 /**
- * A node that isn't a member may have been admitted after the end of this log, and even lead. While
- * this node knows a live leader, it learns of such a member from that leader. So only without one
- * does it listen to a stranger. A leader knows all members, and those it is still removing.
+ * Reports whether to accept messages from a sender. An apparent non-member may have joined after
+ * the end of this log, and may even lead. A live leader would announce such a member, so unknown
+ * senders are accepted only while there's none. A leader knows all members, even leaving ones.
  */
 function isHeard(node: NodeState, from: NodeId): boolean {
   if (node.configurations.member(from) !== undefined || node.leader === from) return true;
   return node.leadership?.peers.has(from) ?? !isLeaderAlive(node);
 }
 
-/** A log that ends in a later term than the member is in can't be opened again. */
+/** Checks a message's terms. A stored entry from a future term would make the log unopenable. */
 function isPossible(node: NodeState, message: Message): boolean {
   if (!isPlausibleTerm(node.currentTerm, message.term)) return false;
   if (message.type !== "appendEntries") return true;
@@ -98,7 +98,7 @@ function admitLater(node: NodeState, message: Message): boolean {
       if (message.voteGranted) return true;
       break;
     case "requestVote":
-      // Silence, not a rejection: our earlier term would mean nothing to the candidate.
+      // Ignore the request. A rejection with our earlier term would mean nothing to the candidate.
       if (!message.leadershipTransfer && isLeaderAlive(node)) return false;
       break;
     default:

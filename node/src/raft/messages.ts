@@ -24,7 +24,7 @@ export interface RequestVote extends MessageBase {
   readonly type: "requestVote";
   readonly lastLogIndex: LogIndex;
   readonly lastLogTerm: Term;
-  /** Set by TimeoutNow: votes are not rejected although a live leader is known (§3.10). */
+  /** Set after TimeoutNow, so that voters vote even if they know a live leader (§3.10). */
   readonly leadershipTransfer: boolean;
 }
 export interface RequestVoteResponse extends MessageBase {
@@ -35,32 +35,30 @@ export interface AppendEntries extends MessageBase {
   readonly type: "appendEntries";
   readonly prevLogIndex: LogIndex;
   readonly prevLogTerm: Term;
-  /** Empty in a commit notification or a probe. */
+  /** The entries to append. Empty in a commit notification or a probe. */
   readonly entries: readonly Entry[];
   /**
-   * 0 in an empty probe. A follower doesn't respond to an empty append that advances its commit
-   * index.
+   * The leader's commit index, or 0 in an empty probe. A follower doesn't respond to an empty
+   * append that advances its commit index.
    */
   readonly leaderCommit: LogIndex;
 }
 export interface AppendEntriesResponse extends MessageBase {
   readonly type: "appendEntriesResponse";
   readonly success: boolean;
-  /** Success: the highest index known durable and equal to the leader's. Else 0. */
+  /** On success, the highest durable index that matches the leader's log. Otherwise 0. */
   readonly matchIndex: LogIndex;
-  /** Rejection: the `prevLogIndex` that did not match, so that a late rejection is recognised. */
+  /** On rejection, the `prevLogIndex` that didn't match. It identifies stale rejections. */
   readonly rejectedIndex: LogIndex;
-  /**
-   * Rejection: where the follower's log may agree: last index whose term ≤ prevLogTerm, its term.
-   */
+  /** On rejection, a hint for the leader: the follower's last index with a term ≤ `prevLogTerm`. */
   readonly conflictIndex: LogIndex;
   readonly conflictTerm: Term;
 }
 export interface Heartbeat extends MessageBase {
   readonly type: "heartbeat";
-  /** min(matchIndex of the follower, commitIndex): never beyond what it is known to hold. */
+  /** The leader's commit index, capped at the follower's `matchIndex`. */
   readonly leaderCommit: LogIndex;
-  /** The latest ReadIndex round, 0 when none; returned as it came (§6.4). */
+  /** The latest ReadIndex round, or 0 if there's none. The follower echoes it (§6.4). */
   readonly readSequence: number;
 }
 export interface HeartbeatResponse extends MessageBase {
@@ -77,13 +75,13 @@ export interface TimeoutNow extends MessageBase {
 }
 export interface ReadIndexRequest extends MessageBase {
   readonly type: "readIndexRequest";
-  /** The follower's own number for a batch of reads; means nothing to the leader. */
+  /** The follower's ID for a batch of reads. The leader only echoes it. */
   readonly batch: number;
 }
 export interface ReadIndexResponse extends MessageBase {
   readonly type: "readIndexResponse";
   readonly batch: number;
-  /** The commit index that the reads must see applied; null: not confirmed, ask again. */
+  /** The index to apply before serving the reads. Null means unconfirmed: the follower retries. */
   readonly readIndex: LogIndex | null;
 }
 

@@ -12,43 +12,43 @@ import type { Outbox } from "./outbox.ts";
 import type { PeerProgress } from "./tracker.ts";
 import type { LogIndex, NodeId, Role, Term } from "./types.ts";
 
-/** A read that waits at the leader: its own, or a batch of a follower's. */
+/** A read that waits at the leader: either a local one, or a batch that a follower forwarded. */
 export type WaitingRead =
   | { readonly type: "local"; readonly id: number }
   | { readonly type: "remote"; readonly from: NodeId; readonly batch: number };
 
-/** Reads whose confirmation is under way: acknowledgements of `sequence` or later prove them. */
+/** A round of reads awaiting confirmation by heartbeat responses with `sequence` or higher. */
 export interface ReadRound {
   readonly sequence: number;
   readonly index: LogIndex;
   readonly reads: readonly WaitingRead[];
 }
 
-/** What only a leader has; lives as long as its leadership of one term. */
+/** The state that only a leader has. It's discarded when the node stops leading the term. */
 export interface Leadership {
-  /** Index of the noop that began the term: committed ⇒ the leader knows what is committed. */
+  /** Index of the term's initial noop. Once it commits, the leader's commit index is current. */
   readonly termStartIndex: LogIndex;
   readonly startedAtTick: number;
   readonly peers: Map<NodeId, PeerProgress>;
   readonly uncommitted: UncommittedBytes;
   /**
-   * False from an election that this node won with its own vote alone until that vote is durable:
-   * after a crash it could win the same term again, so nothing of the term may leave before.
+   * False while a node that won with only its own vote hasn't made that vote durable. After a crash
+   * it could win the same term again, so it must send nothing in the term until then.
    */
   isVoteDurable: boolean;
   heartbeatElapsedTicks: number;
-  /** Some match index moved in this step. */
+  /** Whether a match index changed in this step, so that the commit index may advance. */
   isCommitDue: boolean;
-  /** The step in which the uncommitted batch was begun. */
+  /** The number of the step in which the current batch of uncommitted proposals began. */
   batchStep: number;
   waitingReads: WaitingRead[];
   readRound: ReadRound | null;
 }
 
-/** Reads taken by a follower, on their way through the leader. */
+/** A follower's reads that are waiting for a read index from the leader. */
 export interface ForwardedReads {
   waiting: number[];
-  /** The one batch that the leader was asked about. */
+  /** The batch of reads whose ReadIndex request is in flight. There's at most one. */
   asked: { readonly batch: number; readonly ids: readonly number[]; askedAtTick: number } | null;
   nextBatch: number;
 }
@@ -75,16 +75,16 @@ export interface NodeState {
 
   role: "follower" | "preCandidate" | "candidate" | "leader";
   leader: NodeId | null;
-  /** Its state has diverged from the others': it must not lead. */
+  /** Whether this node must not lead, because its state has diverged from the other members'. */
   isBarredFromLeading: boolean;
-  /** False once the connection to the leader broke: it is then no reason to reject a vote. */
+  /** False once the connection to the leader has broken. This node may then grant votes again. */
   isLeaderReachable: boolean;
-  /** Ticks since start. */
+  /** Number of clock ticks since the Raft core started. */
   ticks: number;
-  /** Steps since start. */
+  /** Number of `step` calls since the Raft core started. */
   steps: number;
   electionElapsedTicks: number;
-  /** Picked at random when the role or term changes, in [T, 2T) of the election timeout T. */
+  /** The election timeout, picked at random in [T, 2T) whenever the role or term changes. */
   electionDeadlineTicks: number;
   /** The votes of the current campaign. */
   votes: Map<NodeId, boolean>;
@@ -92,9 +92,9 @@ export interface NodeState {
   leadership: Leadership | null;
   forwardedReads: ForwardedReads;
   transfer: Transfer | null;
-  /** A TimeoutNow that came before a committed change of the members was applied here. */
+  /** A TimeoutNow that waits until this node has applied a committed membership change. */
   deferredTimeoutNow: { readonly term: Term; readonly atTick: number } | null;
-  /** Made by this node as leader; never reused, whatever happens to its leadership. */
+  /** The number of this node's latest ReadIndex round. It's never reused, even across terms. */
   readSequence: number;
 }
 
@@ -105,7 +105,7 @@ export function leadershipOf(node: NodeState): Leadership {
   return leadership;
 }
 
-/** §8: only after an entry of its own term is committed does a leader know what is committed. */
+/** Reports whether the leader has committed in its term, so its commit index is current (§8). */
 export function hasCommittedInTerm(node: NodeState, leadership: Leadership): boolean {
   return node.commitIndex >= leadership.termStartIndex;
 }
@@ -126,7 +126,7 @@ export function isRecentlyActive(node: NodeState, peer: PeerProgress): boolean {
   );
 }
 
-/** Whether the leader may count on `id` now: itself, or a follower heard from lately. */
+/** Reports whether `id` is the leader itself or a follower that has responded recently. */
 export function isLive(node: NodeState, leadership: Leadership, id: NodeId): boolean {
   if (id === node.id) return true;
   const peer = leadership.peers.get(id);

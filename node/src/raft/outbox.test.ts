@@ -22,14 +22,14 @@ function acknowledgement(
   };
 }
 
-test("of many acknowledgements of one step only the furthest leaves", () => {
+test("of several acknowledgements in one step, only the highest is sent", () => {
   const outbox = new Outbox();
   for (const index of [5, 9, 7]) outbox.acknowledge(acknowledgement(index));
   const { messagesAfterWrite } = outbox.take(null, at(0));
   assert.deepEqual(messagesAfterWrite, [acknowledgement(9)]);
 });
 
-test("acknowledgements to another leader or in another term stay apart", () => {
+test("acknowledgements for different leaders or terms aren't merged", () => {
   const outbox = new Outbox();
   outbox.acknowledge(acknowledgement(9, 1, 1));
   outbox.acknowledge(acknowledgement(7, 2, 1));
@@ -51,13 +51,13 @@ test("entries overwritten within a step are not written", () => {
   );
 });
 
-test("a gap in a write is impossible", () => {
+test("a gap between the entries of one write fails an assertion", () => {
   const outbox = new Outbox();
   outbox.write(entry(5, 1));
   assert.throws(() => outbox.write(entry(7, 1)), InvariantViolation);
 });
 
-test("what was taken is not taken again, and nothing to write is no write", () => {
+test("take returns each effect once, and no write if there is nothing to write", () => {
   const outbox = new Outbox();
   outbox.write(entry(5, 1));
   outbox.take(null, at(0));

@@ -1,6 +1,6 @@
 /**
- * Collects what one step wants done and hands it over as Effects. The order within each list is
- * the order in which things happened.
+ * Collects the writes, messages and other results of one step, and returns them as `Effects`. Each
+ * list is in the order in which things happened.
  */
 
 import type {
@@ -26,17 +26,17 @@ export class Outbox {
   #snapshotsToSend: NodeId[] = [];
   #transferred: number[] = [];
 
-  /** May leave at once, in parallel with the write. */
+  /** Queues a message that may be sent at once, in parallel with the write. */
   send(message: Message): void {
     this.#messages.push(message);
   }
 
-  /** Promises something that the write of this step, or an earlier one, makes true. */
+  /** Queues a message that must wait until this step's write and all earlier ones are durable. */
   sendAfterWrite(message: Message): void {
     this.#messagesAfterWrite.push(message);
   }
 
-  /** Acknowledges durable entries; of many in one step only the furthest is sent. */
+  /** Queues an acknowledgement of entries. Of several in one step, only the highest is sent. */
   acknowledge(message: AppendEntriesResponse): void {
     const last = this.#messagesAfterWrite.at(-1);
     const isSuperseding =
@@ -48,7 +48,7 @@ export class Outbox {
     else if (message.matchIndex > last.matchIndex) this.#messagesAfterWrite.splice(-1, 1, message);
   }
 
-  /** An entry to write; what it replaces in the write of this step is dropped. */
+  /** Queues an entry for writing, and drops any entries of this step that it overwrites. */
   write(entry: Entry): void {
     const first = this.#entries[0];
     if (first !== undefined && entry.index <= first.index) this.#entries = [];
@@ -61,7 +61,7 @@ export class Outbox {
     this.#entries.push(entry);
   }
 
-  /** The log was replaced by a snapshot: what this step wanted to write before it is void. */
+  /** Drops the entries queued in this step, because a snapshot has replaced the log. */
   discardEntries(): void {
     this.#entries = [];
   }
@@ -90,7 +90,7 @@ export class Outbox {
     this.#transferred.push(id);
   }
 
-  /** Hands over what was collected and starts afresh. */
+  /** Returns the collected effects and empties the outbox. */
   take(hardState: HardState | null, commitIndex: LogIndex): Effects {
     const hasWrite = hardState !== null || this.#entries.length > 0;
     const effects: Effects = {

@@ -29,7 +29,7 @@ import { type Effects, type Input, toNodeId } from "./index.ts";
 
 // ── thesis §3.10 Leadership transfer
 
-test("§3.10: TimeoutNow only once the target has the whole log; no proposals meanwhile", () => {
+test("§3.10: a transfer rejects proposals, and sends TimeoutNow once the target has the whole log", () => {
   const raft = loneMember();
   elect(raft);
   raft.step([received(acknowledgement(2, 2, 4))]);
@@ -55,7 +55,7 @@ test("§4.1: a configuration is in force as soon as it is appended", () => {
   assert.equal(cluster.status(1).commitIndex, 4);
 });
 
-test("§4.2.1: a learner receives the log and counts for no majority", () => {
+test("§4.2.1: a learner receives the log but doesn't count toward a majority", () => {
   const cluster = ledCluster(2, 1);
   cluster.cut.add("1->2");
   propose(cluster, 1, "x");
@@ -72,7 +72,7 @@ test("§4.2.1: a learner that gets every entry within a timeout is promoted unde
   cluster.stabilize();
   for (let tick = 0; tick < T * 2; tick += 1) {
     propose(cluster, 1, "x");
-    // The entry is on its way at each tick, so the learner never has the whole log then.
+    // At each tick an entry is in flight, so the learner is never seen with the whole log.
     cluster.step(1, ticks(1));
     cluster.stabilize();
   }
@@ -80,7 +80,7 @@ test("§4.2.1: a learner that gets every entry within a timeout is promoted unde
   assert.ok(configuration.members.every(({ role }) => role === "voter"));
 });
 
-test("§4.2.2: a leader that is removed does not count itself", () => {
+test("§4.2.2: a leader that is being removed doesn't count itself toward the majority", () => {
   const cluster = ledCluster(3);
   cluster.cut.add("1->3");
   cluster.step(1, [
@@ -92,7 +92,7 @@ test("§4.2.2: a leader that is removed does not count itself", () => {
   assert.equal(cluster.status(1).role, "leader");
 });
 
-test("§4.2.3: a server that hears its leader ignores other candidates", () => {
+test("§4.2.3: a server that hears from its leader ignores candidates", () => {
   const raft = loneMember();
   raft.step([received(append(2, [3, 1]))]);
   assert.equal(voteOf(raft.step([received(requestVote(9, [99, 9], 3))])), undefined);
@@ -103,7 +103,7 @@ test("§4.2.3: a server that hears its leader ignores other candidates", () => {
 
 // ── thesis §6 Client interaction
 
-test("§6.2: a leader that no majority responds for an election timeout steps down", () => {
+test("§6.2: a leader steps down if no majority responds within an election timeout", () => {
   const raft = loneMember();
   elect(raft);
   raft.step([received(acknowledgement(2, 2, 4))]);
@@ -140,7 +140,7 @@ function readRequest(term: number): Input {
   return received({ type: "readIndexRequest", ...peers, term: inTerm(term), batch: 7 });
 }
 
-test("§6.4: with three voters, a follower's request in this term confirms the leader", () => {
+test("§6.4: with three voters, a follower's read request in this term confirms the leadership", () => {
   const raft = loneMember();
   elect(raft);
   raft.step([received(acknowledgement(2, 2, 4))]);
@@ -155,7 +155,7 @@ test("§6.4: a follower's read also waits until the leader has committed in its 
   assert.deepEqual(raft.step([readRequest(2)]).messages, []);
 });
 
-test("§6.4: a learner's request confirms no leader", () => {
+test("§6.4: a learner's read request doesn't confirm the leadership", () => {
   const cluster = ledCluster(3, 1);
   const request = { type: "readIndexRequest", ...peers, term: inTerm(2), batch: 7 } as const;
   const { messages } = cluster.step(1, [received({ ...request, from: toNodeId(4) })]);
@@ -164,7 +164,7 @@ test("§6.4: a learner's request confirms no leader", () => {
 
 // ── thesis §9.6 PreVote
 
-test("§9.6: a pre-vote changes neither term nor vote of anybody", () => {
+test("§9.6: a pre-vote changes no server's term or vote", () => {
   const raft = loneMember();
   const effects = raft.step([received(requestPreVote(2, [3, 1]))]);
   assert.equal(voteOf(effects), true);
@@ -175,7 +175,7 @@ test("§9.6: a pre-vote changes neither term nor vote of anybody", () => {
   assert.equal(asking.status().term, 1);
 });
 
-test("§9.6: no pre-vote while a leader is heard", () => {
+test("§9.6: a server that hears from a leader grants no pre-vote", () => {
   const raft = loneMember();
   raft.step([received(append(1, [3, 1]))]);
   assert.equal(voteOf(raft.step([received(requestPreVote(2, [99, 1]))])), false);
@@ -183,7 +183,7 @@ test("§9.6: no pre-vote while a leader is heard", () => {
 
 // ── thesis §10.2.1 Writing to the leader's disk in parallel
 
-test("§10.2.1: the leader sends before its own write ends, and counts itself only after", () => {
+test("§10.2.1: the leader replicates during its own write, and counts itself only afterwards", () => {
   const raft = loneMember();
   elect(raft);
   raft.step([received(acknowledgement(2, 2, 4)), received(acknowledgement(3, 2, 4))]);

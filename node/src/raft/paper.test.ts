@@ -29,7 +29,7 @@ import { type Effects, type Input, type Raft, toNodeId } from "./index.ts";
 
 // ── §5.1 Raft basics
 
-test("§5.1: any role adopts a later term and becomes a follower of it", () => {
+test("§5.1: a server in any role that sees a later term adopts it and becomes a follower", () => {
   const leader = loneMember();
   elect(leader);
   for (const raft of [loneMember(), candidate(), leader]) {
@@ -49,7 +49,7 @@ test("§5.1: a request of an earlier term is rejected, with the current term", (
   assert.equal(raft.status().votedFor, null);
 });
 
-test("§5.1: term and vote are written before the vote leaves, both in one write", () => {
+test("§5.1: the term and vote are stored in one write before the vote is sent", () => {
   const { write, messages, messagesAfterWrite } = loneMember().step([
     received(requestVote(2, [3, 1])),
   ]);
@@ -92,7 +92,7 @@ test("§5.2: a candidate raises the term, votes for itself and asks all other vo
   );
 });
 
-test("§5.2: an election is won by a majority, lost or open otherwise", () => {
+test("§5.2: a candidate wins with a majority of the votes, and otherwise loses or keeps waiting", () => {
   const outcomes: [size: number, granted: number, rejected: number, role: string][] = [
     [3, 1, 0, "leader"],
     [3, 0, 2, "follower"],
@@ -132,7 +132,7 @@ test("§5.2: a vote survives a restart", () => {
   assert.equal(voteOf(raft.step([received(requestVote(2, [3, 1], 2))])), false);
 });
 
-test("§5.2: stepping down within a term keeps its vote", () => {
+test("§5.2: a server that steps down within a term keeps its vote", () => {
   const raft = candidate();
   raft.step([received(append(2, [3, 1]))]);
   assert.equal(raft.status().role, "follower");
@@ -233,7 +233,7 @@ test("§5.3: a follower acknowledges only what is durable", () => {
 
 // ── §5.4 Safety
 
-test("§5.4.1: no vote for a log that is less up to date", () => {
+test("§5.4.1: a candidate with a less up-to-date log gets no vote", () => {
   const mine = { lastIndex: at(5), termRuns: [{ index: at(4), term: inTerm(3) }] };
   const voter = (): Raft =>
     loneMember({}, { ...mine, hardState: { currentTerm: inTerm(3), votedFor: null } });
@@ -267,7 +267,7 @@ test("§5.4.2: entries of earlier terms are committed only with one of the curre
   assert.equal(raft.status().commitIndex, 6);
 });
 
-test("§5.4.3: after any fault, the leader has every committed entry", () => {
+test("§5.4.3: after a leader crashes, the new leader has every committed entry", () => {
   const cluster = ledCluster(3);
   propose(cluster, 1, "x");
   cluster.stabilize();

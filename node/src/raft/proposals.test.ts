@@ -27,7 +27,7 @@ test("a thousand proposals in one step are one write and one message per followe
   );
   const [one, two] = effects.messages;
   assert.ok(one?.type === "appendEntries" && two?.type === "appendEntries");
-  // The very same array, so that a transport encodes it once.
+  // Both messages share one array, so that a transport encodes it only once.
   assert.equal(one.entries, two.entries);
 });
 
@@ -42,7 +42,7 @@ test("an append is bounded in bytes, but never empty when there is something to 
   assert.deepEqual(sizes, [2, 2, 1, 1]);
 });
 
-/** Numbers of entries in the appends to `to`. */
+/** Returns the number of entries in each append to the member `to`. */
 function entriesTo(to: number, { messages }: Effects): number[] {
   return messages.flatMap((m) =>
     m.type === "appendEntries" && m.to === to ? [m.entries.length] : [],
@@ -57,7 +57,7 @@ function replicatingLeader(): Raft {
   return raft;
 }
 
-test("with two appends ahead entries gather for the next, until one gets a response", () => {
+test("with two appends in flight, new entries are batched until a response arrives", () => {
   const raft = replicatingLeader();
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 10))), [1]);
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 10))), [1]);
@@ -68,7 +68,7 @@ test("with two appends ahead entries gather for the next, until one gets a respo
   assert.deepEqual(entriesTo(3, responded), [], "its own two have no response");
 });
 
-test("entries that gather leave once the first of them is durable here, however far away", () => {
+test("batched entries are sent once the first is durable on the leader, without a response", () => {
   const raft = replicatingLeader();
   raft.step(proposals(1, 10));
   raft.step(proposals(1, 10));
@@ -79,7 +79,7 @@ test("entries that gather leave once the first of them is durable here, however 
   assert.deepEqual(entriesTo(2, raft.step([own(7)])), [2]);
 });
 
-test("behind one large append entries gather too", () => {
+test("new entries are also batched while one large append is in flight", () => {
   const raft = loneMember({ appendBytesMax: 100_000, appendsAheadMax: 2 });
   elect(raft);
   raft.step([received(acknowledgement(2, 2, 4))]);
@@ -89,7 +89,7 @@ test("behind one large append entries gather too", () => {
   assert.deepEqual(entriesTo(2, raft.step([received(acknowledgement(2, 2, 5))])), [2]);
 });
 
-test("a message that is full waits for no response", () => {
+test("a full append is sent without waiting for a response", () => {
   const raft = replicatingLeader();
   raft.step(proposals(1, 10));
   raft.step(proposals(1, 10));
@@ -113,7 +113,7 @@ test("a commit index is sent at once, or with the entries that are being batched
   assert.deepEqual(entriesTo(2, raft.step([received(acknowledgement(2, 2, 6))])), [1]);
 });
 
-test("uncommitted proposals are bounded; one is always taken, however large", () => {
+test("uncommitted proposals are limited in bytes, but a single one of any size is accepted", () => {
   const raft = loneMember({ uncommittedBytesMax: 100 });
   elect(raft);
   const first = raft.step([...proposals(1, 500), ...proposals(1, 1, 2)]);
@@ -138,7 +138,7 @@ test("uncommitted proposals are bounded; one is always taken, however large", ()
   );
 });
 
-test("a proposal at a follower is rejected as not the leader's", () => {
+test("a follower rejects a proposal with notLeader", () => {
   const { rejected, write } = loneMember().step(proposals(1, 1));
   assert.equal(rejected[0]?.reason, "notLeader");
   assert.equal(write, null);

@@ -1,6 +1,6 @@
 /**
- * What a leader appends to its own log: proposals, the noop of its term, configurations. The write
- * goes to the disk in parallel with replication (thesis §10.2.1); this file never counts it.
+ * Appends a leader's own entries: proposals, the noop of its term, and configurations. They're
+ * written in parallel with replication (thesis §10.2.1), and don't count as durable yet.
  */
 
 import type { Input } from "./api.ts";
@@ -32,12 +32,12 @@ export function appendConfiguration(
   const entry = appendOwn(node, "configuration", encodeConfiguration(configuration));
   node.configurations.append(entry.index, configuration);
   refreshPeers(node, leadership, indexAfter(entry.index));
-  // A smaller quorum may already hold what the larger one did not.
+  // If the quorum shrank, more entries may now be committed.
   leadership.isCommitDue = true;
   return entry;
 }
 
-/** Makes the leader follow the configuration in force: new peers are probed, removed ones leave. */
+/** Syncs the leader's peers with the configuration: probes new ones and retires removed ones. */
 export function refreshPeers(node: NodeState, leadership: Leadership, nextIndex: LogIndex): void {
   const { configurations } = node;
   for (const { id } of configurations.current.members) {
@@ -68,7 +68,7 @@ export function propose(node: NodeState, input: Extract<Input, { type: "propose"
     return;
   }
   const { uncommitted } = leadership;
-  // One proposal is always let through, so that none is too large for ever.
+  // Always accept a proposal if none is pending, so that an oversized one isn't rejected forever.
   if (uncommitted.total > 0 && uncommitted.total + data.length > options.uncommittedBytesMax) {
     node.outbox.reject(
       id,

@@ -8,12 +8,12 @@ function ids(count: number): NodeId[] {
   return Array.from({ length: count }, (_, n) => toNodeId(n + 1));
 }
 
-test("a quorum is a majority, and any two share a server", () => {
+test("a quorum is a majority, and any two quorums share a server", () => {
   assert.deepEqual([1, 2, 3, 4, 5, 7].map(quorumSize), [1, 2, 2, 3, 3, 4]);
   for (let voters = 1; voters <= 9; voters += 1) assert.ok(2 * quorumSize(voters) > voters);
 });
 
-test("the quorum index is what a majority holds", () => {
+test("the quorum index is the highest index that a majority holds", () => {
   const index = (...matches: number[]): number =>
     quorumIndex(ids(matches.length), (id) => at(matches[id - 1] ?? 0));
   assert.equal(index(7), 7);
@@ -24,11 +24,11 @@ test("the quorum index is what a majority holds", () => {
   assert.equal(index(), 0);
 });
 
-test("no voters, no quorum", () => {
+test("an empty set of voters has no quorum", () => {
   assert.ok(!hasQuorum([], () => true));
 });
 
-test("an election is won, lost or open", () => {
+test("a vote tally is won, lost or pending", () => {
   const tally = (voters: number, ...votes: [number, boolean][]): string =>
     tallyVotes(ids(voters), new Map(votes.map(([id, vote]) => [toNodeId(id), vote])));
   assert.equal(tally(3, [1, true]), "pending");
@@ -36,6 +36,6 @@ test("an election is won, lost or open", () => {
   assert.equal(tally(3, [1, true], [2, false], [3, false]), "lost");
   assert.equal(tally(4, [1, true], [2, true], [3, false], [4, false]), "lost");
   assert.equal(tally(5, [1, true], [2, false], [3, false]), "pending");
-  // Votes of those who are no voters count for nothing.
+  // Votes from non-voters don't count.
   assert.equal(tally(3, [1, true], [7, true], [8, true]), "pending");
 });

@@ -1,7 +1,7 @@
 /** Majority arithmetic, like the `quorum` package of etcd-io/raft. */
 import { type LogIndex, type NodeId, toLogIndex } from "./types.ts";
 
-/** Servers that make a majority of `voters`. */
+/** Returns how many servers make a majority of `voters`. */
 export function quorumSize(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }

@@ -21,7 +21,7 @@ import {
   toNodeId,
 } from "./index.ts";
 
-test("reads that wait are bounded at the leader", () => {
+test("the leader limits the number of pending reads", () => {
   const raft = loneMember({ pendingReadsMax: 2 });
   elect(raft);
   const reads = [1, 2, 3].map((id): Input => ({ type: "readIndex", id }));
@@ -44,7 +44,7 @@ test("reads that wait are bounded at the leader", () => {
   );
 });
 
-test("reads that wait are bounded at a follower, and dropped when it has no leader", () => {
+test("a follower limits its pending reads, and drops them when it has no leader", () => {
   const raft = loneMember({ pendingReadsMax: 2 });
   const reads = (from: number): Input[] =>
     [0, 1, 2].map((n): Input => ({ type: "readIndex", id: from + n }));
@@ -68,7 +68,7 @@ test("reads that wait are bounded at a follower, and dropped when it has no lead
   );
 });
 
-test("a late response to an earlier batch of reads serves no later one", () => {
+test("a late response to an earlier batch of reads doesn't confirm a later batch", () => {
   const raft = loneMember();
   raft.step([received(append(1, [3, 1]))]);
   raft.step([{ type: "readIndex", id: 1 }]);
@@ -87,7 +87,7 @@ test("a late response to an earlier batch of reads serves no later one", () => {
   assert.deepEqual(raft.step([respond(2, 3)]).reads, [{ id: 2, index: 3 }]);
 });
 
-test("a delayed append removes nothing that follows it", () => {
+test("a delayed append doesn't truncate the entries after it", () => {
   const raft = loneMember();
   const entries = [4, 5, 6].map((index) => entry(index, 1));
   raft.step([received(append(1, [3, 1], { entries }))]);
@@ -96,14 +96,14 @@ test("a delayed append removes nothing that follows it", () => {
   assert.equal(late.write, null);
 });
 
-test("a conflict with a committed entry is impossible", () => {
+test("a conflicting append never replaces a committed entry", () => {
   const raft = loneMember();
   const entries = [4, 5].map((index) => entry(index, 1));
   raft.step([received(append(1, [3, 1], { entries, commit: 4 }))]);
-  // Below the commit index nothing is compared: it is known to agree.
+  // Entries up to the commit index are known to match, so they aren't compared.
   raft.step([received(append(2, [3, 1], { entries: [entry(4, 2)] }))]);
   assert.equal(raft.term(at(4)), 1);
-  // An entry after it may be replaced, and is, once.
+  // An entry after the commit index can be replaced.
   const effects = raft.step([received(append(2, [4, 1], { entries: [entry(5, 2)] }))]);
   assert.deepEqual(
     effects.write?.entries.map((one) => [one.index, one.term]),
@@ -111,7 +111,7 @@ test("a conflict with a committed entry is impossible", () => {
   );
 });
 
-test("what only lost data or a bug can bring crashes the process", () => {
+test("inputs that only data loss or a bug can cause fail an assertion", () => {
   const heartbeat = {
     type: "heartbeat",
     from: toNodeId(2),
@@ -129,7 +129,7 @@ test("what only lost data or a bug can bring crashes the process", () => {
   assert.throws(() => leader.step([{ type: "applied", index: at(99) }]), InvariantViolation);
 });
 
-test("a message for another node, as after a wipe, is ignored altogether", () => {
+test("a message addressed to another node ID, as after a wipe, is ignored", () => {
   const raft = loneMember();
   const before = raft.status();
   const effects = raft.step([received(append(9, [3, 1], { to: 7 }))]);
@@ -149,7 +149,7 @@ test("heartbeats never carry a commit index beyond what the follower holds", () 
   ]);
 });
 
-test("entries read from the store are sent if they still fit, else forgotten", () => {
+test("entries read from storage for a follower are sent only if it still needs them", () => {
   const raft = loneMember({ cacheBytesMax: 1 });
   elect(raft);
   raft.step(proposals(3, 100));
@@ -171,14 +171,14 @@ test("entries read from the store are sent if they still fit, else forgotten", (
     right.messages.map((m) =>
       m.type === "appendEntries" ? m.entries.map(({ index }) => index) : [],
     ),
-    // The rest is in the cache.
+    // The remaining entries come from the cache.
     [[5, 6], [7]],
   );
   const unasked = raft.step([respond([entry(8, 2)])]);
   assert.deepEqual(unasked.messages, []);
 });
 
-test("a store that has nothing to read is asked again only when the follower is heard from", () => {
+test("an empty read from storage is retried only after the follower responds", () => {
   const raft = loneMember({ cacheBytesMax: 1 });
   elect(raft);
   raft.step(proposals(3, 100));
@@ -203,7 +203,7 @@ function snapshotAt(index: number, term: number): SnapshotMetadata {
   };
 }
 
-test("an installed snapshot replaces a log that lacks its last entry, learners included", () => {
+test("a snapshot replaces a log that lacks its last entry, and installs its voters and learners", () => {
   const raft = loneMember();
   raft.step([received(append(2, [3, 1], { entries: [entry(4, 1), entry(5, 1)] }))]);
   const effects = raft.step([{ type: "snapshotInstalled", snapshot: snapshotAt(20, 2) }]);
@@ -221,7 +221,7 @@ test("an installed snapshot replaces a log that lacks its last entry, learners i
   assert.ok(response?.type === "appendEntriesResponse" && response.matchIndex === 20);
 });
 
-test("an installed snapshot that the log contains leaves what follows it", () => {
+test("installing a snapshot whose last entry is in the log keeps the later entries", () => {
   const raft = loneMember();
   const entries = [4, 5, 6, 7].map((index) => entry(index, 1));
   raft.step([received(append(1, [3, 1], { entries }))]);
@@ -254,7 +254,7 @@ test("a snapshot at or below the commit index is ignored and acknowledged with t
   }
 });
 
-test("no node campaigns before a committed change of the members is applied here", () => {
+test("a node doesn't campaign until it has applied a committed membership change", () => {
   const raft = loneMember();
   const data = encodeConfiguration({ members: [testMember(1), testMember(2)] });
   const change = { ...entry(4, 1), type: "configuration", data } as const;
@@ -268,7 +268,7 @@ test("no node campaigns before a committed change of the members is applied here
   );
 });
 
-test("a TimeoutNow that comes with the commit of a change is handled after its apply", () => {
+test("a TimeoutNow that arrives with a change's commit is handled after the change is applied", () => {
   const raft = loneMember();
   const data = encodeConfiguration({ members: [testMember(1), testMember(3)] });
   const change = { ...entry(4, 1), type: "configuration", data } as const;
@@ -307,7 +307,7 @@ test("a TimeoutNow waits until the last of several committed changes is applied"
   assert.equal(vote?.type, "requestVote");
 });
 
-test("a leader that is barred asks another voter to take over and leads no more", () => {
+test("a leader that is barred from leading steps down and asks another voter to take over", () => {
   const raft = loneMember();
   elect(raft);
   const { term, lastIndex } = raft.status();
@@ -322,7 +322,7 @@ test("a leader that is barred asks another voter to take over and leads no more"
   assert.deepEqual([raft.status().role, raft.status().term], ["follower", term]);
 });
 
-test("a barred node ends its campaign, and still votes and acknowledges", () => {
+test("a node that is barred from leading ends its campaign, but still votes and acknowledges", () => {
   const raft = loneMember();
   raft.step(ticks(2 * defaultOptions.electionTimeoutTicks));
   assert.equal(raft.status().role, "candidate");
@@ -356,7 +356,7 @@ test("a TimeoutNow from anyone but the leader is ignored", () => {
   assert.equal(raft.status().role, "follower");
 });
 
-test("steps cost no more with a long log", () => {
+test("the cost of a step doesn't grow with the length of the log", () => {
   const raft = loneMember({ cacheBytesMax: 64 * 1024 });
   elect(raft);
   for (let round = 0; round < 500; round += 1) {
@@ -369,7 +369,7 @@ test("steps cost no more with a long log", () => {
   assert.equal(raft.termRuns().length, 1);
 });
 
-test("a large entry leaves once, however many heartbeat responses precede its arrival", () => {
+test("a large entry is sent once, however many heartbeat responses arrive while it's in flight", () => {
   const raft = loneMember();
   elect(raft);
   const dataSentTo2 = ({ messages }: Effects): number[] =>
@@ -380,12 +380,12 @@ test("a large entry leaves once, however many heartbeat responses precede its ar
     );
   const response = { type: "heartbeatResponse", from: toNodeId(2), to: toNodeId(1) } as const;
   const heard = received({ ...response, term: inTerm(2), readSequence: 0 });
-  // Node 2 has not said yet where the logs agree: it is probed with each heartbeat.
+  // Node 2 hasn't yet reported where its log matches, so each heartbeat triggers a probe.
   const probes = [raft.step(proposals(1, 100_000)), raft.step([heard]), raft.step([heard])];
   assert.deepEqual(probes.flatMap(dataSentTo2), [0, 0]);
   const sent = [raft.step([received(acknowledgement(2, 2, 4))]), raft.step([heard])];
   assert.deepEqual(sent.flatMap(dataSentTo2), [100_000]);
-  // The connection breaks: the large entry is next, and no probe has it either.
+  // The connection breaks. The large entry is next to send, but probes still omit it.
   raft.step([{ type: "unreachable", nodeId: toNodeId(2) }]);
   const again = [raft.step([heard]), raft.step([received(acknowledgement(2, 2, 4))])];
   assert.deepEqual(again.map(dataSentTo2), [[], [100_000]]);

@@ -98,7 +98,7 @@ export class Raft {
     return this.#node.log.term(index);
   }
 
-  /** The runs of equal terms after the compacted prefix: the shape of the log, for checks. */
+  /** Returns the runs of equal terms after the compacted prefix, for invariant checks. */
   termRuns(): readonly TermRun[] {
     return this.#node.log.termRuns;
   }
@@ -248,11 +248,11 @@ export function tick(node: NodeState): void {
   else tickLeader(node, node.leadership);
 }
 
-/** Followers, learners and candidates: no leader was heard of for the drawn timeout (§5.2). */
+/** Starts an election if a non-leader hears from no leader for its randomized timeout (§5.2). */
 function tickElection(node: NodeState): void {
   node.electionElapsedTicks += 1;
   tickForwardedReads(node);
-  // The only voter has no leader to wait for. etcd skips that wait at its start, too.
+  // A sole voter has no leader to wait for, so it campaigns at once. etcd does the same.
   const { voters } = node.configurations;
   const isSoleVoter = voters.length === 1 && voters[0] === node.id;
   const isDue = node.electionElapsedTicks >= node.electionDeadlineTicks;
@@ -272,7 +272,7 @@ function tickLeader(node: NodeState, leadership: Leadership): void {
   leadership.heartbeatElapsedTicks += 1;
   if (leadership.heartbeatElapsedTicks < node.options.heartbeatTicks) return;
   broadcastHeartbeat(node, leadership);
-  // TimeoutNow may have been lost; a copy reaches a candidate of a later term and is ignored.
+  // Resend TimeoutNow in case it was lost. A target that is already campaigning ignores it.
   continueTransfer(node, leadership);
 }
 
@@ -314,7 +314,7 @@ function progressOf(node: NodeState): readonly Progress[] {
   }));
 }
 
-/** The last committed entry that no follower of this node is waiting for. */
+/** Returns the highest committed index that all of this node's followers have. */
 function replicatedIndex({ commitIndex, leadership }: NodeState): LogIndex {
   let index = commitIndex;
   for (const { matchIndex } of leadership?.peers.values() ?? []) {

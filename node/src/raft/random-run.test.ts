@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { addStats, noStats, type RunStats, runRandomly } from "../../testing/raft/random-run.ts";
 
-/** About a million steps; `make test-long SUITE=consensus` runs more. */
+/** These seeds make about a million steps. `make test-long SUITE=consensus` runs more. */
 const SEEDS = 350;
 
 test("random runs keep every safety property, and every healthy majority makes progress", () => {
   let total = noStats;
   for (let seed = 1; seed <= SEEDS; seed += 1) total = addStats(total, run(seed));
-  // A run in which little happens proves little.
+  // Check that the runs did enough work to be meaningful.
   assert.ok(total.steps > 2_000 * SEEDS, `${total.steps} steps`);
   assert.ok(total.commands > 5 * SEEDS, `${total.commands} commands`);
   assert.ok(total.leaders > SEEDS, `${total.leaders} leaders`);

@@ -37,7 +37,7 @@ export function readIndex(node: NodeState, id: number): void {
   else node.outbox.reject(id, "overloaded", `${pending} reads wait for the leader's response`);
 }
 
-/** At the end of a step: asks the leader for all reads that wait, unless a batch is under way. */
+/** Requests a read index for all waiting reads at the end of a step, unless one is in flight. */
 export function forwardReads(node: NodeState): void {
   const reads = node.forwardedReads;
   if (node.leader === null || reads.asked !== null || reads.waiting.length === 0) return;
@@ -47,7 +47,7 @@ export function forwardReads(node: NodeState): void {
   sendRequest(node);
 }
 
-/** A request or its response may have been lost; asking twice is harmless. */
+/** Resends a ReadIndex request in case it or its response was lost. A duplicate is harmless. */
 export function tickForwardedReads(node: NodeState): void {
   const { asked } = node.forwardedReads;
   if (asked === null || node.ticks - asked.askedAtTick < node.options.heartbeatTicks) return;
@@ -67,7 +67,7 @@ function sendRequest(node: NodeState): void {
   });
 }
 
-/** A follower asks; only a leader can respond, and this node may no longer be one. */
+/** Handles a follower's ReadIndex request. This node may no longer be the leader. */
 export function handleReadIndexRequest(node: NodeState, message: ReadIndexRequest): void {
   if (node.leadership !== null) {
     const { from, batch } = message;
@@ -86,7 +86,7 @@ export function handleReadIndexRequest(node: NodeState, message: ReadIndexReques
 
 export function handleReadIndexResponse(node: NodeState, message: ReadIndexResponse): void {
   const { asked } = node.forwardedReads;
-  // Only the response to the batch under way, from the leader it was put to, in this term.
+  // Accept only the current leader's response to the batch that is in flight.
   if (asked === null || asked.batch !== message.batch || message.from !== node.leader) return;
   node.forwardedReads.asked = null;
   for (const id of asked.ids) {
@@ -95,7 +95,7 @@ export function handleReadIndexResponse(node: NodeState, message: ReadIndexRespo
   }
 }
 
-/** The leader is lost or another one leads. */
+/** Rejects a follower's pending reads, because the leader was lost or has changed. */
 export function dropForwardedReads(node: NodeState): void {
   const { asked, waiting } = node.forwardedReads;
   for (const id of [...(asked?.ids ?? []), ...waiting]) {
@@ -106,16 +106,16 @@ export function dropForwardedReads(node: NodeState): void {
 }
 
 /**
- * A follower asks after its reads have arrived, so its request shows what its response to a
- * heartbeat would: it was still in this term then. With three voters, it and the leader are a
- * majority.
+ * Reports whether a follower's read request alone confirms the leadership. The request is sent
+ * after the reads arrive, so like a heartbeat response, it proves that the follower was still in
+ * this term. With three voters, the follower and the leader are a majority.
  */
 function confirmsItself(node: NodeState, leadership: Leadership, from: NodeId): boolean {
   if (!hasCommittedInTerm(node, leadership)) return false;
   return hasQuorum(node.configurations.voters, (id) => id === node.id || id === from);
 }
 
-/** Grants a read that needs no round, queues it for the next one, or rejects it at the limit. */
+/** Grants a read at once if possible. Otherwise queues it for a heartbeat round, up to a limit. */
 function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): void {
   if (read.type === "remote" && confirmsItself(node, leadership, read.from)) {
     hurryFollower(node, leadership, read.from);
@@ -132,8 +132,8 @@ function takeRead(node: NodeState, leadership: Leadership, read: WaitingRead): v
 }
 
 /**
- * Starts a round for all reads that wait, when none is under way. Before the first commit of the
- * term they stay parked: the leader does not yet know what is committed (etcd #7331).
+ * Starts a heartbeat round for all waiting reads, unless one is in progress. Reads keep waiting
+ * until the term's first commit, because the commit index may be stale before it (etcd #7331).
  */
 export function startReadRound(node: NodeState, leadership: Leadership): void {
   if (leadership.readRound !== null || leadership.waitingReads.length === 0) return;
@@ -148,7 +148,7 @@ export function startReadRound(node: NodeState, leadership: Leadership): void {
   if (!confirmReadRound(node, leadership)) broadcastReadRound(node, leadership);
 }
 
-/** Notes a follower's response; the round may be confirmed by it. */
+/** Records a follower's heartbeat response, which may confirm the current round of reads. */
 export function noteReadConfirmation(
   node: NodeState,
   leadership: Leadership,
@@ -160,7 +160,7 @@ export function noteReadConfirmation(
   confirmReadRound(node, leadership);
 }
 
-/** Serves the round under way if a majority has confirmed it. */
+/** Grants the reads of the current round if a majority has confirmed the leadership. */
 function confirmReadRound(node: NodeState, leadership: Leadership): boolean {
   const round = leadership.readRound;
   if (round === null) return false;
@@ -175,7 +175,7 @@ function confirmReadRound(node: NodeState, leadership: Leadership): boolean {
   return true;
 }
 
-/** Leadership is over: nothing that waits can be confirmed by this node any more. */
+/** Rejects all pending reads, because this node is no longer the leader. */
 export function dropReads(node: NodeState, leadership: Leadership): void {
   for (const read of [...(leadership.readRound?.reads ?? []), ...leadership.waitingReads]) {
     if (read.type === "remote") respondToRemote(node, read, null);

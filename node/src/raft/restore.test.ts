@@ -52,7 +52,7 @@ test("a configuration that is in the log but not applied is in force", () => {
   assert.equal(configurationIndex, 16);
 });
 
-test("what contradicts itself is rejected", () => {
+test("an inconsistent state on disk is rejected", () => {
   assert.throws(() => restored({ appliedIndex: at(21) }), InvariantViolation);
   assert.throws(() => restored({ appliedIndex: at(9) }), InvariantViolation);
   const old = { currentTerm: inTerm(2), votedFor: null };
@@ -61,7 +61,7 @@ test("what contradicts itself is rejected", () => {
   assert.throws(() => createRaft(options, restore, () => 0), InvariantViolation);
 });
 
-test("a voter that removed itself campaigns, even with a state from before its promotion", () => {
+test("a voter that removed itself campaigns, even if its applied state predates its promotion", () => {
   const configurationAt = (index: number, ids: readonly number[]) => {
     const data = encodeConfiguration({ members: ids.map((id) => testMember(id)) });
     return { index: at(index), term: inTerm(3), type: "configuration", data } as const;
@@ -77,7 +77,7 @@ test("a voter that removed itself campaigns, even with a state from before its p
   );
 });
 
-test("a member that is no voter of its own configuration never campaigns", () => {
+test("a member that isn't a voter in its own configuration never campaigns", () => {
   for (const members of [[], [testMember(1, "learner"), testMember(2)], [testMember(2)]]) {
     const raft = restored({ configuration: { members } });
     const effects = raft.step(Array.from({ length: 50 }, () => ({ type: "tick" as const })));

@@ -1,4 +1,4 @@
-/** Builds a member's state from what its disk has, and rejects what contradicts itself. */
+/** Builds a member's Raft state from the data on its disk, and rejects inconsistent data. */
 
 import type { RaftOptions, RaftRestore } from "./api.ts";
 import { assertInvariant } from "./assertion.ts";
@@ -14,7 +14,7 @@ import { higherIndex } from "./types.ts";
  */
 const READ_BATCH_START_MAX = 2 ** 48;
 
-/** A follower that knows no leader, whatever the node was before. */
+/** Restores a node as a follower without a known leader, whatever its role was before. */
 export function restoreNode(
   options: RaftOptions,
   restore: RaftRestore,

@@ -1,6 +1,6 @@
 /**
- * The transitions between follower, candidate and leader. They alone change the term, and a vote is
- * forgotten only when the term changes: stepping down within a term keeps it (CCF #8094).
+ * The transitions between follower, candidate and leader. Only these change the term, and a vote is
+ * cleared only when the term changes: stepping down within a term keeps it (CCF #8094).
  */
 import { assertInvariant } from "./assertion.ts";
 import { finishTransfer } from "./election/transfer.ts";
@@ -30,7 +30,7 @@ export function becomeFollower(node: NodeState, term: Term, leader: NodeId | nul
   setLeader(node, leader);
 }
 
-/** A message of the current term's leader arrived. */
+/** Follows the current term's leader after a message from it has arrived. */
 export function followLeader(node: NodeState, leader: NodeId): void {
   assertInvariant(
     node.role !== "leader",
@@ -58,12 +58,12 @@ export function doubtLeader(node: NodeState): void {
   if (soon < node.electionDeadlineTicks) node.electionDeadlineTicks = soon;
 }
 
-/** No leader was heard of for an election timeout. */
+/** Forgets the leader after an election timeout without a message from it. */
 export function forgetLeader(node: NodeState): void {
   setLeader(node, null);
 }
 
-/** Asks whether an election could be won, without touching the term (§9.6). */
+/** Becomes a pre-candidate, which polls the voters without changing the term (§9.6). */
 export function becomePreCandidate(node: NodeState): void {
   node.role = "preCandidate";
   restartElectionTimer(node);
@@ -71,7 +71,7 @@ export function becomePreCandidate(node: NodeState): void {
   startVotes(node);
 }
 
-/** A new term, with this node's own vote in the same durable write (hashicorp/raft #661). */
+/** Starts a new term and votes for itself, in one durable write (hashicorp/raft #661). */
 export function becomeCandidate(node: NodeState): void {
   node.currentTerm = termAfter(node.currentTerm);
   node.votedFor = node.id;
@@ -81,7 +81,7 @@ export function becomeCandidate(node: NodeState): void {
   startVotes(node);
 }
 
-/** Starts the term with a noop, by whose commit everything before it is committed (§5.4.2, §8). */
+/** Becomes the leader and appends a noop, whose commit commits all earlier entries (§5.4.2, §8). */
 export function becomeLeader(node: NodeState): void {
   assertInvariant(node.role === "candidate", () => `node ${node.id} won as ${node.role}`);
   dropOwnRemoval(node);
@@ -114,7 +114,7 @@ function startVotes(node: NodeState): void {
   node.votes = new Map([[node.id, true]]);
 }
 
-/** Draws a new timeout, so that split votes do not repeat (§5.2). */
+/** Picks a new random election timeout, so that split votes don't repeat (§5.2). */
 function restartElectionTimer(node: NodeState): void {
   const { electionTimeoutTicks } = node.options;
   node.electionElapsedTicks = 0;

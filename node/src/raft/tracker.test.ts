@@ -16,7 +16,7 @@ import {
   SNAPSHOT_PAUSE_ELECTION_TIMEOUTS_MAX,
 } from "./tracker.ts";
 
-test("the window is full by count, and an acknowledgement frees all up to its index", () => {
+test("the in-flight window fills by count, and an acknowledgement frees all up to its index", () => {
   const window = new InflightWindow(3, 1000);
   for (const index of [1, 2, 3]) window.add(at(index), 10);
   assert.ok(window.isFull);
@@ -26,7 +26,7 @@ test("the window is full by count, and an acknowledgement frees all up to its in
   assert.ok(!window.isFull);
 });
 
-test("the window is full by bytes, however few the messages", () => {
+test("the in-flight window fills by bytes, even with few messages", () => {
   const window = new InflightWindow(100, 50);
   window.add(at(1), 49);
   assert.ok(!window.isFull);
@@ -36,7 +36,7 @@ test("the window is full by bytes, however few the messages", () => {
   assert.equal(window.bytes, 0);
 });
 
-test("a late acknowledgement frees nothing", () => {
+test("a stale acknowledgement frees nothing in the in-flight window", () => {
   const window = new InflightWindow(2, 50);
   window.add(at(5), 1);
   window.freeThrough(at(4));
@@ -47,7 +47,7 @@ function probing(nextIndex: number): PeerProgress {
   return newProgress(toNodeId(2), at(nextIndex), defaultOptions);
 }
 
-test("a rejection while probing goes back to the hint, never below what is known to match", () => {
+test("a rejection while probing moves the next index to the hint, but not below the match index", () => {
   const peer = probing(10);
   assert.ok(reject(peer, at(9), at(4)));
   assert.equal(peer.nextIndex, 5);
@@ -56,19 +56,19 @@ test("a rejection while probing goes back to the hint, never below what is known
   assert.equal(peer.nextIndex, 4);
 });
 
-test("a hint beyond the rejected index is not believed", () => {
+test("a conflict hint beyond the rejected index is capped at that index", () => {
   const peer = probing(10);
   assert.ok(reject(peer, at(9), at(20)));
   assert.equal(peer.nextIndex, 9);
 });
 
-test("a late rejection of another append changes nothing", () => {
+test("a late rejection of an earlier append doesn't change a follower's progress", () => {
   const peer = probing(10);
   assert.ok(!reject(peer, at(7), at(3)));
   assert.equal(peer.nextIndex, 10);
 });
 
-test("a rejection while replicating goes back to the match index, unless it is older", () => {
+test("a rejection while replicating rewinds to the match index, unless the rejection is stale", () => {
   const peer = probing(10);
   acknowledge(peer, at(5));
   becomeReplicate(peer);
@@ -80,7 +80,7 @@ test("a rejection while replicating goes back to the match index, unless it is o
   assert.equal(peer.nextIndex, 6);
 });
 
-test("rejections do not end the snapshot state", () => {
+test("a rejected append doesn't take a follower out of the snapshot state", () => {
   const peer = probing(10);
   becomeSnapshot(peer);
   assert.ok(!reject(peer, at(9), at(3)));
@@ -95,7 +95,7 @@ test("a late acknowledgement never lowers the match index", () => {
   assert.equal(peer.nextIndex, 13);
 });
 
-test("the pause after each rejected snapshot doubles up to its maximum, and starts over", () => {
+test("the pause after each rejected snapshot doubles up to a maximum, and can be reset", () => {
   const peer = probing(10);
   const options = { ...defaultOptions, heartbeatTicks: 1, electionTimeoutTicks: 10 };
   const pauseAfterRejection = (): number => {

@@ -21,7 +21,7 @@ import {
 interface CatchUpRound {
   readonly endIndex: LogIndex;
   readonly startedAtTick: number;
-  /** How long the round before it took. */
+  /** The duration of the previous catch-up round, in ticks. */
   readonly previousTicks: number;
 }
 
@@ -33,11 +33,11 @@ export interface PeerProgress {
   state: "probe" | "replicate" | "snapshot";
   /** In `probe`: a message is in flight. Wait for its response or a heartbeat response. */
   isPaused: boolean;
-  /** Send an append even if it is empty. Its response shows whether an earlier one was lost. */
+  /** Whether to send an append even if it's empty. The response reveals a lost earlier append. */
   isAppendDue: boolean;
-  /** `asked`: the store reads for this follower. `rejected`: it had nothing; ask again later. */
+  /** The disk read for this follower. `asked`: in progress. `rejected`: was empty, retry later. */
   reading: "idle" | "asked" | "rejected";
-  /** Snapshots in a row that this follower did not install. */
+  /** The number of consecutive snapshots that this follower failed to install. */
   snapshotFailures: number;
   /** No snapshot is sent before this tick. */
   snapshotDueTick: number;
@@ -47,17 +47,17 @@ export interface PeerProgress {
   heardAtTick: number | null;
   /** The highest ReadIndex round that this follower has confirmed. */
   readSequence: number;
-  /** Ticks for which this learner has kept up with the log. */
+  /** Number of ticks for which this learner has kept up with the log. */
   caughtUpTicks: number;
   round: CatchUpRound;
   /**
-   * Set once the member is removed. It counts for no quorum, but gets the log until it has learned
-   * that its removal is committed.
+   * Set once the member is removed. It no longer counts toward a quorum, but receives the log until
+   * it has learned that its removal is committed.
    */
   leaving: { readonly removalIndex: LogIndex; committedTicks: number } | null;
 }
 
-/** A follower of which nothing is known: probe it at the end of the log (§5.3). */
+/** Creates the progress of a new follower, which is probed at the end of the log (§5.3). */
 export function newProgress(id: NodeId, nextIndex: LogIndex, options: RaftOptions): PeerProgress {
   const none = toLogIndex(0);
   return {
@@ -91,12 +91,12 @@ export function noteRound(peer: PeerProgress, lastIndex: LogIndex, tick: number)
   peer.round = { endIndex: lastIndex, startedAtTick: tick, previousTicks };
 }
 
-/** How long a follower needs to get what the log holds now, judged by its last two rounds. */
+/** Estimates how many ticks a follower needs to catch up, from its last two catch-up rounds. */
 export function catchUpTicks({ round }: PeerProgress, tick: number): number {
   return Math.max(round.previousTicks, tick - round.startedAtTick);
 }
 
-/** Back to one message at a time, from where the follower is known to agree. */
+/** Switches a follower to the `probe` state: one message at a time, starting at `nextIndex`. */
 export function becomeProbe(peer: PeerProgress, nextIndex: LogIndex): void {
   peer.state = "probe";
   peer.isPaused = false;
@@ -123,8 +123,8 @@ export function becomeSnapshot(peer: PeerProgress): void {
 export const SNAPSHOT_PAUSE_ELECTION_TIMEOUTS_MAX = 16;
 
 /**
- * A snapshot was not installed. The pause before the next one doubles from one heartbeat, because
- * each of them is the whole state, and a follower may have a reason that doesn't pass.
+ * Delays the next snapshot after a failed install. The pause starts at one heartbeat and doubles,
+ * because each snapshot is the whole state, and the follower's problem may be permanent.
  */
 export function delaySnapshot(peer: PeerProgress, ticks: number, options: RaftOptions): void {
   const { heartbeatTicks, electionTimeoutTicks } = options;
@@ -133,15 +133,15 @@ export function delaySnapshot(peer: PeerProgress, ticks: number, options: RaftOp
   peer.snapshotFailures += 1;
 }
 
-/** The next snapshot may follow at once: one was installed, or the connection is a new one. */
+/** Resets the snapshot backoff, after a successful install or a new connection. */
 export function forgetSnapshotFailures(peer: PeerProgress): void {
   peer.snapshotFailures = 0;
   peer.snapshotDueTick = 0;
 }
 
 /**
- * Everything up to `matchIndex` is durable on the follower.
- * @returns whether that is news, or ends a probe.
+ * Records that the entries up to `matchIndex` are durable on the follower.
+ * @returns whether that advances the match index or ends a probe
  */
 export function acknowledge(peer: PeerProgress, matchIndex: LogIndex): boolean {
   if (matchIndex < peer.matchIndex) return false;
@@ -153,8 +153,8 @@ export function acknowledge(peer: PeerProgress, matchIndex: LogIndex): boolean {
 }
 
 /**
- * The follower rejected an append after `rejectedIndex` and may agree at `hint`.
- * @returns false when the rejection is stale and changed nothing.
+ * Handles a follower's rejection of the append after `rejectedIndex`. Its log may match at `hint`.
+ * @returns false if the rejection is stale and changed nothing
  */
 export function reject(peer: PeerProgress, rejectedIndex: LogIndex, hint: LogIndex): boolean {
   if (peer.state === "snapshot" || rejectedIndex <= peer.matchIndex) return false;
@@ -162,7 +162,7 @@ export function reject(peer: PeerProgress, rejectedIndex: LogIndex, hint: LogInd
     becomeProbe(peer, indexAfter(peer.matchIndex));
     return true;
   }
-  // In probe one message is out: a rejection of any other is a late copy.
+  // Only one probe is in flight, so a rejection of any other message is stale.
   if (rejectedIndex !== peer.nextIndex - 1) return false;
   becomeProbe(peer, lowerIndex(rejectedIndex, indexAfter(hint)));
   return true;
@@ -197,7 +197,7 @@ export class InflightWindow {
     return this.#bytes;
   }
 
-  /** No more may be sent before an acknowledgement. One message may go over the limit of bytes. */
+  /** Whether sending must wait for an acknowledgement. One message may exceed the byte limit. */
   get isFull(): boolean {
     return this.count >= this.#messagesMax || this.#bytes >= this.#bytesMax;
   }
@@ -207,7 +207,7 @@ export class InflightWindow {
     this.#bytes += bytes;
   }
 
-  /** Everything up to `index` was acknowledged. */
+  /** Frees the in-flight appends up to `index`, which the follower has acknowledged. */
   freeThrough(index: LogIndex): void {
     for (;;) {
       const oldest = this.#appends[this.#head];

@@ -1,23 +1,29 @@
+/**
+ * The data types of Raft: terms, indexes, entries and configurations. The names are those of Figure
+ * 2 of the Raft paper (Ongaro and Ousterhout, 2014) and of Ongaro's thesis. Only this file and
+ * decoders may cast to a branded type.
+ */
+
 /** A Raft term; 0 before the first election. */
 export type Term = number & { readonly __brand: "Term" };
 /** The position of an entry in the replicated log; the first entry has index 1. */
 export type LogIndex = number & { readonly __brand: "LogIndex" };
 /**
- * The identity of a member: the log index of the entry that admitted it. Unique for the life of a
- * cluster and never reused, so a wiped node that comes back can never act as its former self. Ids
- * stay below 2^48: on the wire, the 16 bits above are the Raft group.
+ * The identity of a member: the log index of the entry that admitted it. It's never reused, so a
+ * wiped node that rejoins can't act as the member that it was before. IDs stay below 2^48, because
+ * the upper 16 bits hold the Raft group on the wire.
  */
 export type NodeId = number & { readonly __brand: "NodeId" };
 /**
- * The Raft group of every member. A later release may run several groups in one process; this one
- * rejects what belongs to another (docs/adr/0006-formats.md).
+ * The Raft group of every member. A later release may run several groups in one process. This
+ * release rejects data of any other group (docs/adr/0006-formats.md).
  */
 export const RAFT_GROUP = 0;
-/** 32 lower-case hexadecimal digits, drawn once at bootstrap. */
+/** A cluster's ID: 32 lower-case hexadecimal digits, picked at random at bootstrap. */
 export type ClusterId = string & { readonly __brand: "ClusterId" };
 /**
- * 32 lower-case hexadecimal digits that a node picks at random while it is blank. A member is
- * admitted under one incarnation, so a node that lost its data can't return as its former self.
+ * An ID of 32 lower-case hexadecimal digits that a blank node picks at random. A member is admitted
+ * under one incarnation, so a node that lost its data can't rejoin as the same member.
  */
 export type Incarnation = string & { readonly __brand: "Incarnation" };
 
@@ -68,7 +74,7 @@ export interface Entry {
   readonly index: LogIndex;
   readonly term: Term;
   readonly type: EntryType;
-  /** Encoded once by the proposer; the same bytes serve log, wire and apply. Never mutated. */
+  /** The payload, encoded once and shared by the log, the network and apply. Never mutate it. */
   readonly data: Uint8Array;
 }
 
@@ -86,7 +92,7 @@ export interface Member {
   /** Base URL of the HTTP listener, for example `http://127.0.0.1:5001`. */
   readonly clientAddress: string;
   readonly role: MemberRole;
-  /** A learner that an administrator demoted: it stays one until it is promoted by hand. */
+  /** Set on a learner that an administrator demoted. It isn't promoted automatically. */
   readonly demoted?: true;
 }
 
@@ -95,13 +101,13 @@ export interface Configuration {
   readonly members: readonly Member[];
 }
 
-/** What must be durable before a vote or an acknowledgement leaves (Figure 2, persistent state). */
+/** The state that must be durable before a vote or an acknowledgement is sent (Figure 2). */
 export interface HardState {
   readonly currentTerm: Term;
   readonly votedFor: NodeId | null;
 }
 
-/** Where a snapshot ends, and who was a member there, learners included. */
+/** A snapshot's last entry, and the members at that index, including learners. */
 export interface SnapshotMetadata {
   readonly index: LogIndex;
   readonly term: Term;
@@ -112,11 +118,11 @@ export interface SnapshotMetadata {
 
 export type Role = "leader" | "follower" | "candidate" | "learner";
 
-/** One server added, promoted, demoted or removed at a time (thesis §4.1). */
+/** A membership change. It affects one server at a time (thesis §4.1). */
 export type MembershipChange =
   | {
       readonly type: "addLearner";
-      /** As reported by the blank node that is to be admitted. */
+      /** The incarnation that the joining blank node reported. */
       readonly incarnation: Incarnation;
       readonly name: string;
       readonly peerAddress: string;
@@ -132,11 +138,6 @@ export type MembershipChange =
       readonly clientAddress: string;
     };
 
-/**
- * The data types of Raft: terms, indexes, entries and configurations. The names are those of Figure
- * 2 of the Raft paper (Ongaro and Ousterhout, 2014) and of Ongaro's thesis. Only this file and
- * decoders may cast to a branded type.
- */
 export function indexAfter(index: LogIndex): LogIndex {
   return toLogIndex(index + 1);
 }

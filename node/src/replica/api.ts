@@ -49,13 +49,13 @@ export type ReplicaErrorCode =
   | "NEWER_VERSION"
   /** Not every member supports the command yet; nothing was proposed. */
   | "UPGRADE_PENDING"
-  /** This node can't be used yet. */
+  /** This node is still starting, and can't serve requests yet. */
   | "STARTING"
   /** This node has no identity yet. */
   | "NOT_BOOTSTRAPPED"
-  /** Bootstrap or join on a node that already has an identity. */
+  /** A bootstrap or join was requested on a node that already has an identity. */
   | "ALREADY_BOOTSTRAPPED"
-  /** The join request admits another node, or an earlier incarnation of this one. */
+  /** The join request is for another node, or for an earlier incarnation of this node. */
   | "STALE_ADMISSION"
   /** A shard that the request needs has no leader or can't be reached; nothing was proposed. */
   | "SHARD_UNAVAILABLE"
@@ -75,9 +75,9 @@ export type LateOutcome = Promise<CommandResult | null>;
 export class ReplicaError extends Error {
   override readonly name = "ReplicaError";
   readonly code: ReplicaErrorCode;
-  /** CHANGE_REJECTED: the core's reason. */
+  /** The Raft core's reason for a CHANGE_REJECTED error. */
   readonly reason: RejectionReason | null;
-  /** OUTCOME_UNKNOWN: set if the outcome may still become known. */
+  /** The eventual outcome of an OUTCOME_UNKNOWN error, if it may still become known. */
   late: LateOutcome | null = null;
   constructor(code: ReplicaErrorCode, detail: string, reason: RejectionReason | null = null) {
     super(detail);
@@ -93,12 +93,12 @@ export function unknownOutcome(detail: string, late: LateOutcome | null): Replic
   return error;
 }
 
-/** The late outcome of any error; null if it has none. */
+/** Returns the promise of an error's eventual outcome, or null if the error has none. */
 export function lateOutcomeOf(error: unknown): LateOutcome | null {
   return error instanceof ReplicaError ? error.late : null;
 }
 
-/** Numbers of lease changes that this node has applied, and of renewals it served as leader. */
+/** How many lease changes of each type this node has applied, and how many renewals it served. */
 export type LeaseCounts = Readonly<Record<LeaseChange["type"] | "renewed", number>>;
 
 /** Counters (since the process started) and gauges, for metrics. */
@@ -114,22 +114,22 @@ export interface ReplicaCounters {
   readonly snapshotsSent: number;
   readonly snapshotsFailed: number;
   readonly snapshotsInstalled: number;
-  /** Corruption checks in which hashes differed and none was proven right. */
+  /** Number of corruption checks in which hashes differed and none was proven right. */
   readonly hashChecksUndecided: number;
   readonly leases: LeaseCounts;
 }
 
-/** An encryption key, and who needs it. */
+/** An encryption key, and the members that still need it. */
 export interface KeyNeed {
   readonly id: string;
-  /** Names of the members that may need it, and of those that haven't announced anything. */
+  /** Names of the members that may need the key, or that haven't announced their keys. */
   readonly neededBy: readonly string[];
 }
 
-/** A value that blocks a key rotation. */
+/** A value that can't be decrypted, and so blocks a key rotation. */
 export interface UnreadableValue {
   readonly key: Uint8Array;
-  /** Why it can't be decrypted. */
+  /** Why the value can't be decrypted. */
   readonly reason: string;
 }
 
@@ -138,22 +138,22 @@ export interface ReplicaStatus {
   readonly raft: RaftStatus;
   readonly state: StateSummary;
   readonly counters: ReplicaCounters;
-  /** Serves linearizable reads: knows a leader, is a voter or caught-up learner, not corrupt. */
+  /** True for a voter or caught-up learner that knows a leader and isn't corrupt. */
   readonly ready: boolean;
-  /** Why it isn't ready; empty if it is. */
+  /** Why the replica isn't ready. Empty if it's ready. */
   readonly notReadyReason: string;
   /**
-   * The state may be older than one that this node served before it restarted: the state isn't
-   * synced, and the log doesn't say which of its entries were applied.
+   * Whether the state may be older than what this node served before it restarted. The state isn't
+   * synced to disk, and the log doesn't record which entries were applied.
    */
   readonly isRecovering: boolean;
-  /** A corruption check found that its state differs from the majority's. */
+  /** Whether a corruption check found that this node's state differs from the majority's. */
   readonly corrupt: boolean;
-  /** A committed configuration no longer has this node. */
+  /** Whether a committed configuration has removed this node. */
   readonly removed: boolean;
-  /** Changes of the cluster's settings that wait for members; known to the leader only. */
+  /** Changes to cluster settings that are waiting for members. Only the leader knows them. */
   readonly pendingChanges: readonly PendingChange[];
-  /** Who needs which encryption key; known to the leader only. */
+  /** Which members need each encryption key. Only the leader knows this. */
   readonly keyNeeds: readonly KeyNeed[];
   /** The value that blocks re-encryption; known to the leader only. */
   readonly unreadable: UnreadableValue | null;
@@ -196,8 +196,8 @@ export interface ReplicaService {
   /** Whether the applied state has an active import. Cheaper than `status`. */
   isImporting(): boolean;
   /**
-   * Reports that a request is still reading a revision. If that was compacted meanwhile, it stays
-   * in the `retained` window for another grace period, unless space is short.
+   * Reports that a request is still reading a revision. If the revision was compacted meanwhile, it
+   * stays in the `retained` window for another grace period, unless disk space is short.
    */
   touchHistory(revision: number): void;
   /**
@@ -217,12 +217,12 @@ export interface ReplicaService {
 
 /** The stage of a node's life. Only `serving` and `draining` nodes serve data. */
 export type NodePhase =
-  /** It has no identity, and waits for a bootstrap or a join. */
+  /** The node has no identity, and waits for a bootstrap or a join. */
   | "blank"
-  /** It's recovering its data, or waits for its encryption keys. */
+  /** The node is recovering its data, or waiting for its encryption keys. */
   | "starting"
   | "serving"
-  /** It still serves requests, but reports that it isn't ready. */
+  /** The node still serves requests, but reports that it isn't ready. */
   | "draining"
   | "removed"
   | "corrupt"
@@ -232,9 +232,9 @@ export type NodePhase =
 /** What a blank node needs to join the cluster that has added it as a learner. */
 export interface JoinRequest {
   readonly clusterId: ClusterId;
-  /** From the leader's response to `addLearner`. */
+  /** The new member's ID, from the leader's response to `addLearner`. */
   readonly nodeId: NodeId;
-  /** The cluster when it admitted this node, with the node itself and its incarnation. */
+  /** The cluster's members when it admitted this node, including the node and its incarnation. */
   readonly members: readonly Member[];
 }
 
@@ -247,27 +247,27 @@ export interface ClientIdentity {
   readonly subject: string;
 }
 
-/** This node, in any phase. */
+/** The interface to the local node, which works in every phase of the node's life. */
 export interface NodeService {
   readonly name: string;
   phase(): NodePhase;
-  /** null while the node is blank. */
+  /** Returns the node's identity, or null while the node is blank. */
   identity(): Identity | null;
-  /** Picked at random at each start of a blank node. A member keeps the one that was admitted. */
+  /** Returns the random ID that a blank node picks at each start, and keeps once it's admitted. */
   incarnation(): Incarnation;
   /**
-   * null while blank, starting or incompatible, and when the disk is damaged.
+   * Returns the replica, or null if the node is blank, starting, incompatible or damaged.
    * @param writer the client whose disk allowance the proposals count against; default: none
    */
   replica(writer?: ClientIdentity | null): ReplicaService | null;
-  /** Called with each revision that can be read from now on. */
+  /** Listeners that are called with each revision as it becomes readable. */
   readonly applied: AppliedListeners;
   /**
    * Why the node can't use its data: it's damaged or too new, or its encryption keys aren't
    * available yet. null when it can.
    */
   dataError(): string | null;
-  /** Why writes fail on this node although it serves. Empty if they don't. */
+  /** Returns the alarms that make writes fail on this node while it's serving. */
   alarms(): readonly Alarm[];
   /** Makes a one-member cluster of this blank node. @throws ReplicaError ALREADY_BOOTSTRAPPED */
   bootstrap(): Promise<Identity>;

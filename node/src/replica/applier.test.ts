@@ -29,7 +29,7 @@ function createApplier() {
   return { storage, applier, asked, applied, complete };
 }
 
-test("only what is new is asked for, a bounded number of times at once", () => {
+test("the applier requests only new indexes, and limits the requests in flight", () => {
   const { applier, asked, complete } = createApplier();
   for (const index of [10, 11, 11, 12, 13, 14, 15, 16]) applier.request(at(index));
   assert.deepEqual(asked, [11, 12, 13, 14]);
@@ -37,7 +37,7 @@ test("only what is new is asked for, a bounded number of times at once", () => {
   assert.deepEqual(asked, [11, 12, 13, 14, 16]);
 });
 
-test("the stats follow the completed applies", () => {
+test("the applier's stats reflect the completed applies", () => {
   const { applier, applied, complete } = createApplier();
   applier.request(at(12));
   assert.equal(applier.summary.appliedIndex, 10);
@@ -47,7 +47,7 @@ test("the stats follow the completed applies", () => {
   assert.deepEqual(applied, [12]);
 });
 
-test("after a snapshot the applies go on behind it", () => {
+test("after a snapshot, the applier continues from the snapshot's index", () => {
   const { applier, asked } = createApplier();
   applier.restart(summaryAt(50));
   applier.request(at(40));
@@ -55,7 +55,7 @@ test("after a snapshot the applies go on behind it", () => {
   assert.deepEqual(asked, [51]);
 });
 
-test("nothing is asked for while the storage switches to a snapshot, which may fail", () => {
+test("the applier requests nothing during a snapshot install, even one that fails", () => {
   const { storage, applier, asked, complete } = createApplier();
   for (const index of [11, 12, 13, 14, 15]) applier.request(at(index));
   storage.isSwitching = true;

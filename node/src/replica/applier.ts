@@ -1,6 +1,6 @@
 /**
- * Keeps the state machine going behind the commit index. Requests go to storage at once, a
- * bounded number at a time; storage merges those that wait into one batch.
+ * Applies committed entries to the state machine. It sends apply requests to the storage at once,
+ * up to a limit in flight, and the storage merges waiting requests into one batch.
  */
 import type { LogIndex } from "../raft/index.ts";
 import type { Applied, StateSummary, Storage } from "./ports.ts";
@@ -11,8 +11,8 @@ const APPLIES_IN_FLIGHT_MAX = 4;
 export interface ApplierPorts {
   readonly storage: Pick<Storage, "apply">;
   /**
-   * True while storage switches to a snapshot: a response would speak of the new state before
-   * readers have it. `resume` must follow.
+   * Reports whether storage is switching to a snapshot. An apply would then report the new state
+   * before readers can see it. The caller must call `resume` afterwards.
    */
   paused(): boolean;
   applied(applied: Applied): void;
@@ -50,14 +50,14 @@ export class Applier {
     this.#ports.storage.apply(this.#requested, (applied) => this.#completed(applied));
   }
 
-  /** The state was replaced by a snapshot. */
+  /** Continues from a snapshot that has replaced the state. */
   restart(summary: StateSummary): void {
     this.#summary = summary;
     if (summary.appliedIndex > this.#requested) this.#requested = summary.appliedIndex;
     if (summary.appliedIndex > this.#wanted) this.#wanted = summary.appliedIndex;
   }
 
-  /** Storage has switched to a snapshot, or stays with its state. */
+  /** Resumes applying entries after a snapshot install has succeeded or failed. */
   resume(): void {
     this.request(this.#wanted);
   }

@@ -56,7 +56,7 @@ export class Inbox {
     return this.#dropped;
   }
 
-  /** Takes a peer's message. False: full, dropped. */
+  /** Queues a peer's message. Returns false if the inbox is full and the message was dropped. */
   offer(message: Message): boolean {
     const bytes = messageBytes(message);
     const full =
@@ -76,12 +76,12 @@ export class Inbox {
     this.#inputs.push(input);
   }
 
-  /** Like `push`, but ahead of all queued inputs. */
+  /** Queues an input that must not be dropped, ahead of all other queued inputs. */
   pushFirst(input: Input): void {
     this.#inputs.unshift(input);
   }
 
-  /** Everything that waits, in order of arrival. */
+  /** Removes and returns all queued inputs, in order of arrival. */
   drain(): readonly Input[] {
     const inputs = this.#inputs;
     this.#inputs = [];
@@ -99,13 +99,13 @@ export interface CoreLoopSetup {
 }
 
 export interface CoreLoopHooks {
-  /** True while no step may be taken. */
+  /** Reports whether the loop must not step the Raft core right now. */
   paused(): boolean;
-  /** The last chance to add inputs before a step. */
+  /** Called just before each step of the Raft core, so that more inputs can be added. */
   beforeStep(): void;
-  /** Entries up to here may be applied; storage has been asked to append them. */
+  /** Called when entries up to `index` are committed and passed to storage, so can be applied. */
   committed(index: LogIndex): void;
-  /** After writes and messages of a step are on their way. */
+  /** Called after a step has started its writes and sent its messages. */
   afterStep(effects: Effects, before: RaftStatus): void;
 }
 
@@ -130,7 +130,7 @@ export class CoreLoop {
     });
   }
 
-  /** The core as of its last step. */
+  /** The Raft core's status as of its last step. */
   get status(): RaftStatus {
     return this.#status;
   }
@@ -144,7 +144,7 @@ export class CoreLoop {
     return this.#stopped;
   }
 
-  /** A write is not durable yet; when it is, a step follows. */
+  /** Whether a log write is in flight. Its completion triggers another step. */
   get isWriting(): boolean {
     return this.#writer.isBusy;
   }
@@ -154,21 +154,21 @@ export class CoreLoop {
     return this.#writer.oldestAgeMs();
   }
 
-  /** Whether the log holds an entry with this index and term; null when it is compacted away. */
+  /** Reports whether the log has an entry with this index and term. Null if it's compacted. */
   holds(index: LogIndex, term: Term): boolean | null {
     const held = this.#setup.raft.term(index);
     return held === null ? null : held === term;
   }
 
-  /** Takes an input that must not be lost. */
+  /** Queues an input for the Raft core that must not be dropped. */
   input(input: Input): void {
     this.#inbox.push(input);
     this.schedule();
   }
 
   /**
-   * As `input`, before all that waits. For an installed snapshot: storage's log is reset already,
-   * so no message may be stepped over the old one.
+   * Queues an input ahead of all others. After a snapshot install, storage has already reset its
+   * log, so the core must learn of that before it handles any message.
    */
   inputFirst(input: Input): void {
     this.#inbox.pushFirst(input);
@@ -207,7 +207,7 @@ export class CoreLoop {
     this.#status = this.#setup.raft.status();
     const { write, commitIndex } = effects;
     const isOfThisWrite = write?.entries[0] !== undefined && write.entries[0].index <= commitIndex;
-    // A client waits for the apply, and each write to a socket takes as long as waking storage.
+    // Start applying before sending: a client waits for the apply, and socket writes take time.
     if (!isOfThisWrite) this.#hooks.committed(commitIndex);
     for (const message of effects.messages) this.#send(message);
     this.#writer.submit(write, effects.messagesAfterWrite);

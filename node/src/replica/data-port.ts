@@ -30,7 +30,7 @@ import type {
 
 /** Allows a read to use the replica's state without asking the leader (etcd's "serializable"). */
 export interface StaleLimit {
-  /** Maximum age of that state in ms. null: any age. */
+  /** Maximum age of the state that a stale read may see, in ms. Null allows any age. */
   readonly maxAgeMs: number | null;
 }
 
@@ -38,7 +38,7 @@ export interface StaleLimit {
 export interface Consistency {
   /** The revision to read at. null: the latest. */
   readonly revision: number | null;
-  /** null: the read is linearizable. */
+  /** The limit for a stale read, or null for a linearizable read. */
   readonly stale: StaleLimit | null;
   /**
    * For a read of one key: its revision must also be current for the directory of that name, which
@@ -55,7 +55,7 @@ export type StateAge = number | "unknown";
 
 /** The current record of one key. */
 export interface CurrentRecord {
-  /** undefined: the key doesn't exist. */
+  /** The key's record, or undefined if the key doesn't exist. */
   readonly record: KvRecord | undefined;
   /** The store's revision at the time of the read, or a lower bound for it. */
   readonly revision: number;
@@ -63,7 +63,7 @@ export interface CurrentRecord {
 
 /** The current records of several keys. */
 export interface CurrentRecords {
-  /** In the order of the keys; undefined where a key doesn't exist. */
+  /** The records in the order of the requested keys, with undefined for a missing key. */
   readonly records: readonly (KvRecord | undefined)[];
   /** The store's revision at the time of the read, or a lower bound for it. */
   readonly revision: number;
@@ -123,7 +123,7 @@ export interface ReplicaPort {
   get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord>;
 
   /**
-   * Reads the current records of the first of `keys`: at least one, and at most 4 MiB of values.
+   * Reads the current records of a prefix of `keys`: at least one, and at most 4 MiB of values.
    * Call it again for the remaining keys.
    */
   getMany(keys: readonly Uint8Array[]): Promise<CurrentRecords>;

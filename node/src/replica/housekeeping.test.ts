@@ -98,7 +98,7 @@ test("the log is trimmed on every node, one trim at a time", () => {
   assert.deepEqual(world.trims, [30, 30]);
 });
 
-test("a leader checks each checkpoint once, one check at a time", async () => {
+test("a leader runs one corruption check per checkpoint, one at a time", async () => {
   const { world, housekeeping } = createBench();
   world.state = checkpointAt(64);
   housekeeping.tick();
@@ -117,7 +117,7 @@ test("a leader checks each checkpoint once, one check at a time", async () => {
   assert.equal(housekeeping.failures, 1);
 });
 
-test("a leader compacts the history that is not kept", () => {
+test("a leader compacts the history beyond the number of revisions to keep", () => {
   const { world, housekeeping } = createBench();
   world.nowMs = 100;
   world.state = { ...summaryAt(3), revision: 5 as never };
@@ -128,7 +128,7 @@ test("a leader compacts the history that is not kept", () => {
   assert.deepEqual(world.proposed, [{ type: "compact", revision: 3 }]);
 });
 
-test("a leader compacts a history with too many bytes, whatever number is kept", async () => {
+test("a leader compacts a history that has too many bytes, even within the revisions to keep", async () => {
   const { world, housekeeping } = createBench();
   world.state = { ...summaryAt(4), revision: 4 as never };
   world.excess = { logIndex: 0, catchUpIndex: 0, historyRevision: 3, removedRevision: 0 };
@@ -146,7 +146,7 @@ test("a leader compacts a history with too many bytes, whatever number is kept",
   assert.equal(world.proposed.length, 1, "the storage has yet to report its new size");
 });
 
-test("a leader with a stalled disk hands over; a follower does nothing", () => {
+test("a leader with a stalled disk transfers its leadership, but a follower does nothing", () => {
   const { world, housekeeping } = createBench();
   world.nowMs = 50;
   world.oldestWriteMs = 49;

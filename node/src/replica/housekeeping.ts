@@ -1,6 +1,6 @@
 /**
- * What a node does on its own at each tick: trims the log, has the leader check the replicas for
- * corruption and compact the history, and takes leadership away from a disk that stalls.
+ * A node's periodic background work. At each tick it trims the log. The leader also checks the
+ * replicas for corruption, compacts the history, and transfers leadership if its disk stalls.
  */
 import { type Command, revisionStride, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Term } from "../raft/index.ts";
@@ -26,7 +26,7 @@ export interface HousekeepingLimits extends TrimLimits {
 
 export interface HousekeepingPorts extends HashCheckPorts {
   readonly storage: Pick<Storage, "compactLog" | "excess" | "hashAt" | "retainHistory" | "stats">;
-  /** False while the disk is almost full. */
+  /** Reports whether the disk has space. It's false while the disk is almost full. */
   hasSpace(): boolean;
   state(): StateSummary;
   /** Age of the oldest write that is not durable yet, ms. */
@@ -39,7 +39,7 @@ export interface HousekeepingPorts extends HashCheckPorts {
   handOver(): Promise<unknown>;
 }
 
-/** Large values can fill a disk within a minute. */
+/** How often the history's size is checked. Large values can fill a disk within a minute. */
 const HISTORY_SIZE_CHECK_MS = 1000;
 
 /** A task that starts at most every `intervalMs` (0: never) and never overlaps itself. */
@@ -87,7 +87,7 @@ export class Housekeeping {
   #trimming = false;
   /** Storage keeps the history from this revision on. null before the first tick. */
   #retainedRevision: number | null = null;
-  /** A compaction in its grace period. */
+  /** A compaction whose history is still kept, until its grace period ends. */
   #compaction: { readonly revision: number; readonly seenMs: number; dueMs: number } | null = null;
 
   constructor(limits: HousekeepingLimits, ports: HousekeepingPorts) {
@@ -113,7 +113,7 @@ export class Housekeeping {
     return chores.reduce((sum, { failures }) => sum + failures, 0);
   }
 
-  /** A follower has installed a snapshot and needs the log after it. */
+  /** Records that a follower has installed a snapshot, and needs the log after it. */
   snapshotDelivered(to: NodeId): void {
     this.#catchingUp.begin(to, this.#ports.monotonicMs());
   }
@@ -127,7 +127,7 @@ export class Housekeeping {
     if (this.#hashCheckChore.isDue(nowMs)) this.#checkHash(nowMs);
     if (this.#historyCheck.isDue(nowMs)) this.#compactHistory(nowMs);
     if (this.#historySizeCheck.isDue(nowMs)) this.#shrinkHistory(nowMs);
-    if (this.#handOver.isDue(nowMs)) this.#leaveStalledDisk(nowMs);
+    if (this.#handOver.isDue(nowMs)) this.#transferIfDiskStalls(nowMs);
   }
 
   #trim(): void {
@@ -197,7 +197,7 @@ export class Housekeeping {
     this.#historyCheck.begin(nowMs, this.#ports.propose(command));
   }
 
-  /** Compacts earlier than by the number of revisions when the history has too many bytes. */
+  /** Compacts the history when it has too many bytes, even if it has few enough revisions. */
   #shrinkHistory(nowMs: number): void {
     const { historyRevision } = this.#ports.storage.excess();
     if (historyRevision <= this.#ports.state().compactRevision) return;
@@ -205,8 +205,8 @@ export class Housekeeping {
     this.#historySizeCheck.begin(nowMs, this.#ports.propose(command));
   }
 
-  /** A leader that cannot write delays the whole cluster; another voter may have a better disk. */
-  #leaveStalledDisk(nowMs: number): void {
+  /** Transfers leadership if the disk stalls, since a leader that can't write delays everyone. */
+  #transferIfDiskStalls(nowMs: number): void {
     if (this.#ports.oldestWriteMs() < this.#limits.diskStallMs) return;
     this.#handOver.begin(nowMs, this.#ports.handOver());
   }

@@ -17,7 +17,7 @@ function append(bytes: number): Message {
   };
 }
 
-test("messages above the count are dropped and counted", () => {
+test("the inbox drops and counts messages above its count limit", () => {
   const inbox = new Inbox({ itemsMax: 2, bytesMax: 1000 });
   assert.deepEqual(
     [1, 2, 3].map((bytes) => inbox.offer(append(bytes))),
@@ -27,7 +27,7 @@ test("messages above the count are dropped and counted", () => {
   assert.equal(inbox.dropped, 1);
 });
 
-test("messages above the bytes are dropped, but one of any size gets through", () => {
+test("the inbox drops messages above its byte limit, but accepts a single one of any size", () => {
   const inbox = new Inbox({ itemsMax: 10, bytesMax: 100 });
   assert.ok(inbox.offer(append(500)));
   assert.ok(!inbox.offer(append(1)));
@@ -38,7 +38,7 @@ test("messages above the bytes are dropped, but one of any size gets through", (
   assert.ok(!inbox.offer(append(60)));
 });
 
-test("what must not be lost is taken by a full inbox, and the first of all comes first", () => {
+test("a full inbox still accepts inputs that must not be dropped, and pushFirst jumps the queue", () => {
   const inbox = new Inbox({ itemsMax: 1, bytesMax: 100 });
   inbox.offer(append(1));
   inbox.push({ type: "tick" });

@@ -35,7 +35,7 @@ function createWriter() {
   return { writer, events, clock, complete: () => pending.shift()?.() };
 }
 
-test("messages wait for their write and leave before it is reported", () => {
+test("messages are sent once their write is durable, and before the core is notified", () => {
   const { writer, events, complete } = createWriter();
   writer.submit(write(1), [vote(2)]);
   assert.deepEqual(events, []);

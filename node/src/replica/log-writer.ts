@@ -1,7 +1,7 @@
 /**
- * Hands the core's writes to storage, in order and without waiting, and holds back the messages
- * that promise durability until it is there. It must never let an acknowledgement or a vote leave
- * before the write it speaks of (Figure 2; thesis §10.2.1).
+ * Passes the Raft core's writes to storage, in order and without waiting. It holds back each
+ * acknowledgement and vote until the write that it depends on is durable (Figure 2; thesis
+ * §10.2.1).
  */
 import type { LogWrite, Message } from "../raft/index.ts";
 import type { Storage } from "./ports.ts";
@@ -14,7 +14,7 @@ interface WriteInFlight {
 
 export interface LogWriterHandlers {
   send(message: Message): void;
-  /** The write is durable. */
+  /** Called when a log write has become durable. */
   persisted(write: LogWrite): void;
   monotonicMs(): number;
 }
@@ -22,7 +22,7 @@ export interface LogWriterHandlers {
 export class LogWriter {
   readonly #storage: Storage;
   readonly #handlers: LogWriterHandlers;
-  /** In order; storage completes them in order. */
+  /** The log writes in flight, oldest first. Storage completes them in this order. */
   readonly #inFlight: WriteInFlight[] = [];
 
   constructor(storage: Storage, handlers: LogWriterHandlers) {
@@ -30,18 +30,18 @@ export class LogWriter {
     this.#handlers = handlers;
   }
 
-  /** A write is under way. */
+  /** Whether a log write is in flight. */
   get isBusy(): boolean {
     return this.#inFlight.length > 0;
   }
 
-  /** Milliseconds that the oldest write has been under way; 0 when none is. */
+  /** Returns how long the oldest log write has been in flight, in ms, or 0 if there's none. */
   oldestAgeMs(): number {
     const oldest = this.#inFlight[0];
     return oldest === undefined ? 0 : this.#handlers.monotonicMs() - oldest.startedAtMs;
   }
 
-  /** Writes, and sends `messages` once it and every earlier write is durable. */
+  /** Starts a log write, and sends `messages` once that and every earlier write are durable. */
   submit(write: LogWrite | null, messages: readonly Message[]): void {
     if (write !== null) this.#begin(write, messages);
     else if (messages.length > 0) this.#afterEarlierWrites(messages);

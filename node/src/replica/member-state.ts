@@ -34,22 +34,21 @@ export class MemberState {
     return this.#divergence !== null;
   }
 
-  /** Fails readiness until then; a shorter drain never ends a longer one. */
+  /** Fails readiness until `untilMs`. A shorter drain never cuts a longer one short. */
   drain(untilMs: number): void {
     this.#drainsUntilMs = Math.max(this.#drainsUntilMs, untilMs);
   }
   stop(): void {
     this.#stopped = true;
   }
-  /** A check in the log found that this replica has diverged: it never serves again. */
+  /** Records that a corruption check found this replica diverged. It never serves again. */
   diverge(divergence: Divergence): void {
     this.#divergence ??= divergence;
   }
 
   /**
-   * Checks the committed configuration for this node. Returns true if it has just been removed. A
-   * node id is the index of the entry that admitted it, so any configuration from there on knows
-   * it.
+   * Returns true if the committed configuration has just removed this node. A node ID is the index
+   * of the entry that admitted it, so older configurations are ignored.
    */
   noteConfiguration({ configuration, configurationIndex, commitIndex }: RaftStatus): boolean {
     if (this.#removed || configurationIndex < this.#self || commitIndex < configurationIndex) {
@@ -59,7 +58,7 @@ export class MemberState {
     return this.#removed;
   }
 
-  /** Why a request is rejected before it is looked at; null when it is not. */
+  /** Returns the error with which this member rejects all requests, or null if it serves them. */
   rejection(): ReplicaError | null {
     if (this.#stopped) return new ReplicaError("SHUTTING_DOWN", "the node is shutting down");
     if (this.#divergence !== null) {
@@ -73,7 +72,7 @@ export class MemberState {
     return null;
   }
 
-  /** Empty when the node is ready. */
+  /** Returns why the node isn't ready, or an empty string if it's ready. */
   notReadyReason(facts: ReadinessFacts): string {
     if (facts.nowMs < this.#drainsUntilMs) return "this node is draining";
     return this.rejection()?.message ?? this.#health.notReadyReason(facts);

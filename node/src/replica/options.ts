@@ -5,42 +5,42 @@ export interface ReplicaOptions {
   readonly raft: RaftOptions;
   /** Length of one tick of the core, ms. */
   readonly tickMs: number;
-  /** Random 48-bit number of this life of the node; the origin of its commands. */
+  /** A random 48-bit ID of this process, which marks the commands that it proposes. */
   readonly origin: number;
-  /** Messages from peers that wait for the loop; above it they are dropped (Raft repeats them). */
+  /** Maximum number of queued messages from peers. More are dropped, and Raft resends them. */
   readonly inboxItemsMax: number;
   readonly inboxBytesMax: number;
-  /** Proposals taken here and not yet settled; above it `OVERLOADED`. */
+  /** Maximum number of pending proposals on this node. More are rejected as `OVERLOADED`. */
   readonly proposalsMax: number;
   readonly proposalBytesMax: number;
-  /** Reads that wait for a barrier; above it `OVERLOADED`. */
+  /** Maximum number of reads that wait for a barrier. More are rejected as `OVERLOADED`. */
   readonly readsMax: number;
-  /** Membership changes and transfers under way; above it `OVERLOADED`. */
+  /** Maximum number of pending membership changes and transfers. More get `OVERLOADED`. */
   readonly adminRequestsMax: number;
-  /** Applied entries kept in the log for followers that lag. */
+  /** Number of applied entries that are kept in the log for lagging followers. */
   readonly logEntriesKept: number;
-  /** Entries kept at most for a slow follower; beyond it, a snapshot is sent. */
+  /** Maximum number of entries kept for a slow follower. If it lags more, it gets a snapshot. */
   readonly logEntriesKeptMax: number;
-  /** The log is trimmed when at least so many entries can go. */
+  /** The log is trimmed only when at least this many entries can be removed. */
   readonly logTrimEntries: number;
-  /** Snapshots streamed at the same time. */
+  /** Maximum number of snapshots that are streamed at the same time. */
   readonly snapshotsSentMax: number;
-  /** The node proves that it serves linearizable reads so often, ms. */
+  /** How often the node checks that it can serve linearizable reads, in ms. */
   readonly healthCheckMs: number;
-  /** … and is not ready when it could not for so long, ms. */
+  /** The node isn't ready if no linearizable read check has succeeded for this long, in ms. */
   readonly healthTimeoutMs: number;
-  /** A leader proposes a corruption check so often, ms; 0 switches it off. */
+  /** How often the leader starts a corruption check, in ms. 0 disables the check. */
   readonly hashCheckMs: number;
-  /** A leader whose oldest log write is not durable after so long hands leadership over, ms. */
+  /** The leader transfers leadership if a log write takes longer than this, in ms. */
   readonly diskStallMs: number;
-  /** Revisions of history kept; older ones are compacted by the leader. 0: never by itself. */
+  /** Number of revisions to keep. The leader compacts older ones; 0 disables that. */
   readonly historyKeptRevisions: number;
-  /** The leader compacts the history at most so often, ms. */
+  /** Minimum interval between the leader's history compactions, in ms. */
   readonly historyCheckMs: number;
   /** Compacted history stays this long for open watches and committed transactions, ms. */
   readonly historyGraceMs: number;
-  /** A request takes no longer than this, ms. */
+  /** Maximum duration of a request, in ms. */
   readonly requestMaxMs: number;
-  /** After all values have a new encryption key, the older ones are needed for so long, ms. */
+  /** How long older encryption keys are kept after all values are re-encrypted, in ms. */
   readonly oldKeyRetentionMs: number;
 }

@@ -26,16 +26,16 @@ export interface PeerIntakePorts {
   readonly agreement: SettingsAgreement;
   appliedIndex(): LogIndex;
   status(): RaftStatus;
-  /** A message of the core; may be dropped when the inbox is full. */
+  /** Queues a message for the Raft core. It's dropped if the inbox is full. */
   offer(message: Message): void;
   input(input: Input): void;
-  /** Something may be routed now that could not be before. */
+  /** Schedules a step of the loop, because waiting requests may have become routable. */
   schedule(): void;
 }
 
 /**
- * Whether it may do more than send messages of Raft, which has a rule of its own. A node that joins
- * knows no members yet, and one that lags may not know that its leader is one.
+ * Reports whether a peer may send messages other than Raft's, which the core checks itself. A
+ * joining node knows no members yet, and a lagging one may not know that its leader is one.
  */
 function isMember({ configuration: { members }, leader }: RaftStatus, nodeId: NodeId): boolean {
   return members.length === 0 || leader === nodeId || members.some(({ id }) => id === nodeId);
@@ -48,13 +48,13 @@ export class PeerIntake {
     this.#ports = ports;
   }
 
-  /** The connection to a peer broke. */
+  /** Handles a broken connection to a peer. */
   unreachable(nodeId: NodeId): void {
     this.#ports.agreement.forget(nodeId);
     this.#ports.input({ type: "unreachable", nodeId });
   }
 
-  /** @throws DecodeError for what no member sends: the connection closes, and the log says why */
+  /** @throws DecodeError for a message that no correct member sends, which closes the connection */
   receive(from: NodeId, message: PeerMessage): void {
     const { forwarding, admin, agreement } = this.#ports;
     const status = this.#ports.status();
@@ -65,7 +65,7 @@ export class PeerIntake {
       return;
     }
     if (!isMember(status, from)) {
-      // The clients of a node that was just removed learn that nothing happened.
+      // Reject a removed node's forwarded writes, so its clients learn that nothing was written.
       if (message.type === "forward") forwarding.reject(from, message, "notLeader");
       return;
     }

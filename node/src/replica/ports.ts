@@ -70,7 +70,7 @@ export interface ProposalResult {
   readonly result: CommandResult;
 }
 
-/** The hashes that a `verifyHash` entry compared. */
+/** The expected and the actual state hash that a `verifyHash` entry compared. */
 export interface ComparedHashes {
   readonly index: LogIndex;
   /** The majority's hash after the entry at `index`. */
@@ -78,13 +78,13 @@ export interface ComparedHashes {
   readonly actual: number;
 }
 
-/** The hashes differ, so this replica must neither serve nor lead. */
+/** A mismatch with the majority's state hash. The replica must then neither serve nor lead. */
 export type Divergence = ComparedHashes;
 
 /** A replica's hash at a checkpoint. */
 export interface HashReport {
   readonly hash: number;
-  /** The state came from a snapshot that no check has confirmed, so it may be a corrupt copy. */
+  /** Whether the state came from a snapshot that no check has confirmed, so it may be corrupt. */
   readonly isCopy: boolean;
 }
 
@@ -92,7 +92,7 @@ export interface HashReport {
 export interface MemberHash {
   readonly nodeId: NodeId;
   readonly name: string;
-  /** After the entry that is compared; null: not reported. */
+  /** The member's hash at the checkpoint, or null if it hasn't reported one. */
   readonly report: HashReport | null;
 }
 
@@ -112,11 +112,11 @@ export type LeaseChange =
     >)
   | { readonly type: LeaseEnd; readonly lease: bigint };
 
-/** An expiry that has deleted keys. */
+/** A lease expiry that has deleted keys. */
 export interface ExpiredLease {
   readonly lease: bigint;
   readonly revision: Revision;
-  /** The number of keys. */
+  /** The number of keys that the expiry deleted. */
   readonly deleted: number;
 }
 
@@ -125,7 +125,7 @@ export interface Applied {
   readonly summary: StateSummary;
   /** Results of the commands that this process proposed, in log order. */
   readonly proposalResults: readonly ProposalResult[];
-  /** In log order. */
+  /** The lease grants, expiries and revocations in the batch, in log order. */
   readonly leases: readonly LeaseChange[];
   /** Set if a `verifyHash` entry found a different hash. That finding is already durable. */
   readonly divergence: Divergence | null;
@@ -149,7 +149,7 @@ export interface SnapshotSource {
 
 /** Receives a snapshot beside the live state; nothing changes before `install`. */
 export interface SnapshotSink {
-  /** Writes the next chunk. If `ok` is false, it's damaged or out of order: call `abort`. */
+  /** Writes the next chunk. If `ok` is false, it's damaged or out of order, so call `abort`. */
   write(chunk: Uint8Array, done: (ok: boolean) => void): void;
   /**
    * Verifies the snapshot, makes it durable and replaces the state with it. Drops the log up to the
@@ -157,7 +157,7 @@ export interface SnapshotSink {
    * 13). The outcome is null if the snapshot wasn't installed.
    */
   install(done: (outcome: { readonly summary: StateSummary } | null) => void): void;
-  /** Discards what was written. */
+  /** Discards the snapshot chunks that were received so far. */
   abort(): void;
 }
 
@@ -186,7 +186,7 @@ export interface Storage {
   append(write: LogWrite, done: () => void): void;
   /** Applies all entries up to `index`, which were appended before. */
   apply(index: LogIndex, done: (applied: Applied) => void): void;
-  /** Reads the entries in [from, to], up to `bytesMax` but at least one. None if compacted. */
+  /** Reads the entries in [from, to]: up to `bytesMax`, at least one, but none if compacted. */
   readEntries(
     from: LogIndex,
     to: LogIndex,
@@ -214,20 +214,20 @@ export interface Storage {
 
 /** How far the log and the history exceed their size limits. */
 export interface StorageExcess {
-  /** The log is too large as long as it has this entry. */
+  /** The log must be trimmed through this index to meet its size limit. */
   readonly logIndex: number;
-  /** The entries after this one are as large as what is kept for followers that may fall behind. */
+  /** The entries after this index fill the byte allowance that is kept for lagging followers. */
   readonly catchUpIndex: number;
-  /** The history is too large until it is compacted at this revision; 0: it isn't. */
+  /** The history must be compacted at this revision to meet its size limit. 0 if it fits. */
   readonly historyRevision: number;
   /** All compacted history before this revision has been deleted. */
   readonly removedRevision: number;
 }
 
-/** Sizes on disk. */
+/** The sizes of the log and the state on disk. */
 export interface StorageStats {
   readonly logBytes: number;
-  /** The part of the log's limit that is in use. Absent until storage has reported it. */
+  /** The fraction of the log's size limit in use. Absent until storage has reported it. */
   readonly logShare?: number;
   readonly stateBytes: number;
 }
@@ -246,7 +246,7 @@ export interface ForwardedProposal {
   /** The whole encoded command (kv/ codec), header included. */
   readonly data: Uint8Array;
   readonly sequence: number;
-  /** The leader must not append it after this time, on the leader's monotonic clock. */
+  /** The proposal's deadline, in the leader's monotonic clock. It isn't appended after that. */
   readonly expiresAtMs: number;
 }
 
@@ -257,18 +257,18 @@ export type ForwardRejection = RejectionReason | "expired";
 export interface Announcement {
   /** Highest feature version that the node's binary supports. */
   readonly featureVersion: number;
-  /** The key that the node's key ring names as active; null: it seals nothing. */
+  /** The active key in the node's key ring, or null if the node encrypts nothing. */
   readonly activeKey: SealingKey | null;
-  /** Ids of all keys that the node may need beside the active one. */
+  /** IDs of all encryption keys that the node may need besides the active one. */
   readonly olderKeys: readonly string[];
 }
 
-/** A change that some member wants and others can't follow yet. */
+/** A settings change that some member wants, but that other members don't support yet. */
 export interface PendingChange {
   readonly change: "featureVersion" | "sealingKey";
-  /** The feature version, or the id of the key. */
+  /** The change's target: a feature version, or the ID of an encryption key. */
   readonly to: string;
-  /** Names of the members that can't follow, or that haven't announced whether they can. */
+  /** Names of the members that don't support the change, or haven't announced their support. */
   readonly awaited: readonly string[];
 }
 
@@ -285,7 +285,7 @@ export type AdminOutcome =
 /** A request for the remaining time of a lease, which only the leader knows. */
 export interface LeaseQuery {
   readonly lease: bigint;
-  /** Also resets the lease to its full TTL. */
+  /** Whether the query also resets the lease to its full TTL. */
   readonly renews: boolean;
 }
 
@@ -299,11 +299,11 @@ export type PeerMessage =
   | {
       readonly type: "forward";
       readonly origin: number;
-      /** Term of the leader that it is for; one of another term rejects it. */
+      /** The term of the intended leader. A leader of another term rejects the message. */
       readonly term: Term;
       readonly proposals: readonly ForwardedProposal[];
     }
-  /** The leader did not append these; they have no effect and never will. */
+  /** The leader rejected these forwarded proposals. They'll never take effect. */
   | {
       readonly type: "forwardRejected";
       readonly origin: number;
@@ -314,7 +314,7 @@ export type PeerMessage =
       readonly sequences: readonly number[];
       readonly reason: ForwardRejection;
     }
-  /** The monotonic time of the leader of a term, in which deadlines of forwarded writes are set. */
+  /** The leader's monotonic time. Followers express deadlines of forwarded writes in this clock. */
   | { readonly type: "leaderClock"; readonly term: Term; readonly leaderMs: number }
   /** The leader asks for the hash of the state after the entry at a checkpoint. */
   | { readonly type: "hashRequest"; readonly index: LogIndex }
@@ -328,7 +328,7 @@ export type PeerMessage =
   | {
       readonly type: "leaseResponse";
       readonly requestId: number;
-      /** What each lease has left, 0: it doesn't exist. null: the node doesn't lead. */
+      /** Each lease's remaining ms (0 if it doesn't exist), or null if the node doesn't lead. */
       readonly remainingMs: readonly number[] | null;
     }
   | { readonly type: "adminRequest"; readonly requestId: number; readonly request: AdminRequest }
@@ -339,7 +339,7 @@ export interface IncomingSnapshot {
   readonly from: NodeId;
   readonly term: Term;
   readonly metadata: SnapshotMetadata;
-  /** Starts the flow of chunks, one at a time; null ends it. `failed`: the connection broke. */
+  /** Reads the snapshot chunk by chunk, ending with null. `onFailed` reports a lost connection. */
   read(onChunk: (chunk: Uint8Array | null, next: () => void) => void, onFailed: () => void): void;
   /** Declines or aborts the transfer, and notifies the sender. */
   reject(): void;
@@ -373,24 +373,24 @@ export interface Transport {
   ): void;
 }
 
-/** The encryption keys of this node, as far as the cluster has to agree on them. */
+/** This node's encryption keys, as needed to agree on the cluster's active key. */
 export interface SealingKeys {
-  /** The key that the key ring names as active; null: this node seals nothing. */
+  /** Returns the active key in the key ring, or null if this node encrypts nothing. */
   active(): SealingKey | null;
-  /** Every node seals new values with `key` from now on. */
+  /** Encrypts new values with `key` from now on, as every other node does. */
   use(key: SealingKey): void;
-  /** Why this node can't seal; empty when it can. */
+  /** Returns why this node can't encrypt values, or an empty string if it can. */
   problem(): string;
   /** Ids of all keys in the key ring. */
   readonly ids: readonly string[];
-  /** Ids of the keys that this node may need beside the active one and the one that seals. */
+  /** IDs of the keys that this node may need besides its own active key and the cluster's. */
   readonly olderKeys: readonly string[];
   /**
-   * The same value, encrypted with the key that seals; null when it already is.
+   * Re-encrypts a value with the cluster's current key. Returns null if it already uses that key.
    * @throws Error when it can't be decrypted
    */
   reseal(key: Uint8Array, sealed: Uint8Array): Uint8Array | null;
-  /** No value of this node needs one of `olderKeys` any more. */
+  /** Retires `olderKeys`, because no value on this node needs them any more. */
   retireOlderKeys(): void;
 }
 
@@ -402,31 +402,31 @@ export interface Runtime {
   every(ms: number, task: () => void): () => void;
   /** Calls `task` once after `ms` unless the returned function is called before. */
   after(ms: number, task: () => void): () => void;
-  /** Milliseconds of a clock that never goes back. */
+  /** Returns the time in ms of a clock that never goes backwards. */
   monotonicMs(): number;
-  /** Milliseconds since 1970. */
+  /** Returns the wall-clock time in milliseconds since 1970. */
   wallMs(): number;
-  /** A number in [0, 1). */
+  /** Returns a random number in [0, 1). */
   random(): number;
-  /** An impossible state: report and crash. Never returns. */
+  /** Reports an unrecoverable error and crashes the process. It never returns. */
   fatal(error: Error): never;
 }
 
 /** Receives the driver's events, for watches, the log and metrics. Calls are synchronous. */
 export interface ReplicaObserver {
-  /** A batch was applied, and the state can be read up to this revision. On the hot path. */
+  /** Called on the hot path after each applied batch, with the latest readable revision. */
   onApplied(revision: Revision): void;
   /** The membership has changed. The change may not be committed yet. */
   onConfiguration(configuration: Configuration): void;
-  /** A committed configuration no longer has this node. */
+  /** Called when a committed configuration has removed this node. */
   onRemoved(): void;
   /** This replica has diverged. Called at most once per process. */
   onDiverged(divergence: Divergence): void;
-  /** This node leads, and its members' hashes differ, or too few have reported one. */
+  /** Called on the leader if the members' state hashes differ, or too few have reported one. */
   onHashesDiffer(comparison: HashComparison): void;
-  /** On the leader: the members that block a change of settings have changed. Empty: none do. */
+  /** Called on the leader when the members that block a settings change have changed. */
   onPendingChanges(pending: readonly PendingChange[]): void;
-  /** An expiry that this node proposed as the leader was applied. */
+  /** Called when a lease expiry that this node proposed as the leader has been applied. */
   onLeaseExpired?(expired: ExpiredLease): void;
 }
 
@@ -443,13 +443,13 @@ export interface ReplicaSetup {
   readonly takesExpiry: () => boolean;
   /** False while the disk has no space for new values. */
   readonly takesValues: () => boolean;
-  /** Absent on a node without the setting `sharding.shard`. */
+  /** Access to the other shards. Absent on a node without the setting `sharding.shard`. */
   readonly otherShards?: OtherShards;
-  /** Keeps the entries that aren't archived yet, within the limit of the log. */
+  /** Whether the log keeps entries until they're archived, within its size limit. */
   readonly isArchived?: boolean;
 }
 
-/** What a member has announced. undefined: it can't be reached. */
+/** A member's announced capabilities, which are undefined if it can't be reached. */
 export interface MemberAnnouncement {
   readonly name: string;
   readonly announcement: Announcement | undefined;
@@ -457,9 +457,9 @@ export interface MemberAnnouncement {
 
 /** What a replica must know about the rest of a sharded store. */
 export interface OtherShards {
-  /** Their members. Any node decrypts any shard's values, so all must agree on the keys. */
+  /** Returns the other shards' members. All must agree on keys, as any node decrypts any value. */
   members(): readonly MemberAnnouncement[];
-  /** Whether they may have values that this node's older keys encrypt. */
+  /** Reports whether other shards may have values encrypted with this node's older keys. */
   needOlderKeys(): boolean;
   /** Asks shard 0 how long a lease has left, in ms. It's 0 only if the end is committed. */
   remainingMs(lease: bigint): Promise<number>;

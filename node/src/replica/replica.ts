@@ -48,7 +48,7 @@ import type { StateReader } from "./state-reader.ts";
 
 export class Replica implements ReplicaService {
   readonly reader: StateReader;
-  /** As in `status()`, which costs too much for every request. */
+  /** The `corrupt` and `removed` flags, without the cost of calling `status()` per request. */
   readonly memberState: Pick<MemberState, "corrupt" | "removed">;
   readonly #setup: ReplicaSetup;
   readonly #self: NodeId;
@@ -113,14 +113,14 @@ export class Replica implements ReplicaService {
     this.#agreement = this.#createAgreement();
     this.#retirement = new KeyRetirement(setup, {
       status: () => this.status(),
-      // As a client's write: a large value takes its time.
+      // Use the same deadline as a client's write, because a large value takes time.
       propose: (command) => this.propose(command, options.requestMaxMs),
       archivedIndex: () => this.#archivedIndex(),
     });
     this.#intake = this.#createIntake();
   }
 
-  /** Joins the peers and starts the clock. */
+  /** Connects to the peers and starts the tick timer. */
   start(): void {
     const { transport, runtime, options, recovered } = this.#setup;
     transport.start({
@@ -148,7 +148,7 @@ export class Replica implements ReplicaService {
     const result = this.#proposals.add(runtime.monotonicMs() + deadlineMs, (sequence) =>
       encodeCommand({ origin: options.origin, sequence, timestampMs: 0 }, command),
     );
-    // Behind a write that is under way there is a step: what gathers until then shares its message.
+    // A write in flight triggers a step when it completes, which batches the proposals until then.
     if (!this.#loop.isWriting) this.#loop.schedule();
     return result;
   }
@@ -162,7 +162,7 @@ export class Replica implements ReplicaService {
   }
 
   lease(query: LeaseQuery, deadlineMs: number): Promise<number> {
-    // Members that can't take the message have no leases.
+    // Reject lease queries until all members support leases, as for a revocation.
     const command = { type: "revokeLease", lease: query.lease } as const;
     const rejection = this.#memberState.rejection() ?? this.#agreement.rejection(command);
     if (rejection !== null) return Promise.reject(rejection);
@@ -180,8 +180,8 @@ export class Replica implements ReplicaService {
   }
 
   /**
-   * Fails readiness until a monotonic time, and hands leadership over if another node can take it.
-   * @throws ReplicaError as `admin` does; the node is draining all the same.
+   * Fails readiness until a monotonic time, and transfers leadership if another node can take it.
+   * @throws ReplicaError as `admin` does. The node is draining even then.
    */
   async drain(deadlineMs: number, untilMs: number): Promise<void> {
     this.#memberState.drain(untilMs);
@@ -239,7 +239,7 @@ export class Replica implements ReplicaService {
     };
   }
 
-  /** Reports expiries, which are the only changes of keys that no client requests. */
+  /** Proposes a lease command, and reports expiries: the only key changes without a client. */
   #proposeForLeases(command: Command): Promise<CommandResult> {
     const { options, observer } = this.#setup;
     const proposed = this.propose(command, options.healthTimeoutMs);

@@ -13,17 +13,17 @@ import type {
   StoredLease,
 } from "../kv/index.ts";
 
-/** One key with its record, as a scan or a read gives it. */
+/** One key with its record, as a scan or a read returns it. */
 export interface KeyValue {
   readonly key: Uint8Array;
   readonly record: KvRecord;
 }
 
-/** Shows keys with the same beginning, up to and including a delimiter, as one group. */
+/** Groups the keys that share a prefix, up to and including a delimiter. */
 export interface KeyGrouping {
-  /** Not empty. */
+  /** The delimiter that ends a group's prefix. It must not be empty. */
   readonly delimiter: Uint8Array;
-  /** Where the search for the delimiter begins: behind the prefix that all keys have. */
+  /** The length of the prefix that all keys share. The search for the delimiter starts after it. */
   readonly prefixBytes: number;
 }
 
@@ -34,21 +34,21 @@ export interface KeyGrouping {
 export type HistoryWindow = "visible" | "retained";
 
 export interface ScanRequest {
-  /** Inclusive. */
+  /** The first key of the range, inclusive. */
   readonly start: Uint8Array;
-  /** Exclusive; empty: to the last key. */
+  /** The end of the range, exclusive. If it's empty, the range extends to the last key. */
   readonly end: Uint8Array;
-  /** null: the current revision. The result reports it, so that the next page can use it. */
+  /** The revision to read at, or null for the latest. The result reports it for the next page. */
   readonly revision: Revision | null;
   readonly limit: number;
   /** The page also ends when its keys and values exceed this size, but has at least one row. */
   readonly bytesMax: number;
   readonly keysOnly: boolean;
-  /** Also count all keys of the range, beyond the page (up to `countMax` keys). */
+  /** The scan also counts up to this many keys of the range, including those beyond the page. */
   readonly countMax: number;
-  /** A group counts as one row of the page. Requires a `countMax` of 0. */
+  /** Groups keys by prefix. Each group counts as one row. Requires a `countMax` of 0. */
   readonly grouping?: KeyGrouping;
-  /** Default: `visible`. */
+  /** Whether the scan may read compacted history that is still retained. Default: `visible`. */
   readonly window?: HistoryWindow;
   /** Awaited between the time slices of a scan in this process. Default: one turn of the loop. */
   readonly defer?: () => Promise<void>;
@@ -60,12 +60,12 @@ export type ScanResult =
   | {
       readonly type: "page";
       readonly rows: readonly KeyValue[];
-      /** What the keys of each group begin with, in order. */
+      /** The common prefix of each group of keys, in order. */
       readonly groups: readonly Uint8Array[];
       readonly revision: Revision;
-      /** There is at least one more key in the range. */
+      /** Whether the range has more keys after this page. */
       readonly more: boolean;
-      /** Keys in the range, at most `countMax`; 0 when not asked for. */
+      /** The number of keys in the range, up to `countMax`. It's 0 if no count was requested. */
       readonly count: number;
     }
   | { readonly type: "failed"; readonly code: ReadFailure; readonly revision: Revision };
@@ -75,21 +75,21 @@ export type GetResult =
   | { readonly type: "absent"; readonly revision: Revision }
   | { readonly type: "failed"; readonly code: ReadFailure; readonly revision: Revision };
 
-/** A lease as the state has it. */
+/** A lease as it's stored in the applied state. */
 export interface LeaseRow extends Omit<StoredLease, "keyBytes"> {
   readonly id: bigint;
-  /** Its end takes as long to apply as that of this many small leases. Absent if it's small. */
+  /** The cost of deleting the lease, in multiples of a small lease. Absent if it's small. */
   readonly weight?: number;
 }
 
-/** Reads the applied state. Consistency (ReadIndex) is the driver's business, not the reader's. */
+/** Reads the applied state. The driver, not the reader, ensures consistency (ReadIndex). */
 export interface StateReader {
   /**
-   * Current records of the first of `keys`, undefined where absent: of one at least, and of no more
-   * than have 4 MiB of values. Synchronous.
+   * Synchronously reads the current records of a prefix of `keys`: at least one, and at most 4 MiB
+   * of values. A missing key gives undefined.
    */
   getMany(keys: readonly Uint8Array[]): readonly (KvRecord | undefined)[];
-  /** @param revision null: the current one, which comes with the response. */
+  /** Reads one key at a revision. @param revision null for the latest, which the result reports */
   getAt(key: Uint8Array, revision: Revision | null, window?: HistoryWindow): GetResult;
   scan(request: ScanRequest): Promise<ScanResult>;
   /**
@@ -97,32 +97,32 @@ export interface StateReader {
    * whole revisions or a part of a single one. Synchronous.
    */
   events(from: EventPosition, bytesMax: number, window?: HistoryWindow): EventsResult;
-  /** The lease with this ID. Synchronous. */
+  /** Synchronously reads the lease with this ID. */
   lease(id: bigint): LeaseRow | undefined;
-  /** The first `max` leases from an ID on, by ID; none beyond the highest ID. Synchronous. */
+  /** Synchronously lists up to `max` leases with an ID of `from` or higher, ordered by ID. */
   leases(from: bigint, max: number): readonly LeaseRow[];
-  /** The first `max` keys of a lease from a key on, in order. Synchronous. */
+  /** Synchronously lists up to `max` keys of a lease, in order, starting at the key `from`. */
   leasedKeys(lease: bigint, from: Uint8Array, max: number): readonly Uint8Array[];
-  /** The idempotency record with this number. Synchronous. */
+  /** Synchronously reads the idempotency record with this sequence number. */
   idempotencyRecord(number: number): IdempotencyRecord | undefined;
-  /** About `max` idempotency records from a number on. Synchronous. */
+  /** Synchronously reads about `max` idempotency records, starting at the number `from`. */
   idempotencyRecords(from: number, max: number): RecordPage;
-  /** The first `max` keys of a range, without reading their large values. */
+  /** Returns the sizes of the first `max` keys of a range, without reading large values. */
   sizes(range: KeyRange, max: number): Promise<readonly KeySize[]>;
-  /** Unlike the driver's summary, this is never older than an earlier read. Synchronous. */
+  /** Returns the applied position. Unlike the driver's summary, it never lags an earlier read. */
   position(): ShardPosition;
 }
 
 export interface RecordPage {
   readonly records: readonly IdempotencyRecord[];
-  /** The number after that of the last record. */
+  /** The sequence number that follows the page's last idempotency record. */
   readonly next: number;
   readonly more: boolean;
 }
 
 export interface KeySize {
   readonly key: Uint8Array;
-  /** Of the key and its encrypted value. */
+  /** The size of the key and its encrypted value, in bytes. */
   readonly bytes: number;
 }
 
@@ -131,7 +131,7 @@ export interface ShardPosition {
   readonly index: number;
   readonly revision: number;
   readonly compactRevision: number;
-  /** The entry that made `state`; 0 if there is none. */
+  /** The index of the log entry that produced the shard's `state`, or 0 if there is none. */
   readonly stateIndex: number;
   readonly state: ShardState | null;
 }
@@ -143,5 +143,5 @@ export type EventsResult =
       /** Where the next read begins. Its `sub` is 0 if the last revision is complete. */
       readonly next: EventPosition;
     }
-  /** @param revision the oldest one that can be read */
+  /** The events are compacted. `revision` is the oldest revision that can still be read. */
   | { readonly type: "compacted"; readonly revision: Revision };

@@ -1,4 +1,4 @@
-/** Fixed limits of storage and transport must not be below what settings allow. */
+/** Tests that the fixed limits of storage and transport fit the largest allowed settings. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { testConfig } from "../../testing/api/http/api.ts";
@@ -6,7 +6,7 @@ import { settings } from "../config/index.ts";
 import { ROW_BYTES_MAX } from "../mvcc/snapshot/decoder.ts";
 import { defaultTransportLimits } from "../transport/index.ts";
 
-/** More than a record, a command and its encryption add to a key and a value. */
+/** An upper bound on the bytes that a record, a command and encryption add to a key and value. */
 const ADDED_BYTES = 256;
 
 function largest(path: string): number {
@@ -19,7 +19,7 @@ test("the largest value under the longest key fits a row of a snapshot or backup
   assert.ok(bytes <= ROW_BYTES_MAX, `${bytes} bytes`);
 });
 
-test("the largest batch behind a full append fits a message between members", () => {
+test("a full append plus the largest batch fits in one message between members", () => {
   const batchBytes =
     largest("limits.bodyBytesMax") + largest("limits.batchOperationsMax") * ADDED_BYTES;
   const bytes = 2 * testConfig("/nowhere", []).raft.appendBytesMax + batchBytes;

@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import type { Config } from "../config/index.ts";
 import type { HostPort } from "../transport/index.ts";
 
-/** @param address `host:port` or `[v6]:port`; port 0 takes a free one. */
+/** @param address `host:port` or `[v6]:port`. Port 0 picks a free port. */
 export function listenAddress(address: string): HostPort {
   const at = address.lastIndexOf(":");
   return {
@@ -18,9 +18,9 @@ export function listenAddress(address: string): HostPort {
 const EVERY_ADDRESS = /^\[[0:]+\]:/;
 
 /**
- * `[::]` means every address of the machine, of both families. A kernel without IPv6 knows no
- * such socket: there it is `0.0.0.0`, so that one configuration is right on every machine.
- * @param canListen whether a socket can be bound to this host; tried unless given
+ * Replaces the wildcard address `[::]`, which covers IPv4 and IPv6, with `0.0.0.0` if the kernel
+ * has no IPv6. This lets one configuration work on every machine.
+ * @param canListen reports whether a socket can be bound to a host; by default a bind is tried
  */
 export async function usableListeners(
   listen: Config["listen"],

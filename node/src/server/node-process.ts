@@ -66,7 +66,7 @@ export interface NodeProcess {
 
 interface Servers {
   readonly api: ApiServer;
-  /** null: this node doesn't serve etcd's API. */
+  /** The gRPC server for etcd's API, or null if this node doesn't serve that API. */
   readonly etcd: GrpcServer | null;
   readonly metrics: MetricsServer;
 }
@@ -74,12 +74,12 @@ interface Servers {
 /** How often the key ring file is checked for changes. */
 const KEY_RING_POLL_MS = 1000;
 
-/** Resolution of the recorded leader changes. */
+/** How often the node checks for a leader change, to record it in its metrics history. */
 const HISTORY_TICK_MS = 1000;
 
 /**
- * The configuration's schema doesn't require the files, because tools that read the same settings,
- * such as the one that restores a backup, connect to no peers.
+ * Returns the peer certificate, or throws if there's none. The configuration's schema doesn't
+ * require one, because tools that read the same settings, such as restore, connect to no peers.
  */
 function requirePeerCertificate({ peerCertificate }: Auth, { name }: Config): CertificateSource {
   if (peerCertificate !== null) return peerCertificate;
@@ -108,7 +108,7 @@ export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodePr
   });
   const peerCertificate = requirePeerCertificate(auth, config);
   const directory = openDirectory(setup);
-  // Only now: no other process of this node writes there.
+  // Open the audit log only now: the data directory's lock keeps other processes from writing it.
   const audit = await openAudit(setup);
   if ("haltedAs" in directory) return await startHalted(setup, { auth, audit }, directory);
   const encryption = await openKeys(setup, { auth, audit, directory });
@@ -192,7 +192,7 @@ interface UnusableDirectory {
   readonly error: Error;
 }
 
-/** @throws StorageError when the process has to end */
+/** Opens the data directory. @throws StorageError if the process must exit */
 function openDirectory({ config, log }: NodeProcessSetup): DataDir | UnusableDirectory {
   try {
     const onNotice = (text: string): void => log.warn(text);
@@ -252,7 +252,7 @@ async function closeServers({ api, etcd, metrics }: Servers): Promise<void> {
   await metrics.close();
 }
 
-/** While the key service is unavailable, the ports are open and report that. */
+/** Loads the encryption keys. While the key service is down, the ports are open and report that. */
 async function openKeys(
   setup: NodeProcessSetup,
   { directory, ...served }: Pick<Served, "auth" | "audit"> & { readonly directory: DataDir },

@@ -4,7 +4,7 @@ import type { Config } from "../config/index.ts";
 import type { RaftOptions } from "../raft/index.ts";
 import type { ReplicaOptions } from "../replica/index.ts";
 
-/** Draws the origin of one life of a node: below 2^48, the most that `randomInt` draws. */
+/** Upper bound of a process's random ID. `randomInt` can't pick from a larger range. */
 const ORIGIN_MAX = 2 ** 48 - 1;
 
 function toTicks(ms: number, tickMs: number): number {

@@ -54,7 +54,7 @@ test("log lines beyond the limit are dropped and counted, but audit lines aren't
   assert.ok(lines.slice(0, LINES / 2).every(({ length }) => length === LINE_BYTES - 1));
 });
 
-test("the last line before an exit reaches a file", async (t) => {
+test("the last log line before the process exits is written if the output is a file", async (t) => {
   using directory = makeDirectory();
   const path = directory.write("log", "");
   const file = openSync(path, "a");

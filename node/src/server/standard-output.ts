@@ -9,15 +9,15 @@
 import { fstatSync, write, writeSync } from "node:fs";
 import { codeOf } from "../service/index.ts";
 
-/** Log lines that wait. The audit log has its own limit. */
+/** Maximum bytes of queued log lines. The audit log has its own limit. */
 export const LOG_BYTES_MAX: number = 4 * 2 ** 20;
-/** The delay before a failed write is retried doubles up to this. */
+/** Maximum delay before a failed write is retried. The delay doubles up to this value. */
 const RETRY_MS_MAX = 100;
 /** How long an exiting process waits for a full pipe. */
 const EXIT_WAIT_MS = 500;
 
 interface Chunk {
-  /** What remains to be written. */
+  /** The bytes of the chunk that remain to be written. */
   bytes: Uint8Array;
   readonly onWritten: () => void;
 }
@@ -26,10 +26,10 @@ export class StandardOutput {
   /** Called with the number of dropped log lines, once the output accepts lines again. */
   onDropped: (lines: number) => void = () => undefined;
   readonly #descriptor: number;
-  /** A pipe or a socket. Anything else is written in the thread pool. */
+  /** Whether the output is a pipe or a socket. Anything else is written in the thread pool. */
   readonly #isPipe: boolean;
   #waiting: Chunk[] = [];
-  /** The chunk that is being written, before those that wait. */
+  /** The chunk that is being written. The queued chunks follow it. */
   #current: Chunk | null = null;
   #isRunning = false;
   #isInThreadPool = false;
@@ -65,12 +65,12 @@ export class StandardOutput {
     this.#add({ bytes, onWritten });
   }
 
-  /** Resolves when the lines are written, which may be never. They aren't dropped. */
+  /** Queues lines that must not be dropped. Resolves once they're written, which may be never. */
   writeAll(bytes: Uint8Array): Promise<void> {
     return new Promise((onWritten) => this.#add({ bytes, onWritten }));
   }
 
-  /** Writes what waits before the process exits, so that the reason for a crash isn't lost. */
+  /** Writes the queued lines before the process exits, so that a crash's reason isn't lost. */
   flushSync(): void {
     const endsAtMs = performance.now() + EXIT_WAIT_MS;
     const sleeper = new Int32Array(new SharedArrayBuffer(4));
@@ -110,7 +110,7 @@ export class StandardOutput {
     this.#isRunning = false;
   }
 
-  /** Retries after any error: a full disk can get space, and a named pipe a new reader. */
+  /** Writes a chunk, retrying on any error: a full disk or a pipe without a reader can recover. */
   async #writeChunk(chunk: Chunk): Promise<void> {
     this.#current = chunk;
     for (let retryMs = 1; chunk.bytes.length > 0; ) {
@@ -135,7 +135,7 @@ export class StandardOutput {
     }
   }
 
-  /** @returns as `#writeToPipe` */
+  /** @returns the number of bytes written to the file, or 0 after an error */
   #writeToFile({ bytes }: Chunk): Promise<number> {
     this.#isInThreadPool = true;
     return new Promise((resolve) => {

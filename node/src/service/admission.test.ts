@@ -33,7 +33,7 @@ test("a call whose client has left keeps its memory until its method returns", a
   assert.equal(streams.bytes, 0);
 });
 
-test("calls without permissions evict those of the address that has the most", async () => {
+test("when memory is short, the address with the most permissionless calls loses one", async () => {
   await using api = await makeApi(SMALLEST_BUDGET);
   const login = open(api, undefined, "10.0.0.2");
   const flood = Array.from({ length: 100 }, (_, at) => open(api, api.bearer([], `pod-${at}`)));

@@ -34,35 +34,35 @@ import { VerificationQueue } from "./limits/verification-queue.ts";
  */
 export type Access = Verb | "readOrWrite" | "token" | "public";
 
-/** What each method of each API declares. */
+/** The admission rules that each method of each API declares. */
 export interface MethodRules {
   readonly access: Access;
-  /** Which side of a call can have several messages. */
+  /** Whether the call streams nothing, only responses, or both requests and responses. */
   readonly streams: "nothing" | "responses" | "both";
   /**
-   * The call lasts as long as its client likes, as a watch or a wait for a lock does. It counts as
-   * a request when it begins, but not as one in flight, and it ends when its token expires.
+   * Whether the call lasts as long as its client likes, like a watch or a wait for a lock. It
+   * counts as a request when it begins, but not as one in flight, and ends when its token expires.
    */
   readonly isOpenEnded: boolean;
-  /** It waits for its user's turn, after the login, instead of behind all anonymous calls. */
+  /** Whether the call is a login. It then queues as its user, not behind all anonymous calls. */
   readonly isLogin?: boolean | undefined;
-  /** The most that the call may hold of one request, in bytes. */
+  /** Returns the maximum bytes of one request that the call may hold in memory. */
   requestBytesMax(limits: LimitsConfig): number;
 }
 
-/** One call, as its transport sees it. */
+/** One API call, as its transport (HTTP or gRPC) describes it. */
 export interface CallSource {
   /** The method's name in the audit log. */
   readonly name: string;
   /** The `Authorization` header. */
   readonly authorization: string | undefined;
-  /** Counts only without that header. */
+  /** The client's certificate. It's used only if there's no `Authorization` header. */
   readonly certificate: ClientCertificate | null;
   readonly peer: Peer;
   readonly socket: Socket;
   /** Makes the client reconnect, with its next certificate. Returns the error to report. */
   rejectCertificate(error: unknown): unknown;
-  /** Cuts the call off, because another one needs its memory. */
+  /** Aborts the call, because another call needs its memory. */
   evict(): void;
 }
 
@@ -75,7 +75,7 @@ export interface AdmissionPorts {
   readonly audit: Audit | null;
 }
 
-/** The rules for a request that names no method. */
+/** The admission rules for a request that matches no method. */
 export const NO_METHOD: MethodRules = {
   access: "public",
   streams: "nothing",
@@ -86,7 +86,7 @@ export const NO_METHOD: MethodRules = {
 /** Maximum size of a user's name and password, and of the HTTP request that has them. */
 export const LOGIN_BYTES_MAX = 4096;
 
-/** For all tokens without permissions. A call's method can outlast its client and its eviction. */
+/** Limit on all unfinished calls with tokens that grant nothing, even after their clients left. */
 export const CALLS_WITHOUT_OWNER_MAX = 256;
 
 const NO_PERMISSIONS: readonly Permission[] = [];
@@ -112,7 +112,7 @@ export class Admission {
     };
   }
 
-  /** Decides on a call by its headers. The transport must `finish` it even if it's rejected. */
+  /** Admits or rejects a call by its headers. The transport must `finish` it in either case. */
   open(rules: MethodRules, source: CallSource): AdmittedCall {
     return new AdmittedCall(this.#shared, rules, source);
   }
@@ -125,9 +125,9 @@ export class Admission {
 }
 
 interface Shared extends AdmissionPorts {
-  /** The calls without an owner that hold memory, by address. */
+  /** The calls of anonymous or permissionless clients that hold memory, by address. */
   readonly evictable: Groups<AdmittedCall>;
-  /** Those of them that hold more than a login can, oldest first. */
+  /** The evictable calls that hold more memory than a login can, oldest first. */
   readonly large: Set<AdmittedCall>;
   /** The unfinished calls of tokens without permissions. */
   readonly withoutOwner: Set<AdmittedCall>;
@@ -136,39 +136,39 @@ interface Shared extends AdmissionPorts {
 
 /** A call on the admission path. Its methods that return a promise or undefined never reject. */
 export class AdmittedCall {
-  /** As of the last check. null for a public method, and if authentication has failed. */
+  /** The client as of the last check. Null for a public method, or if authentication failed. */
   identity: Identity | null = null;
   /**
-   * Who its memory is charged to. Tokens without any permission cost nothing to get, so they share
-   * the memory of unauthenticated clients.
+   * The client that the call's memory is charged to. Tokens without any permission cost nothing to
+   * get, so they have no owner and share the memory of unauthenticated clients.
    */
   owner: Identity | null = null;
-  /** Why it must not be served; null if it may. */
+  /** The error with which the call is rejected, or null if it may be served. */
   rejection: unknown = null;
   /**
-   * Set if its token has to wait for its verification. The call is rejected unless the transport
-   * waits for this before it reads `rejection`.
+   * Set if the call's token is queued for verification. The transport must await this before it
+   * reads `rejection`, or the call is rejected.
    */
   readonly verifying: Promise<void> | undefined;
-  /** How long its request has waited for its turn. That is a part of its deadline. */
+  /** How long the request has been queued. This time counts against its deadline. */
   waitedMs = 0;
   readonly #shared: Shared;
   readonly #rules: MethodRules;
   readonly #source: CallSource;
   #usage: ClientUsage | null = null;
   #isInFlight = false;
-  /** The version of the keys and policies that gave it its identity. */
+  /** The version of the token keys and policies with which the call was authenticated. */
   #version: unknown;
-  /** What the gate has granted to its request. */
+  /** The permissions that the gate has granted to the call's request. */
   #permissions = NO_PERMISSIONS;
   #grantedTo: Identity | null = null;
   #streamBytes = 0;
   #requestBytes = 0;
   #responseBytes = 0;
-  /** Counted against the byte rate before they were sent. */
+  /** Bytes that were counted against the client's byte rate before they were sent. */
   #prepaidBytes = 0;
   #requests = 0;
-  /** Set while it can be evicted. */
+  /** The client's address, set while the call can be evicted. */
   #address: string | null = null;
   readonly #waits: Waits = { ends: null };
   #isFinished = false;
@@ -202,7 +202,7 @@ export class AdmittedCall {
         connections.identified(this.#source.socket, identity);
       }
       this.#isInFlight = this.owner !== null && !this.#rules.isOpenEnded;
-      // Forbidden requests count too, or a client could send them without limit.
+      // Count forbidden requests against the limits too, or a client could send any number.
       this.#usage = clients.enter(identity, this.#isInFlight);
       this.#checkAccess(identity);
       if (this.owner !== null) return;
@@ -237,7 +237,7 @@ export class AdmittedCall {
     }
   }
 
-  /** Charges the owner for the memory that the call has reserved while it was `verifying`. */
+  /** Charges a client for the memory that its call reserved while awaiting verification. */
   #setOwner(owner: Identity): void {
     if (this.#address !== null) {
       const { memory, evictable, large } = this.#shared;
@@ -265,8 +265,8 @@ export class AdmittedCall {
   }
 
   /**
-   * Checks the credentials again. It returns the same object until keys or policies change. A call
-   * that ends by itself, such as a backup, may outlast its token until then.
+   * Checks the credentials again, and returns the same identity until keys or policies change.
+   * Until then, a call that ends by itself, such as a backup, may outlast its token.
    * @throws as `caller`
    */
   identify(): Identity | null {
@@ -282,7 +282,7 @@ export class AdmittedCall {
     return identity;
   }
 
-  /** Called by the gate. A stream of requests has no single set of permissions. */
+  /** Records the permissions that the gate granted, unless the call is a stream of requests. */
   granted(permissions: readonly Permission[]): void {
     if (this.#rules.streams === "both") return;
     this.#permissions = permissions;
@@ -295,7 +295,7 @@ export class AdmittedCall {
     this.#shared.gate.check(this.caller(0), this.#permissions);
   }
 
-  /** Reserves memory for the call itself, until it's finished and closed. False: there's none. */
+  /** Reserves memory for the call until it's finished and closed. Returns false if none is free. */
   holdStream(bytes: number): boolean {
     if (!this.#tryReserve(this.#shared.memory.streams, bytes, 0)) return false;
     this.#streamBytes += bytes;
@@ -332,7 +332,7 @@ export class AdmittedCall {
 
   /** Like `holdResponse`, but returns false instead of throwing. */
   tryHoldResponse(bytes: number): boolean {
-    // The last release has happened, but a handler's background work may still be running.
+    // A finished call's background work may still send. Don't reserve what is never released.
     if (this.#isFinished && this.#rules.streams === "both") return true;
     if (!this.#tryReserve(this.#shared.memory.responses, bytes, this.#responseBytes)) return false;
     this.#responseBytes += bytes;
@@ -340,9 +340,9 @@ export class AdmittedCall {
     return true;
   }
 
-  /** @param bytes default: all */
+  /** Releases memory that was reserved for responses. @param bytes default: all of it */
   releaseResponse(bytes: number = this.#responseBytes): void {
-    // An eviction has released everything already.
+    // Release at most what the call still holds, because an eviction releases everything.
     const heldBytes = Math.min(bytes, this.#responseBytes);
     this.#shared.memory.responses.release(this.owner, heldBytes);
     this.#responseBytes -= heldBytes;
@@ -350,8 +350,8 @@ export class AdmittedCall {
   }
 
   /**
-   * Admits a request that has arrived completely. If the call was opened before its client reached
-   * a rate, it waits: a rejection would end the other requests of a stream.
+   * Admits a request that has arrived completely. If the client has reached a rate limit since the
+   * call was opened, the request waits, because a rejection would end the whole stream.
    */
   nextRequest(bytes: number): Promise<void> | undefined {
     this.#requests += 1;
@@ -384,8 +384,8 @@ export class AdmittedCall {
 
   /**
    * Reports that the method has returned. Only the first call has an effect.
-   * @param error why it has failed; null if it hasn't
-   * @returns a promise to wait for before the error is sent, which slows down a flood of them
+   * @param error the method's error, or null if it succeeded
+   * @returns a promise to await before sending the error, which slows down a flood of errors
    */
   finish(error: ApiError | null): Promise<unknown> | undefined {
     if (this.#isFinished) return undefined;
@@ -427,7 +427,7 @@ export class AdmittedCall {
   async logInWithToken(token: string): Promise<Identity> {
     const { gate, clients, queue } = this.#shared;
     const turn = this.#isOpen ? this.#verificationTurn(`Bearer ${token}`) : undefined;
-    // Without a turn it must not yield, or many calls would pass before the first is counted.
+    // Don't await needlessly, or many calls would pass before the first one is counted.
     if (turn !== undefined) await turn;
     if (!this.#isOpen) throw new ApiError("LOGIN_FAILED", "the client has left");
     const identity = this.#verify(`Bearer ${token}`);
@@ -442,7 +442,7 @@ export class AdmittedCall {
     this.#track();
   }
 
-  /** Keeps a call without an owner among those that can be evicted, while it holds memory. */
+  /** Lists an anonymous or permissionless call as evictable while it holds memory. */
   #track(): void {
     if (this.owner !== null) return;
     const { evictable, large } = this.#shared;
@@ -496,7 +496,7 @@ export class AdmittedCall {
     return this.#pace(bytes, this.#rules.streams === "both" ? "message" : "request");
   }
 
-  /** Waits for the client's byte rate, and then for its turn. */
+  /** Waits until the client is within its byte rate, and then for its turn among the clients. */
   #pace(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
     if (!this.#isOpen) return undefined;
     const usage = this.#usage;
@@ -507,7 +507,7 @@ export class AdmittedCall {
   #turn(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
     if (!this.#isOpen) return undefined;
     const [{ queue }, lane] = [this.#shared, this.#lane];
-    // Monitoring and the operator are always there, and don't need a low latency.
+    // Anonymous and admin calls (monitoring, the operator) are constant and need no low latency.
     if (this.owner === null || this.#rules.access === "admin")
       return queue.nextMessage(lane, this.#waits, bytes);
     queue.noteActive(lane);
@@ -529,8 +529,8 @@ export class AdmittedCall {
   }
 
   /**
-   * Calls without an owner have no shares, so a new one evicts another: one that is larger than any
-   * login, or else the oldest of the address that has the most.
+   * Reserves memory. Anonymous calls share one pool, so a new one evicts another if necessary: one
+   * that is larger than any login, or else the oldest from the address with the most calls.
    */
   #tryReserve(kind: MemoryKind, bytes: number, heldBytes: number): boolean {
     const { evictable, large } = this.#shared;

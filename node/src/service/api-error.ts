@@ -8,19 +8,19 @@ import { ReplicaError } from "../replica/index.ts";
 /** Fields of the error response beside its code and detail (RFC 9457 extension members). */
 export interface ApiErrorExtras {
   readonly cause?: unknown;
-  /** A write that may or may not have taken effect. */
+  /** Set for a write that may or may not have taken effect. */
   readonly outcome?: "unknown";
-  /** CHANGE_REJECTED: the core's reason. */
+  /** The Raft core's reason for a CHANGE_REJECTED error. */
   readonly reason?: string;
-  /** CONDITION_FAILED: the key's modRevision, 0 when absent; revision errors: the store's. */
+  /** The key's modRevision (0 if absent) for CONDITION_FAILED; the store's for revision errors. */
   readonly revision?: number;
   /** LIMIT_REACHED: how long the client should wait before it retries. Default: about a second. */
   readonly waitMs?: number;
   /** LIMIT_REACHED: the API holds the response until this resolves with the delay in ms. */
   readonly delay?: Promise<number>;
-  /** Of a stale read that found no key: the age of what it read, in ms. */
+  /** For a stale read that found no key, the age of the data that it read, in ms. */
   readonly age?: number | "unknown" | null;
-  /** METHOD_NOT_ALLOWED: the methods that the path has. */
+  /** The HTTP methods that the path supports, for a METHOD_NOT_ALLOWED error. */
   readonly allow?: string;
 }
 
@@ -32,7 +32,7 @@ export class ApiError extends Error {
 
   /** @param detail what was attempted, with its values; never a stored value or a secret. */
   constructor(code: ErrorCode, detail: string, extras: ApiErrorExtras = {}) {
-    // The stack is never used, and capturing it costs a tenth of a get that finds no key.
+    // Skip the stack trace. It's never used, and costs a tenth of a get that finds no key.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(detail, extras.cause === undefined ? undefined : { cause: extras.cause });

@@ -1,4 +1,4 @@
-/** Whatever clients change, and what they are rejected, is in the audit log: over each API. */
+/** Tests that the audit log records clients' changes and rejected requests, for each API. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +24,7 @@ import { ISSUER, makeDirectory } from "../../testing/auth/auth.ts";
 import { AuditLog } from "../auth/audit/audit-log.ts";
 import { NAME_CHARS_MAX } from "../auth/audit/entry-lines.ts";
 
-/** Entries of the audit log that a task has left, without their times. */
+/** Runs a task, and returns the audit log entries that it produced, without timestamps. */
 async function auditOf<T extends AsyncDisposable>(
   make: (...flags: string[]) => Promise<T>,
   task: (made: T) => Promise<void>,
@@ -55,7 +55,7 @@ function shortened(entries: readonly Entry[]): readonly unknown[] {
 
 const VALUE = "secret value";
 
-test("writes over HTTP", async () => {
+test("writes over HTTP are recorded in the audit log", async () => {
   const batch = [
     { type: "put", key: "b/1", value: "eA==" },
     { type: "delete", key: "a/1" },
@@ -93,7 +93,7 @@ test("writes over HTTP", async () => {
   ]);
 });
 
-test("a batch with long keys is recorded completely, but its rejection isn't", async () => {
+test("the audit log records a batch's long keys in full, but truncates them in a rejection", async () => {
   const keys = Array.from({ length: 100 }, (_, i) => `${i}/`.padEnd(4096, "k"));
   const operations = keys.map((key) => ({ type: "put", key, value: "" }));
   const grants = [{ prefix: "a/", verbs: ["write"] }] as const;
@@ -111,7 +111,7 @@ test("a batch with long keys is recorded completely, but its rejection isn't", a
   assert.deepEqual([ranges, more], [[{ keys: [`${keys[0]?.slice(0, NAME_CHARS_MAX)}…`] }], 99]);
 });
 
-test("writes that change nothing are counted beyond a budget", async () => {
+test("beyond a budget, the audit log only counts writes that change nothing", async () => {
   const url = `/v1/kv/${"%01".repeat(1000)}`;
   const entries = await auditOf(makeApi, async ({ send }) => {
     for (let i = 0; i < 200; i += 1) await send({ method: "DELETE", url });
@@ -121,7 +121,7 @@ test("writes that change nothing are counted beyond a budget", async () => {
   assert.equal(requestsIn(entries), 200);
 });
 
-test("a repeated write names the revision of its first attempt", async () => {
+test("the audit entry of a repeated write names the revision of its first attempt", async () => {
   const entries = await auditOf(makeApi, async ({ send }) => {
     const put = { method: "PUT", url: "/v1/kv/a", payload: VALUE } as const;
     const headers = { "idempotency-key": "0123456789abcdef" };
@@ -136,7 +136,7 @@ test("a repeated write names the revision of its first attempt", async () => {
   });
 });
 
-test("rejections, with what was asked for", async () => {
+test("the audit log records rejections with the permissions that were requested", async () => {
   const entries = await auditOf(makeApi, async ({ send, bearer }: TestApi) => {
     const authorization = bearer([{ prefix: "a/", verbs: ["read", "write"] }]);
     const headers = { authorization };
@@ -192,7 +192,7 @@ test("an audit log that blocks writes raises an alarm", async (t) => {
   }
 });
 
-test("what another member does for an administrator", async () => {
+test("an action delegated to another member is audited as the administrator's", async () => {
   const entries = await auditOf(makeApi, async ({ send }) => {
     const member = {
       name: "node-2",
@@ -213,7 +213,7 @@ test("what another member does for an administrator", async () => {
   });
 });
 
-test("reads of the prefixes that were chosen, whichever range touches them", async () => {
+test("the audit log records every read whose range overlaps an audited prefix", async () => {
   const read = async ({ send }: TestApi): Promise<void> => {
     for (const url of ["/v1/kv/hr%2Fanna", "/v1/kv/x", "/v1/kv?prefix=h", "/v1/kv?prefix=hs"]) {
       await send({ url });
@@ -226,7 +226,7 @@ test("reads of the prefixes that were chosen, whichever range touches them", asy
   ]);
 });
 
-test("writes of clients of etcd", async () => {
+test("writes through etcd's API are recorded in the audit log", async () => {
   const entries = await auditOf(makeEtcd, async (etcd) => {
     const kv = "etcdserverpb.KV";
     await etcd.ask(etcd.call(`${kv}/Put`, [PutRequest, PutResponse]), putOf("a", VALUE));

@@ -23,9 +23,9 @@ export interface Peer {
 
 /** The client that an audit entry is about. */
 export interface Actor {
-  /** null: the client isn't authenticated. */
+  /** The client's identity, or null if it isn't authenticated. */
   readonly identity: Identity | null;
-  /** Empty when it isn't known. */
+  /** The client's IP address. Empty if it isn't known. */
   readonly address: string;
 }
 
@@ -37,10 +37,10 @@ interface Requester {
 /** The issuer under which the audit log records what a member does. */
 export const MEMBER_ISSUER = "kvcluster members";
 
-/** How a socket for both families shows IPv4. */
+/** The prefix with which a dual-stack socket reports IPv4 addresses. */
 const MAPPED_START = "::ffff:";
 
-/** Call this before awaiting anything: a closed connection no longer has an address. */
+/** Identifies a request's client. Call it before any await: a closed socket has no address. */
 export function actorOf({ identity, peer }: Requester): Actor {
   const address = peer?.remoteAddress ?? "";
   const isMapped = address.startsWith(MAPPED_START);
@@ -50,13 +50,13 @@ export function actorOf({ identity, peer }: Requester): Actor {
 /** One audited action. */
 export interface AuditEntry {
   readonly action: string;
-  /** Which keys, members or leases. Never a value or a token. */
+  /** The keys, members or leases that the action concerns. Never a value or a token. */
   readonly about: object;
-  /** OK, or the code of the error. */
+  /** The action's outcome: OK, or an error code. */
   readonly outcome: string;
 }
 
-/** An entry that may only be counted. If `about` is a function, it's then never called. */
+/** An audit entry whose `about` may be a function. It isn't called if the entry is only counted. */
 export interface LazyAuditEntry extends Omit<AuditEntry, "about"> {
   readonly about: object | (() => object);
 }
@@ -64,13 +64,13 @@ export interface LazyAuditEntry extends Omit<AuditEntry, "about"> {
 /** Room in the audit log's queue for the entry of a change that is in progress. */
 export interface AuditReservation {
   record(entry: AuditEntry): void;
-  /** Call it once, whether an entry was recorded or not. */
+  /** Releases the reservation. Call it once, whether or not an entry was recorded. */
   release(): void;
 }
 
 /** The audit log. auth/audit/ implements it. Calls queue the entry and don't wait for the disk. */
 export interface Audit {
-  /** Prefixes whose reads are recorded, too. */
+  /** The key prefixes whose reads are also recorded in the audit log. */
   readonly readRanges: readonly KeyRange[];
   /**
    * Call this before an action that `note` records.
@@ -94,12 +94,12 @@ export interface Audit {
   recordRead(actor: Actor, entry: AuditEntry): void;
   /** Records a rejected request. Beyond a budget, it's only counted, which is cheap. */
   reject(actor: Actor, entry: LazyAuditEntry): void;
-  /** Like `reject`, with a budget of its own, for a login or a write that changed nothing. */
+  /** Records a login or a write that changed nothing. Beyond a budget, it's only counted. */
   note(actor: Actor, entry: LazyAuditEntry): void;
   stats(): AuditStats;
 }
 
-/** Counters since the process started. */
+/** The audit log's counters since the process started. */
 export type AuditStats = AuditInUse;
 
 /** The size of a value in JSON, roughly, and without escapes. */
@@ -116,7 +116,7 @@ type Name = string | { readonly base64: string };
 /** Matches a control character that takes six characters in JSON. */
 const CONTROL_FORM = /[^\t\n\r -\uffff]/;
 
-/** Keys that are no text are shown in base64. So a name is at most twice as long as its key. */
+/** Formats a key for the audit log, in base64 unless it's text. It at most doubles in length. */
 function nameOf(key: Uint8Array): Name {
   const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
   const text = isUtf8(bytes) ? bytes.toString("utf8") : null;
@@ -146,12 +146,12 @@ function isWithin(key: Uint8Array, { start, end }: KeyRange): boolean {
   );
 }
 
-/** Whether two ranges have a key in common. The second one is that of a prefix. */
+/** Reports whether a range overlaps the range of a prefix. */
 function touches(range: KeyRange, prefix: KeyRange): boolean {
   return isWithin(range.start, prefix) || (range.end !== null && isWithin(prefix.start, range));
 }
 
-/** Whether these reads are recorded. */
+/** Reports whether a read with these permissions must be recorded in the audit log. */
 export function readsRecorded({ readRanges }: Audit, permissions: readonly Permission[]): boolean {
   return (
     readRanges.length > 0 &&
@@ -164,8 +164,8 @@ export function readsRecorded({ readRanges }: Audit, permissions: readonly Permi
 type Description = Omit<AuditEntry, "outcome">;
 
 /**
+ * Describes a command for the audit log. Null if it's internal, or only stores a rejection.
  * @param succeeded which branch of a transaction ran; null if that isn't known
- * @returns null for a command that no client asks for, or that only remembers a rejection
  */
 function describeCommand(command: Command, succeeded: boolean | null): Description | null {
   const { type: action } = command;
@@ -203,7 +203,7 @@ function describeCommand(command: Command, succeeded: boolean | null): Descripti
   }
 }
 
-/** The writes of the branch that ran, or of both if that isn't known. Nested ones count in full. */
+/** Describes the writes of the branch that ran (both if unknown) and of all nested branches. */
 function describeWrites({ success, failure }: Transaction, succeeded: boolean | null): object {
   const branches = {
     success: succeeded === false ? [] : success,
@@ -223,7 +223,7 @@ function describeWrites({ success, failure }: Transaction, succeeded: boolean | 
   };
 }
 
-/** The entry of a command that was applied. */
+/** Builds the audit entry of a command that was applied. */
 function entryOf({ action, about }: Description, result: CommandResult): AuditEntry {
   const { type, revision } = result;
   if (type === "failed") return { action, about, outcome: result.code };
@@ -248,10 +248,10 @@ function hasChanged({ action }: Description, result: CommandResult): boolean {
   }
 }
 
-/** A late entry repeats the keys up to this size. They stay in memory until then. */
+/** Maximum size of the keys kept in memory for the audit entry of a write's late outcome. */
 const LATE_CHARS_MAX = 1024;
 
-/** What the late entry of a command will say, for each branch of a transaction. */
+/** The audit descriptions kept for a write's late outcome, one for each transaction branch. */
 interface LateDescriptions {
   readonly id: string;
   readonly success: Description;
@@ -265,7 +265,7 @@ function describeForLater(command: Command, whole: Description): LateDescription
   return { id: randomUUID(), success: describe(true), failure: describe(false) };
 }
 
-/** The entry of a write whose outcome became known after the client's response. */
+/** Builds the audit entry of a write whose outcome became known after the client's response. */
 function lateEntryOf(descriptions: LateDescriptions, result: CommandResult | null): AuditEntry {
   const { id, success, failure } = descriptions;
   const branch = result?.type === "transaction" ? { succeeded: result.succeeded } : null;
@@ -286,7 +286,7 @@ export function recordExpiry(audit: Audit | null, member: string, expired: Expir
 type Args<M extends keyof ReplicaPort> = Parameters<ReplicaPort[M]>;
 type Result<M extends keyof ReplicaPort> = ReturnType<ReplicaPort[M]>;
 
-/** It keeps neither the command nor the request's port in memory. */
+/** Records a write's outcome once it's known, without keeping its command or port in memory. */
 function recordLater(
   late: LateOutcome,
   descriptions: LateDescriptions,
@@ -298,7 +298,7 @@ function recordLater(
 /** A proposal in progress. */
 interface Write {
   readonly command: Command;
-  /** With both branches of a transaction. */
+  /** The command's audit description, which covers both branches of a transaction. */
   readonly whole: Description;
   readonly reservation: AuditReservation;
 }
@@ -341,7 +341,7 @@ export class AuditedReplica implements ReplicaPort {
   }
 
   #recordResult({ command, whole, reservation }: Write, result: CommandResult): void {
-    // The transaction is tried again, and its client never hears of it.
+    // Don't record a conflict: the transaction is retried, and its client never sees the conflict.
     if (result.type === "failed" && result.code === "CONFLICT") return;
     if (hasChanged(whole, result)) {
       const ran = result.type === "transaction" ? describeCommand(command, result.succeeded) : null;
@@ -349,9 +349,9 @@ export class AuditedReplica implements ReplicaPort {
     } else if (result.type !== "transaction") this.#audit.note(this.#actor, entryOf(whole, result));
   }
 
-  /** Names the revision of the first attempt, whose node may never have learned it. */
+  /** Records a retried write with its first attempt's revision, which may not be logged yet. */
   async #recordRepeat({ action, about }: Description, record: number): Promise<void> {
-    // The caller reads the record, too, and reports a failure.
+    // Ignore a failed read: the caller reads the same record and reports the failure.
     const first = await this.#replica.idempotencyRecord(record).catch(() => undefined);
     const repeats = first?.result.type === "failed" ? undefined : first?.result.revision;
     this.#audit.note(this.#actor, { action, about: { ...about, repeats }, outcome: "REPEATED" });
@@ -410,7 +410,7 @@ export class AuditedReplica implements ReplicaPort {
   }
 }
 
-/** A node that records what an administrator does with it. */
+/** Wraps a node's admin port so that an administrator's actions are recorded in the audit log. */
 export function auditedNode(node: AdminPort, audit: Audit, actor: Actor): AdminPort {
   const record = <T>(action: string, about: object, act: () => Promise<T>): Promise<T> =>
     recorded(audit, actor, { entry: { action, about }, act });
@@ -445,7 +445,7 @@ export function auditedNode(node: AdminPort, audit: Audit, actor: Actor): AdminP
   };
 }
 
-/** An action to run and record. */
+/** An action to run and to record in the audit log. */
 export interface Recorded<T> {
   readonly entry: Omit<AuditEntry, "outcome">;
   readonly act: () => Promise<T>;

@@ -20,7 +20,7 @@ import type { KeySpan } from "../kv/index.ts";
  */
 export type KeyRange = KeySpan;
 
-/** A verb on every key of every range. `admin` applies to the cluster and has no ranges. */
+/** A permission to use a verb on all keys in some ranges. `admin` is cluster-wide and has none. */
 export interface Permission {
   readonly verb: Verb;
   readonly ranges: readonly KeyRange[];
@@ -30,32 +30,32 @@ export interface Permission {
 export interface Identity {
   /** The token's `sub` claim, or a certificate's common name. */
   readonly subject: string;
-  /** `iss` of the token; empty when it has none. */
+  /** The token's `iss` claim. Empty if it has none. */
   readonly issuer: string;
-  /** Shared by all clients with this subject and issuer. Default: no limits. */
+  /** The limits that all clients with this subject and issuer share. Default: no limits. */
   readonly limits?: ClientLimits;
-  /** Set for a user. Identifies the password that it logged in with. */
+  /** Identifies the password with which a user logged in. Absent for other clients. */
   readonly credentialId?: string;
 }
 
 /** An action that a rule may allow. */
 export interface Action {
   readonly verb: Verb;
-  /** Ignored for `admin`. */
+  /** The key that the action concerns. It's ignored for the `admin` verb. */
   readonly key: Uint8Array;
 }
 
 /** Filters the rules that an administrator lists. */
 export interface RulesFilter {
-  /** Only rules that allow this action; null: all. */
+  /** Lists only the rules that allow this action. Null lists all rules. */
   readonly action: Action | null;
-  /** Only rules that match a token with these claims; null: all. */
+  /** Lists only the rules that match a token with these claims. Null lists all rules. */
   readonly as: Claims | null;
 }
 
 /** What a caller may do, and until when. */
 export interface Access {
-  /** Milliseconds since 1970. */
+  /** When the caller's access expires, in milliseconds since 1970. */
   readonly notAfterMs: number;
   readonly grants: readonly Grant[];
 }
@@ -64,12 +64,12 @@ export interface Access {
 export interface ClientCertificate {
   /** The subject's common name. */
   readonly commonName: string;
-  /** Milliseconds since 1970. */
+  /** The start of the certificate's validity, in milliseconds since 1970. */
   readonly notBeforeMs: number;
   readonly notAfterMs: number;
 }
 
-/** Denies by default. All calls but `logIn` are on the hot path, so they are synchronous. */
+/** Authenticates and authorizes, denying by default. All calls but `logIn` are synchronous. */
 export interface Authorizer<I extends Identity = Identity> {
   /**
    * Verifies a bearer token (RFC 6750 §2.1), and renews it if it's from a login.
@@ -77,7 +77,7 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError UNAUTHENTICATED, TOKEN_INVALID, TOKEN_EXPIRED, TOKEN_NOT_YET_VALID
    */
   authenticate(authorization: string | undefined): I;
-  /** For clients that have no token. @throws ApiError TOKEN_EXPIRED, TOKEN_NOT_YET_VALID */
+  /** Authenticates a client without a token. @throws ApiError TOKEN_EXPIRED, TOKEN_NOT_YET_VALID */
   authenticateCertificate(certificate: ClientCertificate): I;
   /**
    * Exchanges a user's password for a token.
@@ -90,13 +90,13 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError TOKEN_INVALID if the user or its password has been removed
    */
   resume(identity: I): I;
-  /** Returns another value whenever keys or policies have changed. */
+  /** Returns a value that changes whenever the token keys or policies change. */
   version(): unknown;
   /** Whether an identity has `verb` on at least one key; null: any verb. */
   hasVerb(identity: I, verb: Verb | null): boolean;
   /** Whether `authenticate` would have to verify a long token or a public-key signature. */
   isCostlyToVerify(authorization: string | undefined): boolean;
-  /** For the audit log. A response must never depend on it. */
+  /** Reports whether a user exists, for the audit log. A response must never depend on this. */
   hasUser(name: string): boolean;
   /** The prefixes on which an identity has `verb`, in any order. They may overlap. */
   prefixesOf(identity: I, verb: Verb): readonly Uint8Array[];
@@ -111,7 +111,7 @@ export interface Authorizer<I extends Identity = Identity> {
    * @throws ApiError FORBIDDEN, which names the verb and the range, but no key that exists
    */
   authorize(identity: I, permissions: readonly Permission[]): void;
-  /** The same check, without an error or a line in the log. */
+  /** Reports whether an identity has a permission, without throwing or logging. */
   allows(identity: I, permission: Permission): boolean;
   /**
    * Lists the effective rules. The gate shows them only to administrators.

@@ -43,7 +43,7 @@ import type { Clients } from "./limits/clients.ts";
 import type { TaskQueue } from "./limits/scheduler.ts";
 import { LocalReplica } from "./replica/local-replica.ts";
 
-/** What identifies the attempts of one request. */
+/** Identifies all attempts of one request, so that the request takes effect only once. */
 export interface IdempotentRequest {
   /** The idempotency key that the client chose. */
   readonly key: string;
@@ -54,7 +54,7 @@ export interface IdempotentRequest {
 
 /** The client of a request. Every call of the service takes one. */
 export interface Caller {
-  /** null when no token was verified: every call is rejected. */
+  /** The client's identity. If it's null, no token was verified and every call is rejected. */
   readonly identity: Identity | null;
   /** How long the call may take, in ms from now. */
   readonly deadlineMs: number;
@@ -83,7 +83,7 @@ export const ADMIN_PERMISSIONS: readonly Permission[] = [{ verb: "admin", ranges
 export interface Position {
   readonly clusterId: string;
   readonly memberId: number;
-  /** 0 if no leader is known. */
+  /** The leader's member ID, or 0 if no leader is known. */
   readonly leaderId: number;
   readonly term: number;
   readonly commitIndex: number;
@@ -95,22 +95,22 @@ export interface Position {
   readonly stateBytes: number;
 }
 
-/** Sharding on this node. The service exists before it does. */
+/** Access to this node's sharding layer, which is created after the service. */
 export interface ShardAccess {
-  /** null without the setting `sharding.shard`, and while the node has no replica. */
+  /** Returns the shards, or null if `sharding.shard` isn't set or the node has no replica. */
   current(): Shards | null;
-  /** Provides the local replica for routed calls, which their own gate has authorized. */
+  /** Provides the local replica for calls from other nodes, which have already authorized them. */
   serve(port: (writer: ClientIdentity | null) => ReplicaPort): void;
   /** Sets the handler for forwarded requests of administrators, before the node starts. */
   serveAdmin?(handler: AdminHandler): void;
-  /** Sets the handler that tells other shards of renewed login tokens, before the node starts. */
+  /** Sets the handler that sends renewed login tokens to other shards, before the node starts. */
   serveLogins?(handler: (cursor: string) => RenewalPage): void;
 }
 
 /** The dependencies of the gate. */
 export interface GatePorts {
   readonly authorizer: Authorizer;
-  /** null: nothing is recorded. */
+  /** The audit log, or null if auditing is off. */
   readonly audit: Audit | null;
   readonly tasks: TaskQueue;
   readonly clients: Clients;
@@ -127,7 +127,7 @@ export class Gate {
   readonly #shards: ShardAccess | undefined;
   readonly #forwardedAdmins = new WeakSet<Caller>();
   /**
-   * The latest ports. Reusing them saves an allocation per request, and lets gets share a batch.
+   * The last ports returned. Reuse saves an allocation per request, and lets gets share a batch.
    */
   #reading: LocalReplica | null = null;
   #writing: LocalReplica | null = null;
@@ -142,7 +142,7 @@ export class Gate {
     this.#audit = audit;
   }
 
-  /** Changes whenever keys or policies do. */
+  /** A value that changes whenever the token keys or policies change. */
   get version(): unknown {
     return this.#authorizer.version();
   }
@@ -214,7 +214,7 @@ export class Gate {
       this.#audit?.note({ identity, address }, { action: "login", about: {}, outcome: "OK" });
       return { ...response, identity };
     } catch (error) {
-      // An unknown name may be a password in the wrong field.
+      // Don't log an unknown user name, because it may be a password in the wrong field.
       const about = this.#authorizer.hasUser(request.name) ? { user: request.name } : {};
       const client = { identity: null, peer: { remoteAddress: address } };
       return reject(this.#audit, client, { action: "login", about, error });
@@ -282,7 +282,7 @@ export class Gate {
   }
 
   /**
-   * Like `positionFor`, but after a read barrier.
+   * Returns this node's position in the cluster after a read barrier.
    * @throws ReplicaError as `ReplicaPort.readBarrier`
    */
   async newestPositionFor(caller: Caller): Promise<Position> {
@@ -326,7 +326,7 @@ export class Gate {
     this.#forwardedAdmins.add(caller);
   }
 
-  /** The ID that clients see: in a sharded store, that of shard 0. null on a blank node. */
+  /** The store ID that clients see: shard 0's cluster ID if sharded, and null on a blank node. */
   get storeId(): string | null {
     return (
       (this.#shards?.current()?.topology.shards[0] ?? this.#node.identity())?.clusterId ?? null
@@ -347,7 +347,7 @@ export class Gate {
     return this.#shards?.current() ?? null;
   }
 
-  /** The node, for another member. The peer transport has authenticated it. */
+  /** Returns the admin port for another member, which the peer transport has authenticated. */
   nodeForMember(member: Peer & { readonly name: string }): AdminPort {
     const identity = { subject: member.name, issuer: MEMBER_ISSUER };
     return this.#audited({ identity, peer: member });
@@ -394,7 +394,7 @@ export class Gate {
     const replica = permissions.every(isRead)
       ? (this.#routed(permissions, reads, caller.identity) ?? this.#localReader())
       : this.#writePort(caller, permissions, access);
-    // The data is incomplete. Administrators may read it, to verify it.
+    // During an import the data is incomplete. Only administrators may read it, to verify it.
     if (this.#driver(null).isImporting() && !this.allows(caller, { verb: "admin", ranges: [] })) {
       throw rejectionOf("IMPORT_IN_PROGRESS", 0);
     }
@@ -436,7 +436,7 @@ export class Gate {
     return this.#routed([], "read", null) ?? this.#localReader();
   }
 
-  /** Records that a caller may not use a lease, and returns the error. It names no key. */
+  /** Audits that a caller may not use a lease, and returns an error that names no key. */
   denyLease(caller: Caller, lease: bigint, detail: string): ApiError {
     const error = new ApiError("FORBIDDEN", `This token can't use lease ${lease}: ${detail}.`);
     recordRejection(this.#audit, caller, { action: "write", about: { lease: `${lease}` }, error });
@@ -468,7 +468,7 @@ export class Gate {
     caller.call?.granted(permissions);
   }
 
-  /** null if this node doesn't route. */
+  /** Returns a port that routes to the owning shards, or null if this node doesn't route. */
   #routed(
     permissions: readonly Permission[],
     access: RoutedRequest["access"],
@@ -530,7 +530,7 @@ function isWrite({ verb }: Permission): boolean {
   return verb === "write";
 }
 
-/** Whether a write counts against its client's allowance on a filling disk. Leases name no keys. */
+/** Reports whether a request counts against its client's disk allowance. Lease writes do too. */
 function isCharged(permissions: readonly Permission[]): boolean {
   return permissions.length === 0 || permissions.some(isWrite);
 }

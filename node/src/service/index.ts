@@ -1,6 +1,6 @@
 /**
  * The service layer: the typed calls behind every API, and the ports that they depend on. A request
- * passes the gate (gate.ts), which authorizes it and returns a port: replica/port.ts for data,
+ * passes the gate (gate.ts), which authorizes it and returns a port: replica/data-port.ts for data,
  * admin/port.ts for this node. kv/, lease/, watch/ and admin/ implement the calls.
  */
 

@@ -19,7 +19,7 @@ export interface Sealer {
    * @param parameters the request's method and parameters as a JSON array
    */
   fingerprint(parameters: string, body: Uint8Array): Uint8Array;
-  /** Compares a request with a fingerprint. null: the key that made it has been deleted. */
+  /** Reports whether a request matches a fingerprint, or null if its hash key was deleted. */
   isFingerprintOf(fingerprint: Uint8Array, parameters: string, body: Uint8Array): boolean | null;
 }
 

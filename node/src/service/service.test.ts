@@ -27,7 +27,7 @@ const incarnation = "c".repeat(32);
 const member = { id: 9, incarnation, name: "node-9", role: "learner" } as const;
 const addresses = { peerAddress: "host:5100", clientAddress: "http://host:5000" };
 
-/** Every call of the service. One that is missing here fails the test below. */
+/** Every method of the service. The test below fails if a method is missing here. */
 const calls: Readonly<Record<string, (service: Service, caller: Caller) => unknown>> = {
   "keys.get": ({ keys }, caller) => keys.get(caller, { key, ...newest }),
   "keys.range": ({ keys }, caller) => keys.range(caller, page, async () => null),
@@ -87,7 +87,7 @@ function methodsOf(service: Service): string[] {
   );
 }
 
-test("no call does anything for a caller without the right to it", async () => {
+test("every service call rejects a caller without permission and has no effect", async () => {
   await using api = await makeApi();
   const { service } = api.setup;
   assert.deepEqual(methodsOf(service).sort(), Object.keys(calls).sort());
@@ -111,17 +111,17 @@ test("no call does anything for a caller without the right to it", async () => {
   assert.equal(api.node.phaseNow, "serving");
 });
 
-test("a token that practically never ends says so with the last date there is", async () => {
+test("a token with an extremely distant expiry is reported as expiring on 9999-12-31", async () => {
   await using api = await makeApi();
   const { gate } = api.setup.service;
-  // What `exp` can be at most.
+  // The largest possible value of the token's `exp` claim.
   const endless = { notAfterMs: Number.MAX_SAFE_INTEGER };
   const identity = Object.assign({}, gate.authenticate(api.bearer()), endless);
   const { expiresAt } = gate.accessOf({ identity, deadlineMs: 1000 });
   assert.equal(expiresAt, "9999-12-31T00:00:00.000Z");
 });
 
-test("only callers who may write something can change leases", async () => {
+test("only callers with write access to some key can change leases", async () => {
   await using api = await makeApi();
   const { leases, gate } = api.setup.service;
   const reader = gate.authenticate(api.bearer([{ prefix: "", verbs: ["read"] }]));
@@ -165,7 +165,7 @@ test("every write encrypts its values, and every read decrypts them", async () =
   assert.deepEqual(values.map(String), ["plain text", "plain text"]);
 });
 
-test("a page can't begin before the range that was authorized", async () => {
+test("a list's page can't start before the key range that was authorized", async () => {
   await using api = await makeApi();
   const { service } = api.setup;
   const caller = { identity: service.gate.authenticate(api.bearer()), deadlineMs: 1000 };

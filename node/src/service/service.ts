@@ -48,20 +48,20 @@ export interface ServicePorts {
   readonly config: Config;
   /** The version of KVCluster. */
   readonly version: string;
-  /** The parts that the native add-on runs. */
+  /** The names of the components that the native add-on implements. */
   readonly native?: readonly string[];
   readonly history: OwnHistory;
   readonly log: ClientsPorts["log"];
-  /** null or left out: nothing is recorded. */
+  /** The audit log. If null or omitted, nothing is recorded. */
   readonly audit?: Audit | null;
-  /** Left out: there are no quotas. */
+  /** Measures the usage for quotas. If omitted, there are no quotas. */
   readonly usage?: UsageMeter;
-  /** Left out: other members can't be queried. */
+  /** Sends queries to other members. If omitted, they can't be queried. */
   readonly peers?: PeerQueries | undefined;
-  /** Left out: this node doesn't route. */
+  /** Access to the shards. If omitted, this node doesn't route requests. */
   readonly shards?: ShardAccess | undefined;
   readonly backup?: BackupPort | undefined;
-  /** Left out: other nodes don't learn which login tokens are in use here. */
+  /** Shares which login tokens are in use. If omitted, other nodes don't learn of it. */
   readonly logins?: LoginRenewals | undefined;
   readonly certificates?: PortCertificates;
 }
@@ -69,7 +69,7 @@ export interface ServicePorts {
 /** What the node reveals without authentication. */
 export interface PublicFacts {
   readonly nodeName: string;
-  /** null while the node has none. */
+  /** Returns the cluster ID, or null if the node has none yet. */
   readonly clusterId: () => string | null;
   readonly phase: () => NodePhase;
   /** The identity providers at which users can sign in. */
@@ -89,14 +89,14 @@ const noUsage: UsageMeter = { countUsage: () => undefined, usage: [] };
  * `ReplicaError`. An API converts both with `toApiError`.
  */
 export class Service {
-  /** Every call of every API begins here. */
+  /** Admission control. Every call of every API passes through it first. */
   readonly admission: Admission;
-  /** The calls that need only a valid token. It exposes no port. */
+  /** The gate's calls that need only a valid token. They give no access to the replica. */
   readonly gate: Pick<
     Gate,
     "authenticate" | "accessOf" | "accessRules" | "isSharded" | "positionFor" | "newestPositionFor"
   >;
-  /** What each client uses, for the metrics. */
+  /** The resource usage of each client, for the metrics. */
   readonly clients: Clients;
   /** Limits the connections of each port. */
   readonly connections: Connections;
@@ -117,7 +117,7 @@ export class Service {
   readonly security: Security;
   readonly logins: LoginSync;
   readonly health: Health;
-  /** Unauthenticated. Exposes no secrets. */
+  /** Information that is served without authentication. It contains no secrets. */
   readonly facts: PublicFacts;
   /** Every API runs its long synchronous work here, so that Raft's heartbeats aren't delayed. */
   readonly scheduler: Scheduler;

@@ -1,4 +1,4 @@
-/** An administrator's changes of the map. Any node can make them. */
+/** Makes an administrator's changes to the shard map. Any node can make them. */
 
 import {
   findCut,
@@ -27,7 +27,7 @@ import { type Deadline, sleep, TICK_MS, tolerate } from "./tasks.ts";
 type Address = Omit<ShardEntry, "phase">;
 
 export interface ShardingSpec {
-  /** All shards but shard 0, in order. Those of the map that are left out drain. */
+  /** All shards except shard 0, in order. Existing shards that are omitted get drained. */
   readonly shards: readonly Address[];
   readonly prefixes: readonly string[];
   readonly balances: boolean;
@@ -52,8 +52,8 @@ function quote(prefix: string): string {
 }
 
 /**
- * Changes the map with a compare-and-swap, and tries again if it has changed meanwhile.
- * @param change returns null to leave it as it is
+ * Updates the shard map with a compare-and-swap, and retries if it has changed meanwhile.
+ * @param change returns null to leave the map unchanged
  */
 export async function updateMap(
   topology: Topology,
@@ -74,7 +74,7 @@ export async function updateMap(
   throw new ReplicaError("DEADLINE_EXCEEDED", "the shard map kept changing; nothing was changed");
 }
 
-/** @param prefixes sorted. @throws ReplicaError SHARDING_INVALID */
+/** Validates sorted partition prefixes. @throws ReplicaError SHARDING_INVALID */
 export function checkPrefixes(prefixes: readonly string[]): void {
   for (const [at, prefix] of prefixes.entries()) {
     if (prefix.length > BOUND_LENGTH_MAX / 2)
@@ -114,7 +114,7 @@ export class ShardAdmin {
     if (ids.length > 1 && wantedPrefixes.length === 0) {
       throw invalid('declare at least one prefix; "" makes each top-level directory a partition');
     }
-    // A new shard finds the store through a map, so there must be one first.
+    // A new shard finds its store through the shard map, so create the map first.
     await updateMap(topology, deadline, async (map) => {
       if (map.shards.length > 1) return null;
       await this.#checkMembers(home, deadline);
@@ -148,7 +148,7 @@ export class ShardAdmin {
 
   /**
    * Replaces lost shards with the clusters that were salvaged from them (recovery.ts).
-   * @param addresses of all shards, from shard 0 on
+   * @param addresses the addresses of all shards, starting with shard 0
    */
   async recover(addresses: readonly Address[], deadlineMs: number): Promise<void> {
     checkNames(addresses);
@@ -167,7 +167,7 @@ export class ShardAdmin {
     }
   }
 
-  /** Asks for all keys with a prefix to move to a shard. */
+  /** Requests that all keys with a prefix move to a shard. */
   async move(prefix: Uint8Array, to: number, deadlineMs: number): Promise<void> {
     if (prefix.length > BOUND_LENGTH_MAX)
       throw invalid(`the prefix has more than ${BOUND_LENGTH_MAX} bytes`);
@@ -181,7 +181,7 @@ export class ShardAdmin {
     });
   }
 
-  /** Cancels the requested and the running move. One that is past its commit point finishes. */
+  /** Cancels the requested and the running move. A move past its commit point still finishes. */
   async cancel(deadlineMs: number): Promise<void> {
     await updateMap(this.#topology, this.#topology.deadline(deadlineMs), ({ goal, move }) => {
       if (goal === null && move === null) throw conflict("no move is running");
@@ -189,7 +189,7 @@ export class ShardAdmin {
     });
   }
 
-  /** Executes one plan. @returns whether nothing was left to do, and this node knows the result */
+  /** Executes one recovery plan. @returns whether this node knows the recovery is complete */
   async #stepRecovery(shards: readonly ShardClient[], deadline: Deadline): Promise<boolean> {
     const plan = await readPlan(shards, deadline);
     if (plan === null) return false;
@@ -200,7 +200,7 @@ export class ShardAdmin {
     const alive = former.find((one) => plan.replaced.includes(one.number) && one.leader !== null);
     if (alive !== undefined)
       throw conflict(`shard ${alive.number} still has a leader: stop its nodes`);
-    // Logged first: a repeated recovery can no longer tell.
+    // Log incomplete ranges first, because a repeated recovery can no longer detect them.
     for (const { start, end } of plan.incomplete) {
       const range = { start: quote(start), end: quote(end) };
       this.#setup.log.warn(range, "no shard has all keys of this range: check it against a backup");
@@ -236,7 +236,7 @@ export class ShardAdmin {
     }
   }
 
-  /** A member that doesn't route would serve keys that its shard no longer owns. */
+  /** Checks that all members route requests. Others would serve keys that have moved away. */
   async #checkMembers(shard: ShardClient, deadline: Deadline): Promise<void> {
     for (;;) {
       const silent = shard.links.find(({ report }) => report?.shard !== shard.number);
@@ -253,7 +253,7 @@ export class ShardAdmin {
     }
   }
 
-  /** Tells a new shard its number and its store. It owns nothing, so this can't lose data. */
+  /** Assigns a new shard its number and store. It owns no keys, so this can't lose data. */
   async #enlist(
     entry: ShardEntry & { readonly number: number },
     deadline: Deadline,
@@ -288,8 +288,8 @@ export class ShardAdmin {
   }
 
   /**
-   * The store is restorable only from a new shard's first full backup on. So the shard joins after
-   * that, which takes a moment because it's empty. It doesn't wait for an archive that fails.
+   * Waits for a new shard's first full backup, without which the store can't be restored. That
+   * takes only a moment because the shard is empty. It doesn't wait if the archive is failing.
    */
   async #awaitFullBackup(shard: ShardClient, deadline: Deadline): Promise<void> {
     if (this.#setup.driver().status().state.settings.archive === undefined) return;
@@ -303,7 +303,7 @@ export class ShardAdmin {
     }
   }
 
-  /** Connects to a cluster that the map needn't name. */
+  /** Connects to a cluster that may not be in the shard map. */
   #connect(entry: Address, number: number): { readonly shard: ShardClient; close(): void } {
     const { clusterId } = entry;
     const onState = (): void => undefined;

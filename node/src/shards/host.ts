@@ -16,9 +16,9 @@ import type { QuotaUsage, ShardsSetup } from "./ports.ts";
 import { type Handlers, REPORT_MS, type Report, type RequestOf } from "./rpc/calls.ts";
 import { Deadline, Signal, sleep, tolerate } from "./tasks.ts";
 
-/** Requests to advance share an entry, of which there is at most one in this time. */
+/** Requests to advance the revision share a log entry, at most one per this interval. */
 const ADVANCE_MS = 10;
-/** Pages in memory at once. Each router bounds only its own. */
+/** Maximum concurrent scans, whose pages are in memory. Each router limits only its own. */
 const SCANS_MAX = 4;
 const GET_AT_BYTES_MAX = 256 * 1024;
 
@@ -91,7 +91,7 @@ export class Host {
     };
   }
 
-  /** Call it after each applied batch, and at each tick. */
+  /** Wakes the waiting calls. Call it after each applied batch, and at each tick. */
   wake(): void {
     this.#applied.notify();
   }
@@ -128,8 +128,8 @@ export class Host {
   }
 
   /**
-   * What counts against quotas here. During a move, two shards have the same records. The one that
-   * doesn't own them subtracts them all, which is too much only if they exceed the prefix.
+   * Returns this shard's quota usage. During a move, two shards have the same records. The
+   * non-owner subtracts all of them, which is too much only if some lie outside the quota's prefix.
    */
   usage(): readonly QuotaUsage[] {
     const state = this.#setup.driver().status().state.settings.sharding;
@@ -154,7 +154,7 @@ export class Host {
   }
 
   async #scan(request: ScanRequest): Promise<ScanResult> {
-    // A count holds one row, however long it takes.
+    // A key count holds only one row however long it takes, so it needs no scan slot.
     if (request.limit <= 1 && request.keysOnly) return await this.#setup.port(null).scan(request);
     while (this.#scans >= SCANS_MAX) await this.#scanEnded.wait();
     this.#scans += 1;
@@ -187,7 +187,7 @@ export class Host {
       .port(null)
       .propose({ type: "shard", step }, deadlineMs)
       .catch(tolerate);
-    // An advance is safe to repeat, so its caller must not hear of an unknown outcome.
+    // Advancing the revision is safe to repeat, so don't report an unknown outcome.
     if (result?.type !== "settings")
       throw new ReplicaError("NO_LEADER", "it couldn't advance its revision");
   }

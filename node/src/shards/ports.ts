@@ -1,4 +1,4 @@
-/** What the sharding layer needs from its node. The simulation provides the same. */
+/** The interfaces that the sharding layer needs from its node, or from the simulation. */
 import type { ShardMember } from "../kv/index.ts";
 import type {
   ClientIdentity,
@@ -12,11 +12,11 @@ import type {
 
 /** One end of an ordered, authenticated connection. */
 export interface Channel {
-  /** Never blocks. After the close, it does nothing. */
+  /** Sends a frame without blocking. Does nothing after the channel is closed. */
   send(frame: Uint8Array): void;
-  /** Bytes that were sent, and are still in this process. */
+  /** Returns the number of bytes passed to `send` that are still buffered in this process. */
   backlogBytes(): number;
-  /** `onClosed` follows later. */
+  /** Closes the channel. `onClosed` is called later. */
   close(reason: string): void;
 }
 
@@ -47,20 +47,20 @@ export interface QuotaUsage extends PrefixUsage {
 /** Executes an administrator's request that a node of any shard has authorized and forwarded. */
 export type AdminHandler = (request: Uint8Array, deadlineMs: number) => Promise<Uint8Array>;
 
-/** A login token that has been used, and is therefore valid for longer than it says. */
+/** The renewal of a login token that was used, which extends it beyond its stated expiry. */
 export interface Renewal {
   /** The token's `jti`. */
   readonly id: string;
-  /** Identifies the password of its login. */
+  /** Identifies the password with which the user logged in. */
   readonly credentialId: string;
-  /** Milliseconds since 1970. */
+  /** The token's new expiry time, in milliseconds since 1970. */
   readonly untilMs: number;
 }
 
-/** The renewals that a node has learned of since a cursor. */
+/** The login token renewals that a node has learned of since a cursor. */
 export interface RenewalPage {
   readonly renewals: readonly Renewal[];
-  /** For the next request to the same node. */
+  /** The cursor to pass in the next request to the same node. */
   readonly cursor: string;
   readonly hasMore: boolean;
 }
@@ -69,9 +69,9 @@ export interface ShardsSetup {
   /** The number of this node's shard. */
   readonly shard: number;
   readonly clusterId: string;
-  /** All timeouts derive from it. */
+  /** The Raft election timeout. All sharding timeouts derive from it. */
   readonly electionTimeoutMs: number;
-  /** How long a shard must stay above the mean before the balancer acts. */
+  /** How long a shard's load must stay above the mean before the balancer acts. */
   readonly imbalanceMs: number;
   readonly runtime: Runtime;
   readonly network: ShardNetwork;
@@ -79,21 +79,21 @@ export interface ShardsSetup {
   readonly log: Record<"info" | "warn", (fields: object, message: string) => void>;
   driver(): ReplicaService;
   /**
-   * The local replica.
-   * @param writer the client whose disk allowance its proposals count against
-   * @throws an error with a code if this node doesn't serve
+   * Returns the port of the local replica.
+   * @param writer the client whose disk allowance the proposals count against
+   * @throws an error with a code if this node isn't serving requests
    */
   port(writer: ClientIdentity | null): ReplicaPort;
-  /** Left out: such requests are rejected. */
+  /** Handles forwarded administrator requests. If omitted, they're rejected. */
   readonly admin?: AdminHandler | undefined;
-  /** Serves the call `backup`. */
+  /** Handles the shard RPC `backup`. */
   readonly backup?: (action: string, deadlineMs: number) => Promise<string>;
-  /** Serves the call `logins`. */
+  /** Handles the shard RPC `logins`. */
   readonly logins?: ((cursor: string) => RenewalPage) | undefined;
-  /** Of all records on this node, also those that its shard doesn't own. */
+  /** Returns the quota usage of all records on this node, even those its shard doesn't own. */
   usage(): readonly QuotaUsage[];
   /** Opens a backup of the local replica. */
   openSnapshot(): Promise<SnapshotSource>;
-  /** Disk space that a move may fill. */
+  /** Returns the free disk space that a move may fill. */
   freeBytes(): number;
 }

@@ -1,10 +1,10 @@
 /**
- * Puts salvaged clusters in the place of shards that have lost their quorum, while the other shards
- * keep serving (docs/internals/sharding.md).
+ * Replaces shards that have lost their quorum with salvaged clusters, while the other shards keep
+ * serving (docs/internals/sharding.md).
  *
- * A salvaged cluster serves none of its keys until the map names it. Its survivor may have missed
- * moves, so every shard is first reset to tenures that give each key one owner. Each reset and the
- * change of the map is a compare-and-swap, so an interrupted recovery can be repeated.
+ * A salvaged cluster serves none of its keys until the shard map names it. Its survivor may have
+ * missed moves, so every shard's ranges are first reset to give each key one owner. Each reset and
+ * the change of the map is a compare-and-swap, so an interrupted recovery can be repeated.
  */
 import {
   fingerprintOf,
@@ -22,8 +22,8 @@ import type { ShardClient } from "./rpc/shard-client.ts";
 import type { Deadline } from "./tasks.ts";
 
 /**
- * Nodes may have seen maps of a lost shard 0 that no survivor has, so the version skips to the next
- * multiple of this. Repeated and concurrent attempts must arrive at the same one.
+ * Recovering shard 0 raises the map version to the next multiple of this, because nodes may have
+ * seen maps that no survivor has. Repeated and concurrent attempts must pick the same version.
  */
 const VERSION_GAP = 1_000_000;
 
@@ -34,9 +34,9 @@ export interface Candidate extends Omit<ShardEntry, "phase"> {
 export interface RecoveryPlan {
   /** The numbers of the shards that get a new cluster. */
   readonly replaced: readonly number[];
-  /** In order. Afterwards, plan again: the recovery is complete when nothing is `replaced`. */
+  /** The steps to execute in order. Then plan again, until no shard is `replaced`. */
   readonly steps: readonly { readonly shard: number; readonly step: ShardStep }[];
-  /** No shard has a complete copy of these ranges. */
+  /** The key ranges of which no shard has a complete copy. */
   readonly incomplete: readonly Interval[];
 }
 
@@ -45,9 +45,9 @@ function conflict(detail: string): ReplicaError {
 }
 
 /**
- * Pure.
+ * Plans the next steps of a shard recovery. Pure.
  * @param candidates by shard number, with states of one moment. Any beyond the map are ignored.
- * @param revision higher than that of every shard
+ * @param revision a revision higher than that of every shard
  * @throws ReplicaError SHARDING_CONFLICT
  */
 export function planRecovery(candidates: readonly Candidate[], revision: number): RecoveryPlan {
@@ -60,7 +60,7 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const replaced = shards.filter((one) => isReplacement(before, one)).map(({ number }) => number);
   if (replaced.length === 0) return { replaced, steps: [], incomplete: [] };
   const intact = shards.filter(({ number }) => !replaced.includes(number));
-  // A move between intact shards must end first, and without shard 0 nobody else can cancel it.
+  // First cancel any move between intact shards. Without shard 0, nothing else can cancel it.
   const cancels = intact.flatMap(({ state: { incoming } }) => {
     if (incoming === null || replaced.includes(incoming.move.from)) return [];
     return { shard: incoming.move.from, step: { type: "cancel", move: incoming.move.id } } as const;
@@ -73,8 +73,8 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const restored = states[0]?.map ?? before;
   const gap = replaced.includes(0) ? VERSION_GAP : 1;
   const version = Math.ceil(restored.version / gap) * gap;
-  // Intact shards come first, because only their tenures can change meanwhile. A replaced shard 0
-  // comes last: the others would copy its newer map.
+  // Reset intact shards first, because only their ranges can change meanwhile. Reset a replaced
+  // shard 0 last, because the other shards would copy its newer map.
   const resets = [...new Set([...intact, ...shards.toReversed()])].map(({ number, state }) => {
     const ranges = (states[number]?.owned ?? []).map(({ start, end }) => ({ start, end }));
     const map = number === 0 ? { ...restored, version } : restored;
@@ -88,7 +88,7 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   return { replaced, steps: [...resets, publish], incomplete };
 }
 
-/** A salvaged cluster's own map still names the cluster that it came from. */
+/** Reports whether a cluster was salvaged from a shard. Its map still names the old cluster. */
 function isReplacement(
   map: ShardMap,
   { number, clusterId, state }: Candidate & { readonly number: number },
@@ -99,7 +99,7 @@ function isReplacement(
   throw conflict(`cluster ${clusterId} wasn't salvaged from shard ${number} (cluster ${current})`);
 }
 
-/** Reads the states twice, to get those of one moment. @returns null if one has changed */
+/** Plans a recovery, reading the shard states twice. @returns null if one changed in between */
 export async function readPlan(
   shards: readonly ShardClient[],
   deadline: Deadline,

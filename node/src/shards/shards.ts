@@ -24,7 +24,7 @@ import { ShardServer } from "./rpc/server.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
 import { BACKGROUND_MS, Signal, sleep, TICK_MS, tolerate } from "./tasks.ts";
 
-/** Changes with each step that other nodes wait for, but not with a batch of a copy or purge. */
+/** Returns a value that changes with each move step that other nodes wait for. */
 function milestoneOf(state: ShardState): string {
   const { map, frozen, decided, incoming, adopted, garbage, floor, pausedAt } = state;
   const move = [incoming?.move.id, frozen?.revision, decided.move, adopted, garbage.length];
@@ -60,7 +60,7 @@ export class Shards implements Router, OtherShards {
   #stopTicks: (() => void) | null = null;
   #isLeaving = false;
 
-  /** It doesn't use the driver before `start`. */
+  /** The constructor doesn't use the replica's driver. That begins with `start`. */
   constructor(setup: ShardsSetup) {
     this.setup = setup;
     this.#host = new Host(setup);
@@ -85,12 +85,12 @@ export class Shards implements Router, OtherShards {
     steps.push(() => this.backups.endOverduePause());
     if (shard === 0) steps.push(() => this.#coordinator.step());
     const tasks = steps.map((step) => async () => !topology.isDetached && step());
-    // The nodes of a removed shard still serve clients, and some responses have its revision.
+    // This runs on a removed shard too: its nodes still serve clients and report its revision.
     tasks.push(() => mover.followClock());
     for (const task of tasks) this.#lead(task).catch((error: Error) => runtime.fatal(error));
   }
 
-  /** Sends routers to other members, and waits for their writes, at most `waitMs`. */
+  /** Redirects routers to other members, and waits up to `waitMs` for their writes. */
   async leave(waitMs: number): Promise<void> {
     const { runtime } = this.setup;
     this.#isLeaving = true;
@@ -110,7 +110,7 @@ export class Shards implements Router, OtherShards {
     this.#elected.notify();
   }
 
-  /** Call it after each applied batch. */
+  /** Reacts to state changes. Call it after each applied batch. */
   onApplied(): void {
     this.#usage = null;
     this.#host.wake();
@@ -126,8 +126,8 @@ export class Shards implements Router, OtherShards {
   }
 
   /**
-   * Sends an action of continuous backups to the leader of shard 0.
-   * @returns its report, or null unless this is a further shard that the store's map names
+   * Sends a continuous backup action to the leader of shard 0.
+   * @returns its report, or null if this shard is shard 0 or isn't in the shard map
    */
   async askHome<Report>(action: string): Promise<Report | null> {
     const { topology } = this;
@@ -137,7 +137,7 @@ export class Shards implements Router, OtherShards {
     return JSON.parse(await topology.home.callLeader("backup", action, deadline));
   }
 
-  /** Like `askHome`, from shard 0 to all further shards. Any other shard gets no reports. */
+  /** Sends a backup action from shard 0 to all other shards. Elsewhere, returns no reports. */
   async askOthers<Report>(action: string): Promise<readonly Report[]> {
     const { topology } = this;
     topology.connect();
@@ -147,14 +147,14 @@ export class Shards implements Router, OtherShards {
     return (await Promise.all(reports)).map((report) => JSON.parse(report));
   }
 
-  /** Known to the leader of shard 0. */
+  /** The current hotspots. Only the leader of shard 0 knows them. */
   get hotspots(): readonly Hotspot[] {
-    // The surveys end when the last other shard leaves.
+    // Shards are no longer measured once only shard 0 is left.
     const isSurveying = this.#host.role() === "leader" && this.topology.isSharded;
     return isSurveying ? this.#coordinator.hotspots : [];
   }
 
-  /** The whole store's usage of each prefix with a quota. That of other shards is a moment old. */
+  /** The whole store's usage for each quota prefix. Other shards' numbers are slightly stale. */
   get usage(): readonly PrefixUsage[] {
     if (this.#usage !== null) return this.#usage;
     const { map, shards, own } = this.topology;
@@ -164,7 +164,7 @@ export class Shards implements Router, OtherShards {
     const isAdopted = move && shards[move.to]?.position.state?.adopted === move.id;
     const reported = shards.flatMap((shard) => {
       const report = shard === own ? ownReport : shard.report;
-      // For a moment, the source may still count what the target already does.
+      // Right after a move, the source may still count records that the target already counts.
       const isOutdated =
         isAdopted && shard.number === move.from && (report?.decidedMove ?? 0) < move.id;
       return isOutdated ? [] : (report?.usage ?? []);
@@ -203,7 +203,7 @@ export class Shards implements Router, OtherShards {
     this.forgetUsage();
   }
 
-  /** Call it when the prefixes with quotas change. */
+  /** Discards this node's cached usage. Call it when the prefixes with quotas change. */
   forgetUsage(): void {
     this.#usage = null;
   }
@@ -220,7 +220,7 @@ export class Shards implements Router, OtherShards {
     const { sealingKey } = this.setup.driver().status().state.settings;
     const isDone = ({ report }: ShardClient): boolean =>
       report?.isReencrypted === true && isSameKey(report.sealingKey, sealingKey);
-    // A shard that hasn't joined yet doesn't know what its store needs.
+    // A shard that hasn't joined a store yet doesn't know which encryption keys the store needs.
     return this.topology.shards.length === 0 || !this.#others.every(isDone);
   }
 
@@ -240,13 +240,13 @@ export class Shards implements Router, OtherShards {
     this.#host.snapshots.tick();
   }
 
-  /** Reports to all routers if there's news, or if it's time. */
+  /** Sends a report to all routers if something has changed or a periodic report is due. */
   #publish(): void {
     const { own } = this.topology;
     try {
       if (this.setup.driver().status().state.appliedIndex > own.position.index) own.refresh();
     } catch (error) {
-      // Storage has reported the damage, and the node is halting.
+      // Ignore the error: storage has already reported the damage, and the node is halting.
       tolerate(error);
     }
     if (this.#stopTicks === null) return;
@@ -268,7 +268,7 @@ export class Shards implements Router, OtherShards {
     const { topology } = this;
     let lastProblem = "";
     while (this.#stopTicks !== null) {
-      // A leader that is leaving reports another role, but must still end an overdue freeze.
+      // A leader that is shutting down reports another role, but must still end an overdue freeze.
       const mayLead = this.#published?.role === "leader" || this.#isLeaving;
       const changed = (mayLead ? topology.changed : this.#elected).wait();
       const hasJoined = topology.own.position.state !== null;

@@ -1,23 +1,23 @@
-/** Waiting and background work, on the injected clock. */
+/** Helpers for waiting and background work, on the injected clock. */
 import type { Runtime } from "../replica/index.ts";
 
 /** The period of all timers in this layer. */
 export const TICK_MS = 50;
 /** The deadline of a call that no client is waiting for. */
 export const BACKGROUND_MS = 5000;
-/** The deadline of a read that has none of its own. A dead connection ends it much earlier. */
+/** The default deadline of a read. A dead connection ends the read much earlier. */
 export const READ_MS = 60_000;
 
 export function sleep(runtime: Runtime, ms: number): Promise<void> {
   return new Promise((resolve) => runtime.after(ms, resolve));
 }
 
-/** Only expected errors have a code. */
+/** Returns an error's code. Only expected errors have one. */
 export function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : "";
 }
 
-/** For work that is repeated anyway: returns null for an expected error, and throws any other. */
+/** Returns null for an expected error and rethrows any other. For work that is retried anyway. */
 export function tolerate(error: unknown): null {
   if (codeOf(error) === "") throw error;
   return null;
@@ -47,7 +47,7 @@ export class Deadline {
     this.#endsAtMs = runtime.monotonicMs() + ms;
   }
 
-  /** A whole number of at least 1. */
+  /** The time until the deadline in milliseconds, as an integer of at least 1. */
   get leftMs(): number {
     return Math.max(1, Math.ceil(this.#endsAtMs - this.#runtime.monotonicMs()));
   }

@@ -1,4 +1,4 @@
-// A standby's state across crashes, and values that are re-encrypted as they're written.
+// Tests a standby's state across crashes, and re-encrypting values as they're written.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RestoreTarget } from "@kvcluster/protocol";
@@ -20,10 +20,10 @@ const LARGE = "x".repeat(2000);
 class Primary extends SampleArchive {
   readonly engine = new MemoryEngine();
   readonly machine = StateMachine.open(this.engine);
-  /** Stands for the random part of the objects' IDs. */
+  /** A stand-in for the random part of the archive objects' IDs. */
   writer = "a";
 
-  /** @returns the path of the segment */
+  /** Applies and archives commands. @returns the path of the archived log segment */
   write(commands: readonly Command[], hashOf = (hash: number): number | null => hash): string {
     const first = this.machine.summary.appliedIndex + 1;
     const entries = commands.map((command, at) => commandEntry(first + at, command));
@@ -54,12 +54,12 @@ function startPrimary({ directory = "a", writer = "a" } = {}): Primary {
 
 class PowerCut extends Error {}
 
-/** Processes that take turns on one disk. */
+/** A standby whose successive processes share one disk. */
 class Standby {
   engine: MemoryEngine | null = null;
   imports = 0;
   readonly rejections: string[] = [];
-  /** The power fails instead of the write after these. */
+  /** The number of writes that succeed before the simulated power cut. */
   writesLeft = Number.POSITIVE_INFINITY;
 
   /** @param kept how many unsynced batches survive the end of the last process */
@@ -116,7 +116,7 @@ function reseal(_key: Uint8Array, sealed: Uint8Array): Uint8Array {
   return Buffer.concat([bytes("new:"), sealed]);
 }
 
-test("a standby continues after a power cut, without the objects that it has applied", async () => {
+test("a standby resumes after a power cut without needing the objects it already applied", async () => {
   const [primary, standby] = [startPrimary(), new Standby()];
   await standby.follow(primary);
   const applied = primary.write([put("a", "1")]);
@@ -151,7 +151,7 @@ test("an import, a replay and a re-encryption survive a power cut at any write",
       importsAfterCut[writes] = Math.max(importsAfterCut[writes] ?? 0, standby.imports - 1);
     }
   }
-  // Only the import's own three writes lead to another import.
+  // Only a power cut during the import's own three writes causes a second import.
   assert.match(importsAfterCut.join(""), /^1110{7,}$/);
 });
 
@@ -172,7 +172,7 @@ test("a standby discards the state of another timeline, or of a clone's history"
   assert.match(await follow(one, clone), /its last segment/);
 });
 
-test("a restart doesn't make a state acceptable that has failed a hash check", async () => {
+test("a standby state that failed a hash check is still rejected after a restart", async () => {
   const [wrongSegment, wrongCommand] = [startPrimary(), startPrimary()];
   wrongSegment.write([put("a", "1")], (hash) => (hash ^ 1) >>> 0);
   wrongCommand.write(Array.from({ length: 1024 }, () => put("a", "1")));
@@ -185,7 +185,7 @@ test("a restart doesn't make a state acceptable that has failed a hash check", a
   }
 });
 
-test("a saved state serves no earlier point, and once re-encrypted, no other plan", async () => {
+test("a saved state isn't reused for an earlier target, or re-encrypted for another restore", async () => {
   const [primary, standby] = [startPrimary(), new Standby()];
   const { revision } = primary.machine.summary;
   primary.write([put("a", "1")]);
@@ -202,7 +202,7 @@ test("a saved state serves no earlier point, and once re-encrypted, no other pla
   await assertEqual(await standby.follow(primary), primary);
 });
 
-test("a missing key or an outage keeps the saved state, and damage discards it", async (t) => {
+test("a standby keeps its state after a missing key or an outage, but not after damage", async (t) => {
   const [primary, standby] = [startPrimary(), new Standby()];
   primary.write([put("a", "1")]);
   await standby.follow(primary);
@@ -233,7 +233,7 @@ async function restore(primary: Primary, resealer: ArchivedStateSetup["resealer"
 
 test("re-encrypting values as they're written doesn't change the state hash", async () => {
   const primary = startPrimary();
-  // The longer value must stay attached to its record.
+  // Re-encryption makes this value longer, but it must stay attached to its record.
   primary.write([put("edge", "x".repeat(1024)), put("large", `${LARGE}2`), put("new", LARGE)]);
   primary.write([put("small", "2"), remove("gone")]);
   const state = await restore(primary);

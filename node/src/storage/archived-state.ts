@@ -50,27 +50,27 @@ export interface ArchivedStateSetup {
   /** Returns an empty engine. An earlier one has been closed, and can be deleted. */
   createEngine(): Promise<Engine>;
   onProgress?(progress: BackupProgress): void;
-  /** Is told of a damaged full backup, before an older one is tried. Left out: it's an error. */
+  /** Called for a damaged full backup before an older one is tried. If omitted, damage throws. */
   onDamage?(error: DamageError): void;
   /**
    * Asks to re-encrypt a shard's values as they're written, which saves a `rekey`. Called after
    * one of the shard's objects was opened. `built.isResealed` tells whether that was possible.
    */
   resealer?(directory: string): Promise<Resealer | null>;
-  /** Keeps the state across restarts. Such a state isn't resealed. */
+  /** Set to keep the state across restarts. Its values aren't re-encrypted as they're written. */
   readonly saved?: {
-    /** Returns the engine of an earlier process, if there is one. */
+    /** Reopens the engine that an earlier process left, if there is one. */
     reopenEngine(): Promise<Engine | null>;
     onRejected(why: string): void;
   };
 }
 
-/** Gets the time of each new revision, while the events of those revisions can be read. */
+/** Receives the time of each new revision, while those revisions' events can still be read. */
 export type RevisionsListener = (timesMs: ReadonlyMap<number, number>) => void;
 
 const BROKEN_LOG = ["ARCHIVE_DAMAGED", "ARCHIVE_FORKED", "ARCHIVE_GAP"];
 
-/** Aborts the entry that would pass the target's revision, before its first change. */
+/** Thrown to abort a log entry that would pass the target revision, before it changes a key. */
 class TargetPassed extends Error {
   readonly index: number;
 
@@ -85,7 +85,7 @@ interface Built {
   readonly machine: StateMachine;
   readonly directory: string;
   readonly full: FullBackup;
-  /** All current values have the resealer's key, which the state's settings don't say yet. */
+  /** Whether all current values use the resealer's key, which the settings don't record yet. */
   readonly isResealed: boolean;
 }
 
@@ -96,7 +96,7 @@ export class ArchivedState {
   #timesMs: Map<number, number> | null = null;
   #mayReseal: boolean;
   #mayResume = true;
-  /** Of `#built`, if it's saved. */
+  /** The archive position of `#built`, if that state is kept across restarts. */
   #bookmark: Bookmark | null = null;
   #isBookmarkSynced = true;
   #purpose = "";
@@ -144,14 +144,14 @@ export class ArchivedState {
   }
 
   /**
-   * The remaining calls finish one restore, with one target and one new key. A saved state
-   * that `rekey` has changed is used only for the same purpose.
+   * Commits the state to one restore, with one target and one new encryption key. A saved state
+   * that `rekey` has changed is reused only for the same purpose.
    */
   dedicate(purpose: string): void {
     this.#purpose = purpose;
   }
 
-  /** Re-encrypts the values that an earlier process hasn't. No `advance` may follow. */
+  /** Re-encrypts the values that an earlier process hasn't. Don't call `advance` afterwards. */
   async rekey(reseal: Resealer["reseal"]): Promise<void> {
     const done = this.#bookmark?.rekeyed?.after;
     await rekey(this.built.engine, {
@@ -193,13 +193,13 @@ export class ArchivedState {
         error.message += ` (the replay has reached revision ${revision})`;
         throw error;
       }
-      // A newer full backup doesn't need these entries.
+      // Start over from a newer full backup, which doesn't need the unreadable entries.
       await this.close();
       await this.#advance(catalog, target, listener);
     }
   }
 
-  /** Adopts the saved state. After an error, that is unchanged, and the next call tries again. */
+  /** Resumes from the saved state. An error leaves it unchanged, and the next call retries. */
   async #resume(catalog: Catalog, target: RestoreTarget): Promise<void> {
     const { saved } = this.#setup;
     let engine: Engine | null = null;
@@ -216,7 +216,7 @@ export class ArchivedState {
     this.#mayResume = false;
   }
 
-  /** @returns why the state can't be used, or null */
+  /** Adopts a saved state. @returns why it can't be used, or null on success */
   async #adopt(engine: Engine, catalog: Catalog, target: RestoreTarget): Promise<string | null> {
     const bookmark = readBookmark(engine);
     if (bookmark === null) return "it's incomplete";
@@ -315,7 +315,7 @@ export class ArchivedState {
   async #resealerFor({ directory, samples }: Catalog, full: FullBackup): Promise<Resealer | null> {
     const { archive, resealer } = this.#setup;
     if (resealer === undefined || !this.#mayReseal) return null;
-    // The shard's ranges have changed since, and the steps of a move read values.
+    // Don't re-encrypt early if ranges have moved since the backup: move steps read values.
     if (samples.some(({ index }) => index > full.index)) return null;
     await readObject(archive, fullPath(directory, full), full);
     return await resealer(directory);
@@ -353,7 +353,7 @@ export class ArchivedState {
     });
   }
 
-  /** @returns false if the target is before the piece's end */
+  /** Replays a piece of the archived log. @returns false if the target comes before its end */
   async #replay({ entries, hash, path }: LogPiece, target: RestoreTarget): Promise<boolean> {
     const later =
       target.type === "time" ? entries.findIndex((one) => timeOf(one) > target.timeMs) : -1;
@@ -369,7 +369,7 @@ export class ArchivedState {
     );
   }
 
-  /** @returns whether the entries fail a hash check, or can't be from the state's own log */
+  /** Applies entries. @returns true if they fail a hash check or belong to another history */
   #apply(entries: readonly Entry[]): boolean {
     const [first] = entries;
     if (first !== undefined && first.term < this.built.machine.summary.appliedTerm) return true;
@@ -377,14 +377,14 @@ export class ArchivedState {
     try {
       this.built.machine.apply(entries, NO_ORIGIN, ({ actual, expected }) => {
         hasDiverged ||= actual !== expected;
-        // Ahead of the entry, because a restart wouldn't repeat the comparison.
+        // Remove the bookmark before writing the entry: a restart wouldn't repeat the hash check.
         if (hasDiverged && this.#bookmark !== null) removeBookmark(this.built.engine);
       });
       return hasDiverged;
     } catch (error) {
       if (!(error instanceof TargetPassed)) throw error;
       if (hasDiverged) return true;
-      // As after a crash: the engine has a prefix of the entries.
+      // Reopen the state as after a crash, because the engine has only some of the entries.
       const machine = this.#open(this.built.engine);
       this.#built = { ...this.built, machine };
       const { appliedIndex } = machine.summary;

@@ -40,17 +40,17 @@ import {
 
 /** The origin and size of a backup. */
 export interface BackupSummary {
-  /** The cluster and the node that it came from. */
+  /** The cluster and the node that the backup came from. */
   readonly clusterId: string;
   readonly node: string;
-  /** ISO 8601. */
+  /** When the backup was created, in ISO 8601 format. */
   readonly createdAt: string;
   readonly revision: number;
   readonly keys: number;
-  /** The remaining fields are set only for a sharded store. */
+  /** The number of shards. This and the remaining fields are set only for a sharded store. */
   readonly shards?: number;
   readonly keysPerShard?: readonly number[];
-  /** False for a salvage, whose shards are from different moments. */
+  /** False for a salvaged backup, whose shards were captured at different times. */
   readonly pointInTime?: boolean;
   /** Moved ranges whose keys may be missing or outdated, however old they are. */
   readonly incompleteRanges?: readonly string[];
@@ -90,7 +90,7 @@ function describeRange({ start, end }: Interval): string {
   return `${quote(start)} to ${end === LAST ? "the end" : quote(end)}`;
 }
 
-/** False for a copy that a move has left on a shard. @param state undefined if unsharded */
+/** Reports whether a key is restored, unlike a copy left by a move. No `state`: unsharded. */
 export function isRestored(state: ShardState | undefined, key: Uint8Array): boolean {
   return state === undefined || findInterval(state.owned, toBound(key)) !== undefined;
 }
@@ -146,7 +146,7 @@ interface SealedValue {
   readonly sealed: Uint8Array;
 }
 
-/** null for a row without a value. @throws DecodeError */
+/** Returns a row's encrypted value, or null if it has none. @throws DecodeError */
 export function sealedValueOf({ key, value }: EngineRow): SealedValue | null {
   if (key[0] === TAG_VALUE) return { key: valueOwner(key), sealed: value };
   if (key[0] !== TAG_KEY) return null;
@@ -167,19 +167,19 @@ function decoding<T>(decode: () => T): T {
 }
 
 const LENGTH_BYTES = 4;
-/** Development builds numbered their formats from 1, too. Only this magic distinguishes them. */
+/** The magic of development builds' backups, whose format numbers overlap with released ones. */
 const DEVELOPMENT_MAGIC = "KVSNAP";
 
-/** The file is not a backup, or not a complete and undamaged one. */
+/** Thrown if a file isn't a backup, or is incomplete or damaged. */
 export class BackupError extends Error {
   override readonly name = "BackupError";
 }
 
 export interface BackupHeader {
   readonly fields: Readonly<Record<string, unknown>>;
-  /** null unless a salvage has written the file. */
+  /** Details of the salvage that wrote the file, or null for an ordinary backup. */
   readonly salvage: { readonly firstRevision: number; readonly isReadOnly: boolean } | null;
-  /** null for an unsharded store. `revision` is the highest of any shard. */
+  /** The backup's shards, or null for an unsharded store. `revision` is their highest. */
   readonly shards:
     | (RestoredShards & { readonly revision: number; readonly isPointInTime: boolean })
     | null;
@@ -187,7 +187,7 @@ export interface BackupHeader {
 
 type Chunks = AsyncGenerator<{ readonly shard: number; readonly chunk: Uint8Array }, void>;
 
-/** Takes exact numbers of bytes from a stream, and counts what it took. */
+/** Reads exact numbers of bytes from a stream, and counts the bytes read. */
 class ByteStream {
   readonly #source: AsyncIterator<Uint8Array>;
   #held: Uint8Array = new Uint8Array(0);
@@ -198,7 +198,7 @@ class ByteStream {
     this.#source = source[Symbol.asyncIterator]();
   }
 
-  /** @throws BackupError when the stream ends before */
+  /** Reads exactly `count` bytes. @throws BackupError if the stream ends first */
   async take(count: number): Promise<Buffer> {
     const taken = await this.peek(count);
     this.#held = this.#held.subarray(count);

@@ -16,22 +16,22 @@ import {
 import { corrupt, type Engine, type EngineBatch } from "../mvcc/index.ts";
 import type { StateSummary } from "../replica/index.ts";
 
-/** Sorts before all rows of the state, so no snapshot includes it. */
+/** The bookmark's key. It sorts before all rows of the state, so no snapshot includes it. */
 const BOOKMARK_KEY = Uint8Array.of(0, 1);
 const FORMAT = 1;
-/** Errors that concern one object, and that another one may not have. */
+/** The error codes that affect a single archive object, so another may still be readable. */
 const UNREADABLE = ["ARCHIVE_DAMAGED", "ARCHIVE_KEY_MISSING"];
 
 export interface Bookmark {
   readonly directory: string;
   readonly full: FullBackup;
-  /** The state has no entry after `last`. `hash` is the leader's after that entry. */
+  /** The latest log segment. The state ends at or before `last`, whose leader hash is `hash`. */
   readonly segment?: { readonly path: string; readonly last: number; readonly hash: number | null };
-  /** Values up to the key `after` (base64) have another key, so no more entries can be applied. */
+  /** Set once values up to the key `after` (base64) are re-encrypted. No entries may follow. */
   readonly rekeyed?: { readonly purpose: string; readonly after: string };
 }
 
-/** @returns null if it has none of this format. @throws StorageError */
+/** Reads the bookmark, or returns null if there's none in this format. @throws StorageError */
 export function readBookmark(engine: Engine): Bookmark | null {
   const [row] = engine.getMany([BOOKMARK_KEY]);
   if (row?.[0] !== FORMAT) return null;
@@ -47,7 +47,7 @@ export function putBookmark(batch: EngineBatch, bookmark: Bookmark): void {
   batch.put(BOOKMARK_KEY, Buffer.concat([Uint8Array.of(FORMAT), text]));
 }
 
-/** Afterwards, no standby continues from this state. */
+/** Removes the bookmark, so that no standby resumes from this state. */
 export function removeBookmark(engine: Engine): void {
   const batch = engine.createBatch();
   batch.delete(BOOKMARK_KEY);
@@ -58,7 +58,7 @@ export function removeBookmark(engine: Engine): void {
  * Checks that a saved state is on the archive's history. Segments and full backups have random IDs,
  * so no other history has an object of the same name, even if it has the same timeline.
  *
- * @returns why it isn't, or null
+ * @returns why the state doesn't belong to the archive, or null if it does
  * @throws ArchiveError if that can't be decided now, or the keys can't read the archive
  */
 export async function checkBookmark(
@@ -84,7 +84,7 @@ export async function checkBookmark(
   return `the archive lacks its last segment, ${path}`;
 }
 
-/** Like an import, proves that the keys fit, and tells the cipher the archive's key ring. */
+/** Opens any archive object, to check the keys and give the cipher the archive's key ring. */
 async function openAny(
   archive: Archive,
   objects: readonly { readonly path: string; readonly id: string; readonly index: number }[],

@@ -1,4 +1,4 @@
-// One contract suite for both adapters of the Files port, then what only the simulated one can do.
+// Contract tests for the real and the simulated `Files`, then tests of simulated faults.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -40,7 +40,7 @@ for (const [name, withDirectory] of [
   ["simulated", onSimulatedFiles],
 ] as const) {
   describe(`files contract: ${name}`, () => {
-    it("writes chunks at an offset and reads them back, short only at the end", () => {
+    it("a file reads back chunks written at an offset, with a short read only at its end", () => {
       withDirectory((files, directory) => {
         const file = files.create(`${directory}/a`);
         file.write([bytesOf("hello "), bytesOf(""), bytesOf("world")], 3);
@@ -55,7 +55,7 @@ for (const [name, withDirectory] of [
       });
     });
 
-    it("syncs beside other work and says when it is done", async () => {
+    it("a background sync calls back when it's done", async () => {
       await new Promise<void>((resolve) => {
         withDirectory((files, directory) => {
           const file = files.create(`${directory}/a`);
@@ -69,7 +69,7 @@ for (const [name, withDirectory] of [
       });
     });
 
-    it("truncates and reads zeros where a file grew again", () => {
+    it("a truncated file reads as zeros where it has grown again", () => {
       withDirectory((files, directory) => {
         const file = files.create(`${directory}/a`);
         file.write([bytesOf("abcdef")], 0);
@@ -80,7 +80,7 @@ for (const [name, withDirectory] of [
       });
     });
 
-    it("fails to create an existing file and to open a missing one", () => {
+    it("creating an existing file fails, and so does opening a missing one", () => {
       withDirectory((files, directory) => {
         files.create(`${directory}/a`).close();
         assert.throws(() => files.create(`${directory}/a`), StorageError);
@@ -90,7 +90,7 @@ for (const [name, withDirectory] of [
       });
     });
 
-    it("lists, renames over, unlinks and removes trees", () => {
+    it("files can be listed, replaced by a rename, unlinked, and removed with their directory", () => {
       withDirectory((files, directory) => {
         files.makeDirectory(`${directory}/sub`);
         files.makeDirectory(`${directory}/sub`);
@@ -112,7 +112,7 @@ for (const [name, withDirectory] of [
 }
 
 describe("real files", () => {
-  it("are readable by their owner only", () => {
+  it("new files and directories are readable only by their owner", () => {
     onRealFiles((files, directory) => {
       files.makeDirectory(`${directory}/sub`);
       files.create(`${directory}/a`).close();
@@ -122,8 +122,8 @@ describe("real files", () => {
   });
 });
 
-describe("a simulated sync that failed", () => {
-  it("gives its pages up: no later sync writes them", () => {
+describe("failed syncs of simulated files", () => {
+  it("a failed sync drops its dirty pages, so no later sync writes them", () => {
     const found = new Set<number | undefined>();
     for (let seed = 0; seed < 50; seed += 1) {
       const files = new SimulatedFiles(seededRandom(seed));
@@ -141,7 +141,7 @@ describe("a simulated sync that failed", () => {
 });
 
 describe("simulated files", () => {
-  it("keep what was synced and lose or tear the rest at sector borders", () => {
+  it("a simulated crash keeps synced data, and loses or tears the rest at sector boundaries", () => {
     const fates = new Set<string>();
     for (let seed = 0; seed < 300; seed += 1) {
       const files = new SimulatedFiles(seededRandom(seed));
@@ -158,7 +158,7 @@ describe("simulated files", () => {
     assert.deepEqual([...fates].sort(), ["11-", "112", "12-", "122", "21-", "212", "22-", "222"]);
   });
 
-  it("lose names whose directory was not synced", () => {
+  it("a simulated crash loses file names whose directory wasn't synced", () => {
     const survived = new Set<boolean>();
     for (let seed = 0; seed < 20; seed += 1) {
       const files = new SimulatedFiles(seededRandom(seed));
@@ -169,7 +169,7 @@ describe("simulated files", () => {
     assert.equal(survived.size, 2);
   });
 
-  it("fail on demand, once, and when the disk is full", () => {
+  it("simulated file operations fail once on demand, and when the disk is full", () => {
     const files = new SimulatedFiles(seededRandom(1));
     const file = files.create("/a");
     files.failNext("sync", "EIO");
@@ -181,7 +181,7 @@ describe("simulated files", () => {
     assert.equal(file.size(), 1024);
   });
 
-  it("stop at the chosen operation and until the crash happens", () => {
+  it("simulated file operations fail from the chosen crash point until the crash", () => {
     const files = new SimulatedFiles(seededRandom(1));
     const file = files.create("/a");
     files.syncDirectory("/");
@@ -194,7 +194,7 @@ describe("simulated files", () => {
     files.open("/a").sync();
   });
 
-  it("flip a bit on the disk, not only in the cache", () => {
+  it("a simulated bit flip changes the data on disk, not only in the cache", () => {
     const files = new SimulatedFiles(seededRandom(1));
     const file = files.create("/a");
     files.syncDirectory("/");

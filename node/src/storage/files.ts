@@ -30,34 +30,34 @@ import { ioError } from "../mvcc/index.ts";
 export interface OpenFile {
   readonly path: string;
   size(): number;
-  /** Fills `into` from `offset`. @returns bytes read; fewer than asked only at the file's end */
+  /** Fills `into` from `offset`. @returns the bytes read, which are fewer only at the end */
   read(into: Uint8Array, offset: number): number;
-  /** Writes the chunks one after the other from `offset`; not durable before `sync`. */
+  /** Writes the chunks consecutively from `offset`. They aren't durable before `sync`. */
   write(chunks: readonly Uint8Array[], offset: number): void;
   truncate(size: number): void;
-  /** fdatasync: the bytes and the size are durable when it returns. */
+  /** Calls fdatasync. The file's contents and size are durable when it returns. */
   sync(): void;
-  /** As `sync` without waiting: `done` is called once, with the error if there was one. */
+  /** Like `sync`, but asynchronous. `done` is called once, with the error if there was one. */
   syncLater(done: (error: unknown) => void): void;
   close(): void;
 }
 
 /** @throws StorageError IO or DISK_FULL from every method */
 export interface Files {
-  /** A new file (0600). Its name is durable only after `syncDirectory` of its directory. */
+  /** Creates a file (0600). Its name is durable only after `syncDirectory` on its directory. */
   create(path: string): OpenFile;
   open(path: string): OpenFile;
   exists(path: string): boolean;
-  /** Names in a directory, sorted. */
+  /** Returns the names in a directory, sorted. */
   list(directory: string): readonly string[];
-  /** Makes a directory (0700) whose parent exists; nothing when it is there. */
+  /** Creates a directory (0700) whose parent exists. Does nothing if it already exists. */
   makeDirectory(directory: string): void;
-  /** Replaces `to` atomically. */
+  /** Renames a file or directory, and replaces `to` atomically. */
   rename(from: string, to: string): void;
   unlink(path: string): void;
-  /** Removes a directory and all in it; nothing when it is absent. */
+  /** Removes a directory and its contents. Does nothing if it doesn't exist. */
   removeTree(directory: string): void;
-  /** fsync of a directory: the names in it are durable when it returns. */
+  /** Calls fsync on a directory. The names in it are durable when this returns. */
   syncDirectory(directory: string): void;
 }
 
@@ -125,7 +125,7 @@ class RealFile implements OpenFile {
   }
 }
 
-/** What is left of the chunks after the first `count` bytes: writev may write less than asked. */
+/** Drops the first `count` bytes of the chunks, to continue after a partial writev. */
 function dropBytes(chunks: readonly Uint8Array[], count: number): Uint8Array[] {
   let skip = count;
   const rest: Uint8Array[] = [];
@@ -140,7 +140,7 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): Uint8Array[] {
   return rest;
 }
 
-/** The operating system's files. */
+/** The `Files` implementation on the real file system. */
 export const realFiles: Files = {
   create: (path) =>
     new RealFile(
@@ -179,7 +179,7 @@ function rejectChange(path: string): never {
   throw new TypeError(`${path} must not be changed`);
 }
 
-/** The operating system's files, for a directory that must stay as it is. */
+/** The real file system, read-only, for a directory that must not be changed. */
 export const readOnlyFiles: Files = {
   open: (path) =>
     new RealFile(
@@ -198,7 +198,7 @@ export const readOnlyFiles: Files = {
   syncDirectory: rejectChange,
 };
 
-/** Reads a small file whole. */
+/** Reads the whole contents of a small file. */
 export function readWhole(files: Files, path: string): Uint8Array {
   const file = files.open(path);
   try {
@@ -210,8 +210,8 @@ export function readWhole(files: Files, path: string): Uint8Array {
 }
 
 /**
- * Writes a file so that a crash at any point leaves the old content or the new: written beside it,
- * synced, renamed over it, directory synced.
+ * Writes a file so that a crash leaves either the old or the new content. It writes and syncs a
+ * temporary file, renames it, and syncs the directory.
  */
 export function writeAtomically(files: Files, path: string, bytes: Uint8Array): void {
   const temporary = `${path}.tmp`;
@@ -227,7 +227,7 @@ export function writeAtomically(files: Files, path: string, bytes: Uint8Array): 
   files.syncDirectory(directoryOf(path));
 }
 
-/** The directory part of a path with at least one slash. */
+/** Returns the directory part of a path that has at least one slash. */
 export function directoryOf(path: string): string {
   return path.slice(0, Math.max(1, path.lastIndexOf("/")));
 }

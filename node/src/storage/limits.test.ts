@@ -1,4 +1,4 @@
-// Limits of the store when they are reached, and a disk that rejects, on a simulated disk.
+// Tests the storage's limits and its handling of disk errors, on a simulated disk.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SIMULATED_STORAGE } from "../../testing/storage/simulated-disk.ts";
@@ -23,7 +23,7 @@ import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
 import type { StorageOptions } from "./options.ts";
 import type { StorageTiming } from "./writer/client.ts";
 
-/** A store whose timings and fatal errors are kept. */
+/** Opens a store that records its timings and fatal errors. */
 function watchedOn(
   disk: ReturnType<typeof newDisk>,
   options: StorageOptions = SIMULATED_STORAGE,
@@ -44,7 +44,7 @@ function watchedOn(
   return { ...opened, runtime, notices: [], isDown: () => fatal.length > 0, timings, fatal };
 }
 
-/** Size of the state as the store reports it, from time to time, when it has nothing to do. */
+/** Returns the state's size, which the store reports periodically while it's idle. */
 function stateBytes(test: TestStorage): number {
   test.runtime.after(2000, () => undefined);
   test.runtime.run();
@@ -52,7 +52,7 @@ function stateBytes(test: TestStorage): number {
   return test.storage.stats().stateBytes;
 }
 
-it("a store reports at once that it's too large, since nothing may follow", () => {
+it("a store reports oversized history at once, without waiting for another write", () => {
   const options = { ...SIMULATED_STORAGE, historyBytesMax: 10_000 };
   const test = watchedOn(newDisk(1), options);
   append(test, putEntries(1, 20, { valueBytes: 900 }));
@@ -65,7 +65,7 @@ it("a store reports at once that it's too large, since nothing may follow", () =
   assert.notEqual(test.storage.excess().historyRevision, 0);
 });
 
-it("a store reports at once that its log is longer than a restart should read", () => {
+it("a store reports at once that its log exceeds the size that a restart should read", () => {
   const test = watchedOn(newDisk(1), { ...SIMULATED_STORAGE, catchUpBytesMax: 100_000 });
   for (let index = 2; index <= 61; index += 1) {
     append(test, [putEntry(index, { valueBytes: 10_000 })]);
@@ -78,7 +78,7 @@ it("a store reports at once that its log is longer than a restart should read", 
 });
 
 describe("limits of the store", () => {
-  it("splits a group commit at its byte limit and responds to every append", () => {
+  it("a group commit is split at its byte limit, and every append gets a response", () => {
     const test = watchedOn(newDisk(1));
     let done = 0;
     for (let index = 2; index <= 61; index += 1) {
@@ -94,7 +94,7 @@ describe("limits of the store", () => {
     for (const { bytes } of groups) assert.ok(bytes <= SIMULATED_STORAGE.groupBytesMax);
   });
 
-  it("takes one entry that is larger than a group, a tail and a segment", () => {
+  it("an entry larger than a group commit, the entry cache and a segment is accepted", () => {
     const disk = newDisk(1);
     const test = openOn(disk);
     assert.ok(append(test, [putEntry(2, { valueBytes: 200_000 })]));
@@ -105,7 +105,7 @@ describe("limits of the store", () => {
     assert.equal(openOn(disk).recovered.restore.lastIndex, 3);
   });
 
-  it("applies from the log what no longer fits into memory", () => {
+  it("entries that no longer fit in the cache are applied from the log on disk", () => {
     const test = openOn(newDisk(1));
     const history: Entry[] = [putEntry(1)];
     for (let from = 2; from <= 200; from += 10) {
@@ -121,7 +121,7 @@ describe("limits of the store", () => {
     );
   });
 
-  it("reads as many bytes as asked for and nothing that was compacted", () => {
+  it("a log read respects its byte limit and returns no compacted entries", () => {
     const test = openOn(newDisk(1));
     for (let from = 2; from <= 200; from += 10) {
       append(test, putEntries(from, from + 9, { valueBytes: 1500 }));
@@ -136,7 +136,7 @@ describe("limits of the store", () => {
 });
 
 describe("removing old data", () => {
-  it("deletes a long log in steps, so that writes can go in between", () => {
+  it("a long log is deleted in steps, so that writes can run in between", () => {
     const test = watchedOn(newDisk(1), { ...SIMULATED_STORAGE, trimBytesMax: 1 });
     for (let index = 2; index <= 6; index += 1)
       append(test, [putEntry(index, { valueBytes: 20_000 })]);
@@ -147,10 +147,10 @@ describe("removing old data", () => {
     );
   });
 
-  it("removes compacted history in the background while it goes on serving", () => {
+  it("compacted history is removed in the background while the store keeps serving", () => {
     const test = openOn(newDisk(1));
     append(test, putEntries(2, 400));
-    // In small batches: the old records of one batch share a row, which is removed as a whole.
+    // Apply in small batches: one batch's old records share a row, which is removed as a whole.
     for (let index = 20; index <= 400; index += 20) apply(test, index);
     const rowsBefore = stateBytes(test);
     const header = { origin: ORIGIN, sequence: 401, timestampMs: 1 };
@@ -162,7 +162,7 @@ describe("removing old data", () => {
   });
 });
 
-describe("a disk that rejects", () => {
+describe("disk errors", () => {
   for (const [operation, code, expected, message] of [
     [
       "write",
@@ -173,7 +173,7 @@ describe("a disk that rejects", () => {
     ["sync", "EIO", "IO", /^could not fdatasync .*EIO/],
     ["sync", "ENOSPC", "DISK_FULL", /^disk full \(ENOSPC\): could not fdatasync/],
   ] as const) {
-    it(`is fatal at ${operation} with ${code}, once, and nothing is acknowledged`, () => {
+    it(`${code} during ${operation} is reported once as fatal, and nothing is acknowledged`, () => {
       const disk = newDisk(1);
       const test = watchedOn(disk);
       assert.ok(append(test, putEntries(2, 5)));
@@ -192,7 +192,7 @@ describe("a disk that rejects", () => {
     });
   }
 
-  it("is fatal when it does not take the state either, though no caller waits for that", () => {
+  it("a failed background sync of the state is fatal, although no caller waits for it", () => {
     const disk = newDisk(1);
     const test = watchedOn(disk);
     assert.ok(append(test, putEntries(2, 20, { valueBytes: 500 })));
@@ -206,7 +206,7 @@ describe("a disk that rejects", () => {
     assert.equal(test.fatal.length, 1);
   });
 
-  it("leaves a volume that ran full as it was acknowledged", () => {
+  it("acknowledged entries survive a full disk, and writes resume once there is space", () => {
     const disk = newDisk(1);
     const test = watchedOn(disk);
     disk.files.limitCapacity(40_000);

@@ -57,9 +57,9 @@ export interface LogAndStateSetup {
   readonly options: StorageOptions;
   /** Identifies this run of the process. Only its own commands produce results. */
   readonly origin: number;
-  /** Numbers in [0, 1), for salts. */
+  /** Returns random numbers in [0, 1), for the log's checksum salts. */
   readonly random: () => number;
-  /** Called with what recovery had to repair. */
+  /** Called with a message for each repair that crash recovery makes. */
   readonly onNotice: (text: string) => void;
 }
 
@@ -102,8 +102,8 @@ export class LogAndState {
   }
 
   /**
-   * Opens what is on the disk. Errors of opening are thrown, those of the engine go where `states`
-   * sends them.
+   * Opens the log and the state on disk. It throws its own errors, while the engine's errors go to
+   * the error handler of `states`.
    */
   static open(setup: LogAndStateSetup, done: (core: LogAndState) => void): void {
     const current = readCurrent(setup.files, `${setup.root}/${MEMBER_DIRECTORY}`);
@@ -119,12 +119,12 @@ export class LogAndState {
     return this.#engine;
   }
 
-  /** Another one after each install. */
+  /** The current state machine. Each snapshot install replaces it. */
   get state(): StateMachine {
     return this.#state;
   }
 
-  /** Some entries are durable and not applied. */
+  /** Whether some entries are durable but not yet applied. */
   get hasUnapplied(): boolean {
     return this.log.lastIndex > this.#state.summary.appliedIndex;
   }
@@ -150,7 +150,7 @@ export class LogAndState {
     return { identity, restore, summary: this.#state.summary, divergence };
   }
 
-  /** Applies up to `index`, which was appended before. */
+  /** Applies the entries up to `index`, which must already have been appended. */
   apply(index: LogIndex): Applied {
     if (index > this.log.lastIndex) {
       throw new Error(`apply up to ${index}, the log ends at ${this.log.lastIndex}`);
@@ -172,15 +172,15 @@ export class LogAndState {
     return { summary: this.#state.summary, proposalResults, leases, divergence };
   }
 
-  /** See `StateMachine.hashAt`. */
+  /** Returns the state's hash at a log index. See `StateMachine.hashAt`. */
   hashAt(index: LogIndex): HashReport | null {
     const hash = this.#state.hashAt(index);
     return hash === null ? null : { hash, isCopy: this.#corruption.isCopy };
   }
 
   /**
-   * Forgets entries up to `index`. Files go when all their entries are forgotten, and only after
-   * the state is durable; what is left at the front of the first one comes back after a restart.
+   * Discards log entries up to `index`. A file is deleted once all of its entries are discarded and
+   * the state is durable. Discarded entries in the first remaining file reappear after a restart.
    * It stops early after `trimBytesMax`, and returns how far it got.
    */
   compactLog(index: LogIndex): { readonly index: LogIndex; readonly term: Term } {
@@ -205,7 +205,7 @@ export class LogAndState {
     return snapshot;
   }
 
-  /** The next chunk, null after the last, or "aborted" if the state was removed or has diverged. */
+  /** Returns a snapshot's next chunk, null at its end, or "aborted" if removed or diverged. */
   nextChunk(id: number): Uint8Array | null | "aborted" {
     return this.#corruption.divergence === null ? this.snapshots.next(id) : "aborted";
   }
@@ -225,7 +225,7 @@ export class LogAndState {
     this.snapshots.evictReplaced(() => this.abortInstall(begin));
   }
 
-  /** @returns false when the snapshot can't be installed, or nothing was begun */
+  /** Writes a snapshot chunk. @returns false if the install has failed or was never begun */
   writeChunk(chunk: Uint8Array): boolean {
     return this.#installation?.write(chunk) ?? false;
   }
@@ -263,19 +263,19 @@ export class LogAndState {
     else this.#setup.states.discard(installation.engine, installation.state, done);
   }
 
-  /** See `StateMachine.countUsage`. Goes on in a state that is installed later. */
+  /** See `StateMachine.countUsage`. The counting continues after a snapshot install. */
   countUsage(prefixes: readonly Uint8Array[]): void {
     this.#countedPrefixes = prefixes;
     this.#state.countUsage(prefixes);
   }
 
-  /** See `StateMachine.retainHistory`. Also applies to a state that is installed later. */
+  /** See `StateMachine.retainHistory`. The setting also applies after a snapshot install. */
   retainHistory(revision: number): void {
     this.#keepHistoryFrom = revision;
     this.#state.retainHistory(revision);
   }
 
-  /** There is background work. */
+  /** Whether any background work is pending. */
   get hasBackgroundWork(): boolean {
     return this.#state.isCompactionPending || this.#state.usage?.isReading === true;
   }
@@ -286,7 +286,7 @@ export class LogAndState {
     this.#state.readUsage();
   }
 
-  /** One step of the background work that compactions leave. */
+  /** Runs one step of removing compacted history. */
   removeCompacted(): void {
     if (!this.#state.isCompactionPending) return;
     this.#state.removeCompacted();

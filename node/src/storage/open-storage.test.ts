@@ -1,4 +1,4 @@
-// Log and state as the driver sees them, on the real disk: writer thread, RocksDB, fdatasync.
+// Tests the replica's storage on a real disk, with the writer thread, RocksDB and fdatasync.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -53,7 +53,7 @@ interface Opened extends OpenedStorage {
   readonly timings: StorageTiming[];
 }
 
-/** @param onFatal what to do at an error of the writing thread; by default the test run fails */
+/** @param onFatal handles an error of the writer thread; by default, the test run fails */
 async function open(
   path: string,
   onFatal: (error: StorageError) => void = (error) => {
@@ -92,7 +92,7 @@ async function withDirectory(body: (path: string) => Promise<void>): Promise<voi
   }
 }
 
-/** All chunks of a snapshot. */
+/** Exports a snapshot and returns all of its chunks. */
 async function exportFrom(
   storage: Storage,
 ): Promise<{ metadata: SnapshotMetadata; chunks: Uint8Array[] }> {
@@ -108,7 +108,7 @@ async function exportFrom(
 }
 
 describe("storage", () => {
-  it("bootstraps, appends, applies, reads, and goes on after a restart", async () => {
+  it("storage bootstraps, appends, applies and reads, and continues after a restart", async () => {
     await withDirectory(async (path) => {
       const first = await open(path);
       assert.equal(first.recovered.restore.lastIndex, 1);
@@ -136,7 +136,7 @@ describe("storage", () => {
     });
   });
 
-  it("shares one sync between appends that wait, and responds to each once", async () => {
+  it("queued appends share one sync, and each gets exactly one response", async () => {
     await withDirectory(async (path) => {
       const opened = await open(path);
       const order: string[] = [];
@@ -165,7 +165,7 @@ describe("storage", () => {
 });
 
 describe("storage: snapshots", () => {
-  it("lets a sink that gave way to a later one do nothing to that one", async () => {
+  it("a superseded snapshot install can't affect the install that replaced it", async () => {
     await withDirectory(async (path) => {
       const leader = await open(`${path}-leader`);
       await appendTo(leader.storage, putEntries(2, 60, { valueBytes: 20_000 }));
@@ -192,7 +192,7 @@ describe("storage: snapshots", () => {
     });
   });
 
-  it("takes over a snapshot, and readers move to the new state", async () => {
+  it("installing a snapshot switches readers to the new state", async () => {
     await withDirectory(async (path) => {
       const leader = await open(`${path}-leader`);
       await appendTo(leader.storage, putEntries(2, 60, { valueBytes: 20_000 }));
@@ -231,8 +231,8 @@ describe("storage: snapshots", () => {
   });
 });
 
-describe("storage: what it rejects", () => {
-  it("rejects a damaged log and names the file", async () => {
+describe("storage: errors", () => {
+  it("opening storage rejects a damaged log and names the file", async () => {
     await withDirectory(async (path) => {
       const opened = await open(path);
       await appendTo(opened.storage, putEntries(2, 40));
@@ -250,7 +250,7 @@ describe("storage: what it rejects", () => {
     });
   });
 
-  it("rejects a state that is ahead of the log or was lost after the log was trimmed", async () => {
+  it("opening storage rejects a state that is ahead of the log, or lost after a log trim", async () => {
     await withDirectory(async (path) => {
       const opened = await open(path);
       await appendTo(opened.storage, putEntries(2, 40));
@@ -271,7 +271,7 @@ describe("storage: what it rejects", () => {
     });
   });
 
-  it("reports a failure of the writing thread once and calls nothing back after it", async () => {
+  it("a writer thread failure is reported once, and no callback runs after it", async () => {
     await withDirectory(async (path) => {
       const fatal: StorageError[] = [];
       const { promise: failed, resolve } = Promise.withResolvers<void>();

@@ -1,7 +1,6 @@
 /**
- * Opens log and state of a member: starts the writer thread, gives the main thread a reader of the
- * state that it writes, and connects the two. An error of the thread goes to `onFatal`, which must
- * crash the process.
+ * Opens a member's log and state. It starts the writer thread, and gives the main thread a reader
+ * of the state. An error in the writer thread goes to `onFatal`, which must crash the process.
  */
 import { setFlagsFromString } from "node:v8";
 import { Worker, type WorkerOptions } from "node:worker_threads";
@@ -16,11 +15,11 @@ import { encodeRequest, ResponseCodec, type WireResponse } from "./writer/wire.t
 import type { WriterThreadSetup } from "./writer/writer-thread.ts";
 
 export interface OpenStorageOptions extends StorageListeners {
-  /** Must have an identity. */
+  /** The data directory, which must belong to a member and not be blank. */
   readonly directory: DataDir;
   /** A random 48-bit number that identifies this run of the process in command headers. */
   readonly origin: number;
-  /** Maximum JavaScript heap of the writer thread. Left out: V8's default. */
+  /** Maximum JavaScript heap of the writer thread. If omitted, V8's default applies. */
   readonly heapBytes?: number;
   readonly options?: StorageOptions;
   readonly rocks?: RocksOptions;
@@ -35,7 +34,7 @@ export interface OpenedStorage {
   close(): Promise<void>;
 }
 
-/** The source when run from source, the compiled file when run from dist. */
+/** The writer thread's entry file: TypeScript when run from source, compiled when from dist. */
 const THREAD_URL = new URL(
   import.meta.url.endsWith(".ts") ? "./writer/writer-thread.ts" : "./writer-thread.js",
   import.meta.url,
@@ -103,7 +102,7 @@ function toStorageError(cause: unknown): StorageError {
   return cause instanceof StorageError ? cause : ioError("read the state", cause);
 }
 
-/** The readers of the main thread, each with its own access to a state. */
+/** The main thread's state readers, each with its own attachment to a database. */
 class StateReaders {
   readonly #closings = new Map<StateReader, () => Promise<void>>();
 
@@ -131,12 +130,12 @@ class StateReaders {
 
 const MEBIBYTE = 1024 * 1024;
 
-/** The space for new objects. Few of this thread's outlive a batch, so more is no faster. */
+/** The writer thread's young generation. Few objects outlive a batch, so more isn't faster. */
 const YOUNG_MEBIBYTES_MAX = 12;
 
 /**
- * The flags are meant for the main thread, whose heap exists already. V8 would apply them to each
- * new thread as well, and ignore the thread's own limits.
+ * Returns the writer thread's heap limits. V8's heap flags are meant for the main thread, but V8
+ * would also apply them to each new thread and ignore that thread's own limits.
  */
 function heapLimit(heapBytes: number | undefined): WorkerOptions {
   if (heapBytes === undefined) return {};
@@ -157,7 +156,7 @@ function startThread(setup: OpenStorageOptions): Worker {
   return new Worker(THREAD_URL, { workerData, name: "kv-writer", ...limit });
 }
 
-/** A shorter buffer is copied sooner than it's transferred. */
+/** The smallest buffer to transfer between threads. A shorter one is faster to copy. */
 const TRANSFER_BYTES_MIN = 8192;
 
 function buffersOf(requests: readonly WriterRequest[]): ArrayBuffer[] {

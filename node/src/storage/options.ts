@@ -32,7 +32,7 @@ export interface StorageOptions extends HistorySegmentLimits {
   readonly writeBackBytes: number;
   /** Size of the cache of recently written records. */
   readonly recordCacheBytes: number;
-  /** Set by simulations, whose runs must repeat. By default each process draws its own. */
+  /** A fixed hash secret, for repeatable simulations. By default, each process picks its own. */
   readonly hashSecret?: HashSecret;
 }
 

@@ -1,4 +1,4 @@
-// The store across power cuts, on a simulated disk: the order of its writes, step by step.
+// Tests the order of the storage's writes, with power cuts at each step on a simulated disk.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
@@ -21,7 +21,7 @@ import {
 } from "../../testing/storage/storage.ts";
 import { type Entry, toLogIndex } from "../raft/index.ts";
 
-/** Opens after a power cut; the power may fail again while it opens. */
+/** Reopens the storage after a power cut. The power may fail again while it opens. */
 function reopen(disk: SimulatedDisk, random: () => number): TestStorage {
   for (;;) {
     disk.crash();
@@ -34,8 +34,8 @@ function reopen(disk: SimulatedDisk, random: () => number): TestStorage {
   }
 }
 
-describe("bootstrap", () => {
-  it("leaves a blank node or a whole member, wherever the power fails", () => {
+describe("bootstrap across power cuts", () => {
+  it("a power cut during bootstrap leaves either a blank node or a complete member", () => {
     const found = new Set<string>();
     for (let operation = 1; operation <= 24; operation += 1) {
       for (let seed = 1; seed <= 10; seed += 1) {
@@ -60,8 +60,8 @@ describe("bootstrap", () => {
   });
 });
 
-interface Life {
-  /** Acknowledged. */
+interface Expected {
+  /** The entries whose appends were acknowledged. */
   entries: Entry[];
   /** An append that was not acknowledged yet when the power failed. */
   pending: readonly Entry[];
@@ -69,34 +69,36 @@ interface Life {
   term: number;
 }
 
-/** One random request; what was acknowledged is noted in `life`. */
-function work(test: TestStorage, life: Life, random: () => number): void {
+/** Makes one random request, and records what was acknowledged in `expected`. */
+function work(test: TestStorage, expected: Expected, random: () => number): void {
   const choice = random();
-  const last = life.entries.length;
+  const last = expected.entries.length;
   if (choice < 0.55) {
-    const isConflict = random() < 0.2 && last > life.applied + 1;
-    const from = isConflict ? life.applied + 1 + Math.floor(random() * (last - life.applied)) : 0;
+    const isConflict = random() < 0.2 && last > expected.applied + 1;
+    const from = isConflict
+      ? expected.applied + 1 + Math.floor(random() * (last - expected.applied))
+      : 0;
     const first = isConflict ? from : last + 1;
-    if (isConflict || random() < 0.1) life.term += 1;
-    const options = { term: life.term, valueBytes: Math.floor(random() * 400) };
+    if (isConflict || random() < 0.1) expected.term += 1;
+    const options = { term: expected.term, valueBytes: Math.floor(random() * 400) };
     const fresh = putEntries(first, first + Math.floor(random() * 6), options);
-    life.pending = fresh;
-    // Some of what is durable is applied beside the sync.
-    const index = Math.min(life.applied + Math.floor(random() * 3), first - 1);
-    if (index > life.applied) {
+    expected.pending = fresh;
+    // Apply some durable entries while the append is being synced.
+    const index = Math.min(expected.applied + Math.floor(random() * 3), first - 1);
+    if (index > expected.applied) {
       test.storage.apply(toLogIndex(index), () => {
-        life.applied = index;
+        expected.applied = index;
       });
     }
-    if (!append(test, fresh, life.term)) return;
-    life.entries = replaced(life.entries, fresh);
-    life.pending = [];
-  } else if (choice < 0.85 && last > life.applied) {
-    const index = life.applied + 1 + Math.floor(random() * (last - life.applied));
+    if (!append(test, fresh, expected.term)) return;
+    expected.entries = replaced(expected.entries, fresh);
+    expected.pending = [];
+  } else if (choice < 0.85 && last > expected.applied) {
+    const index = expected.applied + 1 + Math.floor(random() * (last - expected.applied));
     const applied = apply(test, index);
-    if (applied !== undefined) life.applied = index;
-  } else if (life.applied > 0) {
-    compact(test, Math.ceil(random() * life.applied));
+    if (applied !== undefined) expected.applied = index;
+  } else if (expected.applied > 0) {
+    compact(test, Math.ceil(random() * expected.applied));
   }
 }
 
@@ -108,46 +110,52 @@ function textOf(entries: readonly Entry[]): string {
   return entries.map(({ index, term, data }) => `${index}/${term}/${data.length}`).join(" ");
 }
 
-/** The log holds what was acknowledged, with the append under way or without; the state fits. */
-function checkLife(test: TestStorage, life: Life): void {
+/** Checks that the log has all acknowledged entries, and that the state matches the log. */
+function checkRecovered(test: TestStorage, expected: Expected): void {
   const { restore, summary } = test.recovered;
   const base = restore.compactedIndex;
   const found = read(test, base + 1, restore.lastIndex) ?? [];
-  const before = life.entries.slice(0, (life.pending[0]?.index ?? life.entries.length + 1) - 1);
-  const allowed = [life.entries, replaced(life.entries, life.pending), before];
+  const before = expected.entries.slice(
+    0,
+    (expected.pending[0]?.index ?? expected.entries.length + 1) - 1,
+  );
+  const allowed = [expected.entries, replaced(expected.entries, expected.pending), before];
   const texts = allowed.map((entries) => textOf(entries.slice(base)));
   assert.ok(texts.includes(textOf(found)), `${textOf(found)} is none of\n${texts.join("\n")}`);
-  assert.ok(base <= life.applied);
-  life.entries = [...life.entries.slice(0, base), ...found];
-  life.pending = [];
-  assert.equal(summary.hash, hashAfter(life.entries, summary.appliedIndex));
-  // Entries may be applied whose response was still on its way.
-  life.applied = Math.max(life.applied, summary.appliedIndex);
-  assert.equal(apply(test, life.applied)?.summary.hash, hashAfter(life.entries, life.applied));
+  assert.ok(base <= expected.applied);
+  expected.entries = [...expected.entries.slice(0, base), ...found];
+  expected.pending = [];
+  assert.equal(summary.hash, hashAfter(expected.entries, summary.appliedIndex));
+  // Entries may have been applied although the power cut lost their response.
+  expected.applied = Math.max(expected.applied, summary.appliedIndex);
+  assert.equal(
+    apply(test, expected.applied)?.summary.hash,
+    hashAfter(expected.entries, expected.applied),
+  );
 }
 
-describe("store over power cuts", () => {
-  it("keeps what was acknowledged, and log and state of one history", () => {
+describe("storage across power cuts", () => {
+  it("acknowledged entries survive power cuts, and the log and the state stay consistent", () => {
     let crashes = 0;
     for (let seed = 1; seed <= 60; seed += 1) {
       const random = seededRandom(seed);
       const disk = newDisk(seed * 31);
-      const life: Life = { entries: [putEntry(1)], pending: [], applied: 0, term: 1 };
+      const expected: Expected = { entries: [putEntry(1)], pending: [], applied: 0, term: 1 };
       let test = openOn(disk);
       for (let round = 0; round < 8; round += 1) {
         disk.files.crashAfter(1 + Math.floor(random() * 40));
-        for (let n = 0; n < 60 && !test.isDown(); n += 1) work(test, life, random);
+        for (let n = 0; n < 60 && !test.isDown(); n += 1) work(test, expected, random);
         test.kill();
         crashes += 1;
         test = reopen(disk, random);
-        checkLife(test, life);
+        checkRecovered(test, expected);
       }
     }
     assert.equal(crashes, 480);
   });
 });
 
-/** A store that is ahead, and its snapshot at entry 40 of term 3. */
+/** Returns a leader's entries and its snapshot at entry 40 of term 3. */
 function leader(): { entries: readonly Entry[]; snapshot: ReturnType<typeof exportFrom> } {
   const test = openOn(newDisk(5));
   const entries = [putEntry(1), ...putEntries(2, 40, { term: 3 })];
@@ -157,7 +165,7 @@ function leader(): { entries: readonly Entry[]; snapshot: ReturnType<typeof expo
 }
 
 describe("snapshot install", () => {
-  it("replaces the state and the log", () => {
+  it("installing a snapshot replaces the state and the log", () => {
     const { entries, snapshot } = leader();
     const disk = newDisk(6);
     const test = openOn(disk);
@@ -176,7 +184,7 @@ describe("snapshot install", () => {
     );
   });
 
-  it("keeps the log when it holds the snapshot's last entry", () => {
+  it("installing a snapshot keeps the log if it has the snapshot's last entry", () => {
     const { entries, snapshot } = leader();
     const disk = newDisk(6);
     const test = openOn(disk);
@@ -187,7 +195,7 @@ describe("snapshot install", () => {
     assert.equal(summary.appliedIndex, 40);
   });
 
-  it("rejects a damaged or incomplete snapshot and changes nothing", () => {
+  it("a damaged or incomplete snapshot is rejected and changes nothing", () => {
     const { snapshot } = leader();
     const damaged = snapshot.chunks.map((chunk) => chunk.slice());
     const [first] = damaged;
@@ -207,7 +215,7 @@ describe("snapshot install", () => {
 });
 
 describe("snapshot install over power cuts", () => {
-  it("is there whole or not at all, wherever the power fails", () => {
+  it("a snapshot is installed completely or not at all, whenever the power fails", () => {
     const { entries, snapshot } = leader();
     const outcomes = new Set<string>();
     for (let operation = 1; operation <= 30; operation += 1) {

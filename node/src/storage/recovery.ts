@@ -48,7 +48,7 @@ export function finishInstall(files: Files, found: FoundOnDisk): CurrentState {
   return finished;
 }
 
-/** @throws StorageError CORRUPT when log and state cannot be of one history */
+/** @throws StorageError CORRUPT if the log and the state can't belong to the same history */
 export function checkAgreement({ member, current, log, state }: CheckedFiles): void {
   const { appliedIndex, appliedTerm } = state.summary;
   const where = `${member}/${current.state} and ${member}/log`;
@@ -66,7 +66,7 @@ export function checkAgreement({ member, current, log, state }: CheckedFiles): v
   }
 }
 
-/** What the core starts from. */
+/** Returns the persisted state that the Raft core starts from. */
 export function toRestore({ record, log, state }: FoundOnDisk): RaftRestore {
   const { appliedIndex } = state.summary;
   const hasConfiguration = state.configurationIndex > 0;

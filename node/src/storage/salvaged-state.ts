@@ -1,4 +1,4 @@
-/** What a salvage does with a state that no node is running on. */
+/** Exports and extends a salvaged state, which no node is running on. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Archive, ArchiveError, type Catalog, readLog } from "../archive/index.ts";
 import { type Engine, NO_ORIGIN, StateMachine } from "../mvcc/index.ts";
@@ -10,7 +10,7 @@ export function summaryOf(engine: Engine): StateSummary {
   return StateMachine.open(engine).summary;
 }
 
-/** The state as the chunks of a backup. */
+/** Exports the state as the chunks of a backup. */
 export function exportState(engine: Engine): SnapshotSource {
   const backup = StateMachine.open(engine).exportBackup();
   const { metadata, revision } = backup;

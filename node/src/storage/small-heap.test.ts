@@ -1,6 +1,6 @@
 /**
- * The writer thread has a small heap, and every node must apply what is in the log: if one
- * entry were too much, each start would end with it.
+ * Tests that the writer thread's small heap suffices for any log entry. Every node must apply the
+ * whole log, so an entry that exhausted the heap would crash it on every start.
  */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -12,7 +12,7 @@ import { type Entry, toLogIndex, toTerm } from "../raft/index.ts";
 import { openDataDir } from "./data-dir/data-dir.ts";
 import { openStorage } from "./open-storage.ts";
 
-/** The least that can be set. */
+/** The smallest heap size that can be configured. */
 const HEAP_BYTES = 16 * 1024 * 1024;
 const addresses = { peerAddress: "127.0.0.1:5101", clientAddress: "http://127.0.0.1:5001" };
 
@@ -26,7 +26,7 @@ function entryOf(command: Command, at: number): Entry {
   return { index, term: toTerm(1), type: "command", data };
 }
 
-/** Applies all commands with one request. Fails when the thread does. */
+/** Applies all commands with one request. Rejects if the writer thread fails. */
 async function applyAtOnce(commands: readonly Command[]): Promise<void> {
   const parent = await mkdtemp(join(tmpdir(), "kv-small-heap-"));
   const directory = openDataDir(join(parent, "node-1"), { name: "node-1" });
@@ -52,7 +52,7 @@ async function applyAtOnce(commands: readonly Command[]): Promise<void> {
   }
 }
 
-test("a follower applies tens of thousands of small entries that have gathered", async () => {
+test("a small heap suffices to apply a backlog of tens of thousands of small entries", async () => {
   const condition = { type: "none" } as const;
   const deletes = Array.from({ length: 60_000 }, (_, n) => ({
     type: "delete" as const,
@@ -62,7 +62,7 @@ test("a follower applies tens of thousands of small entries that have gathered",
   await applyAtOnce(deletes);
 });
 
-test("a range delete of many small keys is applied", async () => {
+test("a small heap suffices to apply a range delete of many small keys", async () => {
   const count = 40_000;
   const perBatch = 500;
   const puts = Array.from({ length: count / perBatch }, (_, batch) => ({
@@ -80,7 +80,7 @@ test("a range delete of many small keys is applied", async () => {
   ]);
 });
 
-test("so are rejections, which name no key", async () => {
+test("a small heap suffices to apply many rejected commands, which touch no key", async () => {
   const rejections = Array.from({ length: 60_000 }, (_, n) => ({
     type: "idempotent" as const,
     mark: { id: bytesOf(`${n}`.padStart(16)), fingerprint: new Uint8Array(16) },

@@ -1,4 +1,4 @@
-// What happens to a snapshot that is being read when another one replaces the state.
+// Tests what happens to an outgoing snapshot when an incoming one replaces the state.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../../testing/mvcc/memory-engine.ts";
@@ -42,7 +42,7 @@ function nextOf(store: TestStorage, source: SnapshotSource): Uint8Array | null |
   return read[0] ?? null;
 }
 
-test("a snapshot is read to its end although another one replaces the state meanwhile", () => {
+test("an outgoing snapshot is read to its end although an install replaces the state", () => {
   const store = storeWith(20);
   const source = openExport(store);
   const target = new SnapshotImport(new MemoryEngine(), source.metadata);
@@ -57,7 +57,7 @@ test("a snapshot is read to its end although another one replaces the state mean
   store.runtime.run();
 });
 
-test("the snapshot after that aborts the reading, which is never taken for the end", () => {
+test("a second install aborts an outgoing snapshot, which isn't mistaken for its end", () => {
   const disk = newDisk(1);
   const store = openOn(disk);
   append(store, putEntries(2, 20, { valueBytes: 30_000 }));
@@ -73,7 +73,7 @@ test("the snapshot after that aborts the reading, which is never taken for the e
   assert.equal(disk.states.list().length, 1, "replaced states are removed");
 });
 
-test("a snapshot that doesn't fit is rejected, and the member goes on with its state", () => {
+test("a snapshot that doesn't fit on the disk is rejected, and the member keeps its state", () => {
   const disk = newDisk(1);
   const store = openOn(disk);
   append(store, putEntries(2, 20, { valueBytes: 30_000 }));

@@ -12,28 +12,28 @@ import type { StateSummary } from "../replica/index.ts";
  * that the simulator's fake can respond synchronously.
  */
 export interface StateDirectories {
-  /** Opens a state for writing, made when missing. Errors go to the owner's fatal handler. */
+  /** Opens a state for writing, and creates it if missing. Errors go to the fatal handler. */
   open(name: string, done: (engine: Engine) => void): void;
-  /** Closes an engine; `done` when its files may be removed. */
+  /** Closes an engine, and calls `done` once its files may be removed. */
   close(engine: Engine, done: () => void): void;
   /** Closes an engine and deletes its directory. */
   discard(engine: Engine, name: string, done: () => void): void;
-  /** Removes a state that is not open; nothing when it is absent. */
+  /** Removes a state that isn't open. Does nothing if it doesn't exist. */
   remove(name: string): void;
-  /** Names of the states that are there. */
+  /** Returns the names of the existing state directories. */
   list(): readonly string[];
-  /** Free space on their disk. */
+  /** Returns the free space on the disk that holds the states. */
   freeBytes(): number;
 }
 
 export interface InstallationSetup {
   readonly states: Pick<StateDirectories, "freeBytes">;
-  /** Disk space that an installation leaves. */
+  /** Free disk space that a snapshot install must leave. */
   readonly freeBytesMin: number;
   readonly onNotice: (text: string) => void;
 }
 
-/** Where a snapshot goes. */
+/** The engine and directory that an incoming snapshot is written to. */
 export interface InstallationTarget {
   readonly engine: Engine;
   /** Name of the engine's directory. */
@@ -100,7 +100,7 @@ interface OpenExport {
 interface ReplacedState {
   readonly engine: Engine;
   readonly name: string;
-  /** The main thread no longer reads from it. */
+  /** Whether the main thread has stopped reading from the replaced state. */
   isReleased: boolean;
 }
 
@@ -117,7 +117,7 @@ export class OpenSnapshots {
     this.#exports.set(id, { snapshot, engine });
   }
 
-  /** The next chunk, null after the last, or "aborted" if the state was removed. */
+  /** Returns a snapshot's next chunk, null at its end, or "aborted" if its state was removed. */
   next(id: number): Uint8Array | null | "aborted" {
     const open = this.#exports.get(id);
     return open === undefined ? "aborted" : open.snapshot.next();
@@ -128,18 +128,18 @@ export class OpenSnapshots {
     this.#discardReplaced(done);
   }
 
-  /** Records that an install has replaced this state. */
+  /** Records that a snapshot install has replaced the given state. */
   replaced(engine: Engine, name: string): void {
     this.#replaced = { engine, name, isReleased: false };
   }
 
-  /** The main thread no longer reads from the replaced state. */
+  /** Records that the main thread no longer reads from the replaced state. */
   release(done: () => void): void {
     if (this.#replaced !== null) this.#replaced.isReleased = true;
     this.#discardReplaced(done);
   }
 
-  /** Aborts what reads from the replaced state and removes it. */
+  /** Aborts the snapshots that read from the replaced state, and removes that state. */
   evictReplaced(done: () => void): void {
     const replaced = this.#replaced;
     if (replaced?.isReleased === false) throw new Error(`${replaced.name} is still read from`);

@@ -6,16 +6,16 @@ import { type SecureContextOptions, type Server, TLSSocket } from "node:tls";
 import { secureOptions } from "./options.ts";
 
 interface CaCerts {
-  /** Every client needs a certificate, of theirs or of `identityCa`. */
+  /** If set, every client needs a certificate from these CAs or from `identityCa`. */
   readonly ca?: string;
-  /** Clients can show a certificate of theirs instead of a token. */
+  /** The CAs whose certificates clients can present instead of a token. */
   readonly identityCa?: string;
 }
 
-/** Certificate and key of a port for clients, and the CAs of their certificates. */
+/** Provides a client port's certificate and key, and the CAs of client certificates. */
 export interface CertificateSource {
   current(): CaCerts & { readonly cert: string; readonly key: string | Buffer };
-  /** Calls back after each change. */
+  /** Starts calling `onChange` after each change of the certificates. */
   start(onChange: () => void): void;
 }
 
@@ -41,7 +41,7 @@ function readCaCerts(text = ""): readonly X509Certificate[] {
     .map((part) => new X509Certificate(part));
 }
 
-/** A certificate from `clientCa` only allows a connection. It must not replace a token. */
+/** Reports whether a certificate replaces a token. One from `clientCa` only allows connecting. */
 function isIdentity(socket: TLSSocket, { ca, identityCa }: CaCerts): boolean {
   if (!socket.authorized || identityCa === undefined) return false;
   return ca === undefined || isSignedBy(socket, readCaCerts(identityCa));
@@ -62,8 +62,8 @@ function removedCaCerts(before: CaCerts, after: CaCerts): readonly X509Certifica
 }
 
 /**
- * Gives new connections the newest certificate. When a CA is removed, it also cuts the
- * connections that may depend on it, once the handshakes that began before have ended.
+ * Gives new connections the newest certificate. When a CA is removed, it also closes the
+ * connections that may depend on it, once the handshakes in progress have ended.
  */
 export function followCertificate(
   server: Server,
@@ -80,7 +80,7 @@ export function followCertificate(
   const cut = async (removed: readonly X509Certificate[]): Promise<void> => {
     const left = [...readCaCerts(inUse.ca), ...readCaCerts(inUse.identityCa)];
     for (const socket of [...certified]) {
-      // There can be thousands of signatures to check.
+      // Yield to the event loop, because there can be thousands of signatures to check.
       await nextTurn();
       if (socket.destroyed) continue;
       if (isSignedBy(socket, removed) || !isSignedBy(socket, left)) socket.destroy();
@@ -97,7 +97,7 @@ export function followCertificate(
 function readCertificate(socket: unknown, caCerts: CaCerts): ClientCertificate | null {
   if (!(socket instanceof TLSSocket && isIdentity(socket, caCerts))) return null;
   const { subject, valid_from: from, valid_to: to } = socket.getPeerCertificate();
-  // Node's types leave out that a client may have shown none.
+  // Node's types omit that the subject is missing if the client presented no certificate.
   const name: unknown = Reflect.get(subject ?? {}, "CN");
   if (typeof name !== "string" || name === "") return null;
   return { commonName: name, notBeforeMs: Date.parse(from), notAfterMs: Date.parse(to) };

@@ -3,24 +3,24 @@ import type { IncomingMessage, Server } from "node:http";
 import type { Socket } from "node:net";
 import { UnfinishedHeaders } from "./unfinished-headers.ts";
 
-/** A parse error, in the terms of llhttp's callbacks. */
+/** The return value with which an llhttp callback signals a parse error. */
 const STOP = -1;
-/** Each read from a socket may have this many chunks, and one more for each `bytesPerChunk`. */
+/** The HTTP body chunks allowed per socket read, plus one more for each `bytesPerChunk`. */
 const CHUNKS = { perRead: 16, bytesPerChunk: 256 } as const;
-/** Further chunks of all requests together. Parsing them takes about a tenth of the second. */
+/** Extra body chunks per second for all requests. Parsing them takes about 100 ms. */
 export const EXTRA_CHUNKS_PER_SECOND = 25_000;
 
-/** The same as for HTTP/2. */
+/** Maximum number of headers in a request, the same as for HTTP/2. */
 export const HEADERS_MAX = 128;
 
-/** Such a request must be rejected, because the parser has dropped its further headers. */
+/** Reports whether the parser has dropped excess headers, so the request must be rejected. */
 export function hasTooManyHeaders({ rawHeaders }: IncomingMessage): boolean {
   return rawHeaders.length > 2 * HEADERS_MAX;
 }
 
 type Callback = (...args: unknown[]) => unknown;
 
-/** Replaces a callback of a socket's parser until Node frees that for another connection. */
+/** Replaces a callback of a socket's parser, until Node frees the parser for reuse. */
 function replaceCallback(
   socket: Socket,
   name: "kOnBody" | "kOnHeaders",
@@ -31,7 +31,7 @@ function replaceCallback(
   if (typeof slot !== "number" || socket.destroyed) return;
   const original: Callback = Reflect.get(parser, slot);
   Reflect.set(parser, slot, replace(original.bind(parser)));
-  // After a CONNECT, that happens before the socket closes. It always begins with `remove`.
+  // Restore it in `remove`, the first step of freeing. After a CONNECT, that precedes the close.
   const remove: Callback = Reflect.get(parser, "remove");
   Reflect.set(parser, "remove", () => {
     Object.assign(parser, { [slot]: original, remove });
@@ -40,7 +40,7 @@ function replaceCallback(
 }
 
 /**
- * Destroys the socket, and stops its parser. That would otherwise turn the rest of its last read
+ * Destroys the socket and stops its parser, which would otherwise turn the rest of its last read
  * into thousands of requests or chunks. Node resets `onIncoming` before it reuses a parser.
  */
 export function abortHttp1(socket: Socket): void {
@@ -63,7 +63,7 @@ export function limitParsers(server: Server, ready: "connection" | "secureConnec
     const abortIfUnfinished = (): void => {
       if (Reflect.get(socket, "parser")?._headers.length > 0) abortHttp1(socket);
     };
-    // The parser calls this to move each 32 headers to the heap.
+    // The parser calls `kOnHeaders` after every 32 headers, to move them to the heap.
     replaceCallback(socket, "kOnHeaders", (onHeaders) => (...args) => {
       unfinished.add(abortIfUnfinished);
       return onHeaders(...args);
@@ -71,7 +71,7 @@ export function limitParsers(server: Server, ready: "connection" | "secureConnec
   });
 }
 
-/** Each chunk of a body costs a callback, even after a rejection, and it can have six bytes. */
+/** Limits HTTP body chunks. Even a 6-byte chunk of a rejected request costs a callback. */
 class ChunkLimit {
   #second = 0;
   #extraChunks = 0;
@@ -86,7 +86,7 @@ class ChunkLimit {
       if (allowed < 0 && !this.#takeExtra()) abortHttp1(socket);
       return socket.destroyed ? false : push.call(request, chunk);
     };
-    // node:http would discard an unread body without calling `push`.
+    // Override `_dump`, because node:http would discard an unread body without calling `push`.
     Reflect.set(request, "_dump", () => request.removeAllListeners("data").resume());
   }
 

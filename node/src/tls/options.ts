@@ -2,17 +2,17 @@
 import { constants } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 
-/** Certificate, key and, if the other side needs a certificate, the CAs that sign those. */
+/** A certificate and its key, plus the trusted CAs if the other side needs a certificate. */
 export type Certificate = Pick<SecureContextOptions, "cert" | "key" | "ca">;
 
-/** TLS 1.2 only with forward secrecy and authenticated encryption; TLS 1.3 always has both. */
+/** Returns the TLS options. TLS 1.2 needs forward secrecy and AEAD, which 1.3 always has. */
 export function secureOptions(certificate: Certificate): SecureContextOptions {
   return {
     ...certificate,
     minVersion: "TLSv1.2",
     ciphers: "ECDHE+AESGCM:ECDHE+CHACHA20",
     secureOptions:
-      // A client could have the node compute one handshake after the other.
+      // With renegotiation, a client could make the node compute endless handshakes.
       constants.SSL_OP_NO_RENEGOTIATION |
       // A resumed session skips verification of the client's certificate, which may have expired.
       (certificate.ca === undefined ? 0 : constants.SSL_OP_NO_TICKET),
@@ -20,8 +20,8 @@ export function secureOptions(certificate: Certificate): SecureContextOptions {
 }
 
 /**
- * Why the other side's certificate is rejected.
- * @param code of OpenSSL, such as CERT_HAS_EXPIRED
+ * Explains why the other side's certificate was rejected.
+ * @param code an OpenSSL error code, such as CERT_HAS_EXPIRED
  */
 export function describeCertificateError(code: string): string {
   if (!/EXPIRED|NOT_YET/.test(code)) return code;

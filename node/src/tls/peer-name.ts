@@ -5,10 +5,10 @@ export interface PeerName {
   readonly member: string;
 }
 
-/** Node puts names with other characters in quotes, so that none can pretend to be several. */
+/** Matches a peer's URI SAN. Node quotes unusual names, so one name can't pose as several. */
 const FORM = /^URI:kvcluster:\/\/([\w.~/-]+)\/([\w.-]+)$/;
 
-/** @param names all of the certificate, as Node lists them. @returns null if none is such a URI */
+/** Finds the peer's URI in a certificate's SANs, as Node lists them. @returns null if absent */
 export function readPeerName(names: string | undefined): PeerName | null {
   const found = (names ?? "").split(", ").filter((name) => name.startsWith("URI:kvcluster:"));
   const [, cluster, member] = (found.length === 1 && FORM.exec(found[0] ?? "")) || [];

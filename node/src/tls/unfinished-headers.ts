@@ -3,11 +3,11 @@
  * 150 KB of heap before there is a call to charge for them.
  */
 
-/** An ordinary client finishes its headers before this many other connections begin theirs. */
+/** Maximum connections with unfinished headers. An ordinary client finishes before it's hit. */
 export const UNFINISHED_HEADERS_MAX = 128;
 
 export class UnfinishedHeaders {
-  /** Oldest first. */
+  /** The abort functions of the connections with unfinished headers, oldest first. */
   readonly #connections = new Set<() => void>();
 
   /** @param abort identifies a connection, and ends it if its headers are still unfinished */

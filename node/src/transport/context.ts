@@ -26,7 +26,7 @@ import { SecureSockets } from "./connection/tls.ts";
 import type { TransportOptions } from "./options.ts";
 import { newPeerCounters, type PeerCounters } from "./stats.ts";
 
-/** Rejections that are logged per ping interval. Further ones are only counted. */
+/** Maximum rejections logged per ping interval. Further ones are only counted. */
 const REJECTIONS_LOGGED_PER_BEAT = 8;
 
 export class TransportContext {
@@ -37,7 +37,7 @@ export class TransportContext {
   handlers: TransportHandlers | null = null;
   readonly #open = new Set<Socket>();
   readonly #counters = new Map<NodeId, PeerCounters>();
-  /** Dials that a peer has not accepted, for whatever reason. */
+  /** The number of connection attempts that each peer has rejected, for whatever reason. */
   readonly #rejectedDials = new Map<NodeId, number>();
   #rejectionsLogged = 0;
 
@@ -59,7 +59,7 @@ export class TransportContext {
     return { clusterId, self, incarnation, secrets: secrets() };
   }
 
-  /** Counters of a peer; they live until `forget`. */
+  /** Returns a peer's counters, which are kept until `forget` is called. */
   counters(peer: NodeId): PeerCounters {
     const known = this.#counters.get(peer);
     if (known !== undefined) return known;
@@ -138,7 +138,7 @@ export class TransportContext {
     this.handlers?.onMessage(peer, message);
   }
 
-  /** @param repeated it was logged before, so it's only counted */
+  /** @param repeated whether this rejection was logged before, in which case it's only counted */
   countRejection(rejection: RejectedSocket, fields: object, repeated: boolean = false): void {
     const { reason, detail } = rejection;
     this.rejections.set(reason, (this.rejections.get(reason) ?? 0) + 1);

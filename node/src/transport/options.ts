@@ -7,33 +7,33 @@ import type { ClusterId, Incarnation, NodeId } from "../raft/index.ts";
 import type { Runtime } from "../replica/index.ts";
 import type { PeerName } from "../tls/index.ts";
 
-/** Every maximum of the transport. Reaching one drops or closes something, and is counted. */
+/** The transport's limits. Reaching one drops a message or closes a connection, and is counted. */
 export interface TransportLimits {
   /**
-   * Largest frame sent or accepted, header included. No setting: an entry that was written under
+   * Largest frame sent or accepted, header included. It isn't configurable: an entry written under
    * other settings must still reach every member, or nothing after it would commit.
    */
   readonly frameBytesMax: number;
-  /** Messages waiting for one peer; more are dropped. */
+  /** Maximum number of messages queued for one peer. Further ones are dropped. */
   readonly queueMessagesMax: number;
-  /** Bytes waiting for one peer; more are dropped. */
+  /** Maximum bytes queued for one peer. Further messages are dropped. */
   readonly queueBytesMax: number;
-  /** Bytes handed to one socket and not yet taken by the kernel; the rest waits in the queue. */
+  /** Maximum bytes buffered in one socket, outside the kernel. The rest waits in the queue. */
   readonly socketBytesMax: number;
-  /** Time to connect and to finish the handshake, for the side that dials. */
+  /** Time limit for connecting and finishing the handshake, on the side that dials. */
   readonly connectMsMax: number;
-  /** Time to finish the handshake, for the side that accepts. */
+  /** Time limit for finishing the handshake, on the side that accepts. */
   readonly handshakeMsMax: number;
-  /** Accepted connections that have not proved themselves; the oldest gives way to a newer one. */
+  /** Maximum unauthenticated inbound connections. A new one displaces the oldest. */
   readonly pendingHandshakesMax: number;
   /**
-   * Accepted connections, proved or not; the oldest that is not gives way to a newer one. Those for
-   * urgent messages and queries come on top, and are limited for each peer.
+   * Maximum inbound connections. A new one displaces the oldest unauthenticated one. Connections
+   * for urgent messages and queries don't count, and are limited for each peer.
    */
   readonly connectionsMax: number;
-  /** Proved connections of nodes that are not members (a joining node knows none yet). */
+  /** Maximum authenticated connections from non-members. A joining node knows no members yet. */
   readonly strangersMax: number;
-  /** First pause before dialling again; doubles up to the maximum; half of it is jitter. */
+  /** The first reconnect delay. It doubles up to the maximum, and half of it is jitter. */
   readonly reconnectMsMin: number;
   readonly reconnectMsMax: number;
   /** Longest pause between attempts to make a connection for urgent messages. */
@@ -45,19 +45,19 @@ export interface TransportLimits {
   /** A connection is closed after this long without receiving a byte. */
   readonly silenceMsMax: number;
   /**
-   * When a peer dials again, it may have restarted elsewhere: the connection to it must respond
-   * within this time.
+   * Time limit for a response on the connection to a peer that has dialled again, and so may have
+   * restarted elsewhere.
    */
   readonly probeMsMax: number;
   /** How long a removed member's connections stay open, so that it learns of its removal. */
   readonly removedLingerMs: number;
   /** Largest chunk of a snapshot. */
   readonly snapshotChunkBytesMax: number;
-  /** Chunks on their way and not yet consumed by the receiver. */
+  /** Maximum snapshot chunks that are sent but not yet consumed by the receiver. */
   readonly snapshotWindowChunks: number;
-  /** Snapshots being sent at one time. */
+  /** Maximum number of snapshots that are sent at the same time. */
   readonly snapshotsSentMax: number;
-  /** Snapshots being received at one time; a newer leader's arrives beside the one it replaces. */
+  /** Maximum snapshots received at once. A new leader's can overlap with the one it replaces. */
   readonly snapshotsReceivedMax: number;
   /**
    * A snapshot transfer, including its installation, is aborted after this long without progress.
@@ -67,15 +67,15 @@ export interface TransportLimits {
   readonly queryBytesMax: number;
   /** Largest response to a query, without the frame's header. */
   readonly queryResponseBytesMax: number;
-  /** Queries in progress to one peer. More are rejected. */
+  /** Maximum queries in progress to one peer. Further ones are rejected. */
   readonly queriesPerPeerMax: number;
   /** Longest duration of a query, whatever timeout its sender asks for. */
   readonly queryMsMax: number;
 }
 
-/** The limits of a node, before its settings are applied. */
+/** The default transport limits, before a node's settings are applied. */
 export const defaultTransportLimits: TransportLimits = {
-  // Twice `raft.appendBytesMax` and the largest `limits.bodyBytesMax` fit.
+  // This fits twice `raft.appendBytesMax` and the largest `limits.bodyBytesMax`.
   frameBytesMax: 512 * 1024 * 1024,
   queueMessagesMax: 4096,
   queueBytesMax: 64 * 1024 * 1024,
@@ -99,20 +99,20 @@ export const defaultTransportLimits: TransportLimits = {
   snapshotsReceivedMax: 2,
   snapshotStallMsMax: 120_000,
   queryBytesMax: 4 * 1024,
-  // Several times the longest history of metrics.
+  // This is several times the size of the longest metrics history that a member returns.
   queryResponseBytesMax: 1024 * 1024,
   // The queries of six peers together stay below `pendingHandshakesMax`.
   queriesPerPeerMax: 8,
   queryMsMax: 120_000,
 };
 
-/** What the transport needs of the driver's Runtime. */
+/** The methods of the driver's `Runtime` that the transport uses. */
 export type TransportRuntime = Pick<
   Runtime,
   "defer" | "every" | "after" | "monotonicMs" | "wallMs" | "random" | "fatal"
 >;
 
-/** Structured log; pino's logger is one. No secret and no value is ever given to it. */
+/** A structured logger, such as pino's. The transport never logs secrets or values. */
 export interface TransportLog {
   info(fields: object, message: string): void;
   warn(fields: object, message: string): void;
@@ -148,20 +148,20 @@ export interface TransportOptions {
   readonly clusterId: ClusterId;
   readonly self: NodeId;
   readonly incarnation: Incarnation;
-  /** With port 0, `listen` picks a free port and returns it. */
+  /** The address to listen on. With port 0, `listen` picks a free port and returns it. */
   readonly listen: HostPort;
   /**
-   * The cluster's shared secrets, each at least 32 bytes, asked for at each handshake. Two during a
-   * rotation; the first one is the new one.
+   * Returns the cluster's peer secrets, each at least 32 bytes. Called for each handshake. During a
+   * rotation there are two, and the first is the new one.
    */
   readonly secrets: () => readonly Uint8Array[];
   readonly limits: TransportLimits;
   readonly runtime: TransportRuntime;
   readonly log: TransportLog;
-  /** Proves to peers which member this node is. */
+  /** The source of the certificate that proves to peers which member this node is. */
   readonly certificate: CertificateSource;
   readonly onQuery: QueryHandler;
-  /** Resolves the names of peers, again at each connect: pod addresses change. */
+  /** Resolves peers' DNS names. Called for each connection, because pod addresses change. */
   readonly lookup?: LookupFunction;
 }
 

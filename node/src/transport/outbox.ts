@@ -43,7 +43,7 @@ export class Outbox {
     return this.#queueBytes;
   }
 
-  /** The queue is less than half full, so the next message fits. */
+  /** Whether the queue is less than half full, so that the next message fits. */
   get hasCapacity(): boolean {
     const { queueMessagesMax, queueBytesMax } = this.#options.limits;
     return this.queueMessages * 2 < queueMessagesMax && this.#queueBytes * 2 < queueBytesMax;
@@ -59,19 +59,19 @@ export class Outbox {
     }
   }
 
-  /** A connection is being made: messages wait for it. */
+  /** Starts queuing messages, because a connection is being established. */
   hold(): void {
     this.#holding = true;
   }
 
-  /** Messages go here from now on, the waiting ones first. */
+  /** Sends messages on this connection from now on, starting with the queued ones. */
   attach(connection: Connection): void {
     this.#connection = connection;
     this.#holding = false;
     this.flush();
   }
 
-  /** There is no connection, nor one to wait for; what waits is dropped. */
+  /** Drops the queued messages, because no connection exists or is being established. */
   detach(): void {
     this.#connection = null;
     this.#holding = false;

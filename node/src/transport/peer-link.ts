@@ -29,22 +29,22 @@ interface LinkRenewalOptions {
   readonly secured: Secured;
   readonly limits: TransportLimits;
   readonly runtime: Pick<TransportRuntime, "wallMs">;
-  /** Starts one attempt; the returned function gives it up (its outcome still comes). */
+  /** Starts a connection attempt, and returns a function to abort it. `done` is always called. */
   attempt(done: (outcome: HandshakeOutcome) => void): () => void;
-  /** A newer connection would be better. */
+  /** Called when the connection should be replaced by one with newer certificates. */
   renew(): void;
-  /** `repeated`: it's not the first time. */
+  /** Reports a failed attempt. `repeated` is set if it has failed before. */
   rejected(rejection: RejectedSocket, repeated: boolean): void;
 }
 
 /**
- * Decides when to replace a connection whose certificates will expire. A trial first shows that a
- * new connection can be made, and that it would use another certificate. So whatever is wrong with
- * new files, the connection in use stays.
+ * Decides when to replace a connection whose certificates will expire. A trial connection first
+ * shows that connecting works and would use another certificate. So if the new certificate files
+ * are invalid, the current connection stays open.
  */
 class LinkRenewal {
   readonly #options: LinkRenewalOptions;
-  /** In milliseconds since 1970, as certificates have it. */
+  /** When the next renewal is due, in milliseconds since 1970, like certificate times. */
   #dueMs: number;
   #cancel: (() => void) | null = null;
   #isFailing = false;
@@ -96,20 +96,20 @@ export interface LinkTarget {
 export interface PeerLinkOptions {
   readonly peer: NodeId;
   readonly incarnation: Incarnation;
-  /** As its certificate must have it. */
+  /** The peer's member name, which its certificate must contain. */
   readonly name: string;
   readonly address: string;
   readonly limits: TransportLimits;
   readonly runtime: Pick<TransportRuntime, "after" | "monotonicMs" | "wallMs" | "random">;
   readonly log: TransportLog;
   readonly counters: PeerCounters;
-  /** Starts one attempt; the returned function gives it up (its outcome still comes). */
+  /** Starts a connection attempt, and returns a function to abort it. `done` is always called. */
   dial(target: LinkTarget, done: (outcome: HandshakeOutcome) => void): () => void;
-  /** Makes the connection of a proved socket; `onClosed` and `onDrain` come back to the owner. */
+  /** Wraps an authenticated socket in a connection that reports close and drain to `owner`. */
   adopt(proved: ProvedSocket, owner: PeerLink | UrgentLink): Connection;
-  /** Counts an attempt that failed; `repeated`: it is known from an earlier one. */
+  /** Counts a failed connection attempt. `repeated` is set if the failure is already known. */
   rejected(rejection: RejectedSocket, target: LinkTarget, repeated: boolean): void;
-  /** Once per break, and once when the first attempt after one fails. */
+  /** Called once when a connection breaks, and once if the first reconnect fails. */
   unreachable(): void;
 }
 
@@ -135,7 +135,7 @@ export class PeerLink {
   #reported = false;
   #lastRejection: RejectionReason | null = null;
   #retired = false;
-  /** The connection ends for a newer one, which isn't made yet. */
+  /** Whether the connection is being replaced by a newer one that isn't established yet. */
   #isRenewing = false;
 
   constructor(options: PeerLinkOptions) {
@@ -145,7 +145,7 @@ export class PeerLink {
     this.#outbox = new Outbox(options);
   }
 
-  /** The only one under which the peer may connect. */
+  /** The only incarnation under which the peer may connect. */
   get incarnation(): Incarnation {
     return this.#options.incarnation;
   }
@@ -162,7 +162,7 @@ export class PeerLink {
     return this.#state.type === "connected" && !this.#state.connection.closing;
   }
 
-  /** A connection gives way to another one, for which messages wait. */
+  /** Whether the connection is being replaced, and messages are queued for the new one. */
   get renewing(): boolean {
     return this.#isRenewing;
   }
@@ -182,8 +182,8 @@ export class PeerLink {
   }
 
   /**
-   * Dials now unless a connection is being made. For a new peer, and when the peer has just dialled
-   * this node: if a connection to it is up, it may lead to the peer's previous process, so it's
+   * Dials now unless a connection is being made. It's called for a new peer, and when the peer has
+   * just dialled this node. An existing connection may lead to the peer's previous process, so it's
    * probed.
    */
   wake(): void {
@@ -197,7 +197,7 @@ export class PeerLink {
     this.#dial();
   }
 
-  /** The peer moved: leave the old address, dial the new one. */
+  /** Switches to the peer's new address, and closes any connection to the old one. */
   follow(address: string): void {
     this.#address = address;
     this.#attempts = 0;
@@ -207,14 +207,14 @@ export class PeerLink {
     else this.wake();
   }
 
-  /** No longer a member: no new connection; the one that is up still carries what is sent. */
+  /** Stops reconnecting to a removed member. An open connection still carries messages. */
   retire(): void {
     this.#retired = true;
     if (this.#state.type === "waiting") this.#state.cancel();
     if (this.#state.type === "dialling") this.#state.cancel();
   }
 
-  /** Ends everything at once. */
+  /** Closes the link at once, with its connections and connection attempts. */
   close(reason: string): void {
     this.retire();
     if (this.#state.type === "connected") this.#state.connection.close(reason);
@@ -326,7 +326,7 @@ export class PeerLink {
     });
   }
 
-  /** What was sent arrives before the connection ends; what comes meanwhile waits for the next. */
+  /** Replaces the connection. Sent messages still arrive, and new ones wait for the new one. */
   #renew(): void {
     if (this.#state.type !== "connected" || !this.connected) return;
     this.#options.log.info({ peer: this.#options.peer }, "replacing the connection to a peer");
@@ -348,7 +348,7 @@ export class PeerLink {
     this.#options.unreachable();
   }
 
-  /** Exponential, with half of it random, so that peers do not dial in step. */
+  /** Returns the exponential reconnect delay. Half is random, so peers don't dial in step. */
   #backOffMs(): number {
     const { reconnectMsMin, reconnectMsMax } = this.#options.limits;
     const full = Math.min(reconnectMsMax, reconnectMsMin * 2 ** Math.min(this.#attempts, 30));

@@ -29,7 +29,7 @@ test("a query gets its response, and the receiver learns who sent it", async (t)
     onQuery: async ({ name, remoteAddress }, query) =>
       Buffer.from(`${Buffer.from(query)} of ${name} at ${remoteAddress}`),
   });
-  // More than the limit, so finished queries must have released their slots on both sides.
+  // Send more queries than the limit, to show that finished ones free their slots on both sides.
   for (let at = 0; at < 20; at += 1) {
     const response = await a.transport.query(b.id, QUERY, 1_000);
     assert.equal(Buffer.from(response).toString(), "query of n1 at 127.0.0.1");
@@ -37,7 +37,7 @@ test("a query gets its response, and the receiver learns who sent it", async (t)
   assert.deepEqual(b.received, []);
 });
 
-test("a handler's error reaches the sender", async (t) => {
+test("a query handler's error reaches the member that sent the query", async (t) => {
   const [a, b] = await startPair(t, { onQuery: () => Promise.reject(new Error("no such thing")) });
   await assert.rejects(a.transport.query(b.id, QUERY, 1_000), /an error: no such thing$/);
 });
@@ -60,7 +60,7 @@ test("queries in progress are limited, time out, and don't delay Raft", async (t
   await Promise.all(pending);
 });
 
-test("the receiver limits the number and duration of queries by itself", async (t) => {
+test("the receiver enforces its own limits on the number and duration of queries", async (t) => {
   let arrived = 0;
   const onQuery = (): Promise<never> => {
     arrived += 1;

@@ -20,7 +20,7 @@ type Member = Pick<PeerLink, "address" | "incarnation" | "name">;
 
 interface Outgoing {
   readonly peer: NodeId;
-  /** null while it's being dialled. */
+  /** The query's connection, or null while it's being dialled. */
   connection: Connection | null;
   /** Ends the query. Only the first call has an effect. */
   readonly settle: (result: Uint8Array | Error) => void;
@@ -53,7 +53,7 @@ export class Queries {
     this.#context = context;
   }
 
-  /** See `TcpTransport.query`. */
+  /** Sends a query to a member and returns its response. See `TcpTransport.query`. */
   async send(
     [peer, member]: readonly [NodeId, Member],
     query: Uint8Array,
@@ -92,13 +92,13 @@ export class Queries {
     return await promise;
   }
 
-  /** Allows twice the sender's limit, because the sender sees a query end before this node does. */
+  /** Admits a query. It allows twice the sender's limit, as the sender sees queries end first. */
   admit(peer: NodeId): RejectionReason | null {
     const { queriesPerPeerMax } = this.#context.options.limits;
     return countOf(this.#incoming, peer) >= 2 * queriesPerPeerMax ? "tooManyQueries" : null;
   }
 
-  /** Takes a connection on which a member will send a query. */
+  /** Adopts a connection on which a member will send a query. */
   adopt(proved: ProvedSocket): void {
     const { limits, runtime } = this.#context.options;
     const from = { name: proved.secured.member, remoteAddress: proved.socket.remoteAddress };
@@ -124,7 +124,7 @@ export class Queries {
     connection.start(proved.rest);
   }
 
-  /** Ends the queries to and from one peer. @param peer null: all peers */
+  /** Ends the queries to and from one peer. @param peer null for all peers */
   close(peer: NodeId | null, reason: string): void {
     for (const one of this.#outgoing) {
       if (peer === null || one.peer === peer) one.settle(new Error(reason));
@@ -156,7 +156,7 @@ export class Queries {
     connection.start(outcome.rest);
   }
 
-  /** Never rejects. The sender closes the connection once it has the response. */
+  /** Responds to a query, and never rejects. The sender then closes the connection. */
   async #respond(connection: Connection, ...query: Parameters<QueryHandler>): Promise<void> {
     const { onQuery, limits } = this.#context.options;
     try {

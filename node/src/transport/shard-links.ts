@@ -13,14 +13,14 @@ import type { TransportContext } from "./context.ts";
 import { parseAddress } from "./options.ts";
 import { newPeerCounters } from "./stats.ts";
 
-/** Both directions for 16 shards of nine members, and as many again for those that restart. */
+/** Maximum connections: both directions for 16 shards of 9 members, doubled for restarts. */
 const CONNECTIONS_MAX = 576;
 /**
  * A router notices a dead member by its missing reports. Pings only free the connections of dead
  * routers, so they're this many times rarer than between the members of a shard.
  */
 const PING_FACTOR = 8;
-/** Stands in for both node IDs, which are unique only within a shard. */
+/** A placeholder for both node IDs, because real ones are unique only within a shard. */
 const ANY_NODE = toNodeId(1);
 
 export class ShardLinks implements ShardNetwork {
@@ -38,7 +38,7 @@ export class ShardLinks implements ShardNetwork {
     this.#accept = accept;
   }
 
-  /** Tries each secret in turn: during a rotation, the peer may have only one of them. */
+  /** Connects, trying each secret in turn: during a rotation, the peer may have only one. */
   async connect(target: ShardAddress, accept: ChannelAcceptor): Promise<string | null> {
     let problem: string | null = null;
     for (const secret of this.#context.options.secrets()) {

@@ -4,27 +4,27 @@
 import type { NodeId } from "../raft/index.ts";
 import type { RejectionReason } from "./connection/handshake.ts";
 
-/** Traffic with one peer, both directions, all of its connections, since it became known. */
+/** The traffic with one peer in both directions and on all connections, since it became known. */
 export interface PeerStats {
   readonly peer: NodeId;
-  /** The connection that this node dialled is up. */
+  /** Whether the connection that this node dialled is up. */
   readonly connected: boolean;
-  /** So is the second one, for messages that must not wait behind large ones. */
+  /** Whether the second connection, for messages that must not wait behind large ones, is up. */
   readonly urgentConnected: boolean;
   readonly bytesSent: number;
   readonly bytesReceived: number;
   readonly messagesSent: number;
   readonly messagesReceived: number;
-  /** Dropped because the queue was full, no connection was up, or one was too large. */
+  /** Messages dropped because the queue was full, no connection was up, or they were too large. */
   readonly messagesDropped: number;
   readonly queueMessages: number;
   readonly queueBytes: number;
-  /** Connections made, and attempts that failed. */
+  /** The number of established connections, and of failed attempts. */
   readonly connects: number;
   readonly connectFailures: number;
-  /** Connections lost after they were made. */
+  /** The number of established connections that were lost. */
   readonly breaks: number;
-  /** The latest ping's round trip in milliseconds; null before the first. */
+  /** The latest ping's round-trip time in milliseconds, or null before the first ping. */
   readonly roundTripMs: number | null;
   readonly snapshotBytesSent: number;
   readonly snapshotBytesReceived: number;
@@ -37,16 +37,16 @@ export interface TransportStats {
   readonly rejected: ReadonlyMap<RejectionReason, number>;
   /** Connections closed because of a damaged or impossible frame. */
   readonly protocolErrors: number;
-  /** Messages for nodes that are neither members nor connected. */
+  /** The number of messages addressed to nodes that are neither members nor connected. */
   readonly messagesUnroutable: number;
   readonly pendingHandshakes: number;
-  /** Proved connections that others dialled; the second ones, for urgent messages, don't count. */
+  /** The number of authenticated inbound connections, excluding those for urgent messages. */
   readonly inboundConnections: number;
   readonly snapshotsSending: number;
   readonly snapshotsReceiving: number;
 }
 
-/** The counted part of PeerStats, as its owners write it. */
+/** The mutable counters behind `PeerStats`, which the connections update. */
 export interface PeerCounters {
   bytesSent: number;
   bytesReceived: number;

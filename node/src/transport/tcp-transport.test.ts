@@ -41,11 +41,11 @@ test("messages of all sizes arrive unchanged and in order", async (t) => {
   }
 });
 
-test("messages sent in one turn of the loop leave in one write", async (t) => {
+test("messages sent in one turn of the event loop go out in one socket write", async (t) => {
   const a = await startPeer(t, 1);
   const chunks: number[] = [];
   const b = await startPeer(t, 2);
-  // A relay between them sees what one read of the socket holds.
+  // A relay between the two peers records what each read of its socket contains.
   const relay = createServer((near: Socket) => {
     const far = new (near.constructor as typeof Socket)();
     far.connect(b.port, "127.0.0.1");
@@ -68,7 +68,7 @@ test("messages sent in one turn of the loop leave in one write", async (t) => {
   assert.equal(chunks.length, 1);
 });
 
-test("a peer that restarts on its port is connected again after the back-off", async (t) => {
+test("a peer that restarts on the same port is reconnected after the backoff", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);
@@ -99,14 +99,14 @@ test("a peer that restarts on its port is connected again after the back-off", a
   assert.equal(stats?.breaks, 1);
 });
 
-test("pauses between attempts double up to their limit", async (t) => {
+test("the delay between reconnect attempts doubles up to its limit", async (t) => {
   const a = await startPeer(t, 1, { limits: { reconnectMsMin: 100, reconnectMsMax: 800 } });
   const closed = await startPeer(t, 2);
   await closed.transport.close();
   a.transport.setPeers([closed.member()]);
   const failures = (): number => a.transport.stats().peers[0]?.connectFailures ?? 0;
   await until(() => failures() === 1, "first attempt fails");
-  // random() is 0.5: three quarters of the full pause.
+  // With random() at 0.5, the jitter gives three quarters of the full delay.
   for (const [at, pauseMs] of [75, 150, 300, 600, 600].entries()) {
     a.runtime.advance(pauseMs - 1);
     await turns();
@@ -116,12 +116,12 @@ test("pauses between attempts double up to their limit", async (t) => {
   }
 });
 
-test("a connection that lasted starts the pauses again, a short one does not", async (t) => {
+test("a long-lived connection resets the reconnect backoff, but a short one doesn't", async (t) => {
   const limits = { reconnectMsMin: 100, reconnectMsMax: 10_000, silenceMsMax: 60_000 };
   const a = await startPeer(t, 1, { limits });
   let b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);
-  // random() is 0.5: three quarters of the full pause, which doubles from 100 ms.
+  // With random() at 0.5, each delay is three quarters of a value that doubles from 100 ms.
   for (const [lastsMs, pauseMs] of [
     [0, 75],
     [0, 150],
@@ -142,7 +142,7 @@ test("a connection that lasted starts the pauses again, a short one does not", a
   }
 });
 
-test("a peer that connects to us is dialled at once, not after the back-off", async (t) => {
+test("a peer that connects to this node is dialled back at once, without the backoff", async (t) => {
   const a = await startPeer(t, 1);
   const gone = await startPeer(t, 2);
   await gone.transport.close();
@@ -153,9 +153,9 @@ test("a peer that connects to us is dialled at once, not after the back-off", as
   await until(() => isConnected(a, 2), "no timer of a was advanced");
 });
 
-test("a connection to a peer's former life is found dead once the peer dials again", async (t) => {
+test("a connection to a peer's previous process is closed once the peer dials again", async (t) => {
   const a = await startPeer(t, 1);
-  // It proves itself and then never says a word: a host that vanished without a farewell.
+  // This peer authenticates and then stays silent, like a host that vanished without closing.
   a.transport.setPeers([await rogueReceiver(t, a.id, () => undefined)]);
   await until(() => isConnected(a, ROGUE), "connected to the former life");
   const elsewhere = await startPeer(t, ROGUE);
@@ -168,7 +168,7 @@ test("a connection to a peer's former life is found dead once the peer dials aga
   await until(() => a.unreachable.length === 1, "found dead");
 });
 
-test("a peer that dials again and responds on the old connection keeps it", async (t) => {
+test("the old connection to a peer that dials again is kept if it still responds", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);
@@ -182,17 +182,17 @@ test("a peer that dials again and responds on the old connection keeps it", asyn
   assert.equal(a.transport.stats().peers[0]?.connects, 1);
 });
 
-test("a full queue drops and counts, by messages and by bytes, and never blocks", async (t) => {
+test("a queue at its message or byte limit drops and counts messages, and never blocks", async (t) => {
   const limits = { queueMessagesMax: 10, queueBytesMax: 100_000, socketBytesMax: 1 };
   const a = await startPeer(t, 1, { limits });
   const b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);
-  // Still dialling: everything waits for the connection.
+  // The node is still dialling, so all messages are queued for the connection.
   for (let at = 0; at < 25; at += 1) a.transport.send(b.id, heartbeat(1, 2, at));
   assert.equal(a.transport.stats().peers[0]?.queueMessages, 10);
   assert.equal(a.transport.stats().peers[0]?.messagesDropped, 15);
   await until(() => b.received.length === 10, "the ten that fitted arrive");
-  // Connected: the first goes to the socket, what exceeds the bytes of the queue is dropped.
+  // Once connected, the first message is written, and those over the byte limit are dropped.
   for (let at = 0; at < 4; at += 1) a.transport.send(b.id, append(1, 2, [40_000]));
   assert.equal(a.transport.stats().peers[0]?.queueMessages, 2);
   assert.equal(a.transport.stats().peers[0]?.messagesDropped, 16);
@@ -200,18 +200,18 @@ test("a full queue drops and counts, by messages and by bytes, and never blocks"
   assert.equal(a.transport.stats().peers[0]?.queueBytes, 0);
 });
 
-test("a message larger than the whole queue waits in it alone instead of being lost", async (t) => {
+test("a message larger than the queue's limit is still queued if the queue is empty", async (t) => {
   const a = await startPeer(t, 1, { limits: { queueBytesMax: 100_000, socketBytesMax: 1 } });
   const b = await startPeer(t, 2);
   await connectAll(a, b);
-  // The socket takes the first. Behind the second, nothing fits.
+  // The socket takes the first message. The second fills the queue, so the third is dropped.
   for (const size of [200_000, 300_000, 10]) a.transport.send(b.id, append(1, 2, [size]));
   await until(() => b.received.length === 2, "two arrive");
   assert.deepEqual(b.received.map(entrySizes), [[200_000], [300_000]]);
   assert.equal(a.transport.stats().peers[0]?.messagesDropped, 1);
 });
 
-test("a peer counts as reached only while its queue isn't full", async (t) => {
+test("a peer counts as reachable only while its queue isn't full", async (t) => {
   const a = await startPeer(t, 1, { limits: { queueBytesMax: 100_000, socketBytesMax: 1 } });
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -244,12 +244,12 @@ test("a frame above the receiver's limit closes the connection", async (t) => {
   assert.equal(b.received.length, 0);
 });
 
-test("a silent connection is found dead and made again", async (t) => {
+test("a silent connection is closed and reestablished", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   a.transport.setPeers([b.member()]);
   await until(() => isConnected(a, 2), "connected");
-  // b responds pings: the round trip is known and the connection stays for as long as it does.
+  // While b responds to pings, the round-trip time is known and the connection stays open.
   for (let second = 0; second < 10; second += 1) {
     a.runtime.advance(1_000);
     b.runtime.advance(1_000);
@@ -257,12 +257,12 @@ test("a silent connection is found dead and made again", async (t) => {
   }
   assert.equal(isConnected(a, 2), true);
   assert.ok(a.transport.stats().peers[0]?.roundTripMs !== null);
-  // Now time passes for a in steps while nothing comes back: b's process never gets a turn.
+  // Advance a's clock without yielding, so that b never gets to respond.
   for (let beat = 0; beat < 6; beat += 1) a.runtime.advance(1_000);
   await until(() => a.unreachable.length === 1, "the break is reported");
 });
 
-test("after a pause of this very process connections are not judged dead", async (t) => {
+test("connections aren't considered dead because this process itself was paused", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -294,14 +294,14 @@ test("connections of nodes that are not members are limited", async (t) => {
   }
   strangers[2]?.transport.setPeers([a.member()]);
   await until(() => a.transport.stats().rejected.get("tooManyStrangers") === 1, "rejected");
-  // A member is always let in.
+  // A member is always accepted, even at the limit.
   const member = await startPeer(t, 9);
   a.transport.setPeers([member.member()]);
   member.transport.setPeers([a.member()]);
   await until(() => isConnected(member, 1), "the member connects");
 });
 
-test("a removed member still gets what it was sent, then its connections close", async (t) => {
+test("a removed member still receives pending messages before its connections close", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -314,7 +314,7 @@ test("a removed member still gets what it was sent, then its connections close",
   assert.deepEqual(a.unreachable, [], "nobody is notified that a non-member is unreachable");
 });
 
-test("a member that moves is followed to its new address", async (t) => {
+test("the transport reconnects to a member's new address when it changes", async (t) => {
   const a = await startPeer(t, 1);
   const old = await startPeer(t, 2);
   const moved = await startPeer(t, 2);
@@ -342,21 +342,21 @@ test("a second connection of the same peer replaces the first", async (t) => {
   assert.equal(isConnected(second, 1), true);
 });
 
-test("an invalid address is reported and tried again, never thrown", async (t) => {
+test("an invalid peer address is logged and retried, and never throws", async (t) => {
   const a = await startPeer(t, 1);
   a.transport.setPeers([{ ...memberAt(2, 1), peerAddress: "nowhere" }]);
   await until(() => a.unreachable.length === 1, "unreachable");
   assert.ok(a.logs.some((line) => line.includes("nowhere")));
 });
 
-test("two nodes on one port: the second refuses to start and names the address", async (t) => {
+test("a second node on the same port fails to start, with an error that names the address", async (t) => {
   const a = await startPeer(t, 1);
   await assert.rejects(startPeer(t, 2, { port: a.port }), {
     message: new RegExp(`cannot listen for peers on 127\\.0\\.0\\.1:${a.port}`),
   });
 });
 
-test("closing leaves no timer and no socket behind", async (t) => {
+test("closing the transport leaves no timer or socket behind", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   const absent = await startPeer(t, 3);
@@ -371,7 +371,7 @@ test("closing leaves no timer and no socket behind", async (t) => {
   await a.transport.close();
 });
 
-test("a message addressed to another than it is sent to is an impossible state", async (t) => {
+test("sending a Raft message to a node other than its addressee is a fatal error", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);

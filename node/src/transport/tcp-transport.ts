@@ -30,7 +30,7 @@ export class TcpTransport implements Transport {
   readonly #snapshots: SnapshotStreams;
   readonly #queries: Queries;
   readonly #links = new Map<NodeId, PeerLink>();
-  /** Removed members until their connections are closed. `cancel` stops that timer. */
+  /** The removed members whose connections will close on a timer, which `cancel` stops. */
   readonly #leaving = new Map<NodeId, { readonly link: PeerLink; readonly cancel: () => void }>();
   readonly #cancelBeat: () => void;
   #unroutable = 0;
@@ -64,7 +64,7 @@ export class TcpTransport implements Transport {
     this.#cancelBeat = options.runtime.every(options.limits.pingMs, () => this.#beat());
   }
 
-  /** @returns the port. @throws Error naming the address when it cannot be listened on. */
+  /** Starts listening. @returns the port. @throws Error naming the address if that fails */
   listen(): Promise<number> {
     return this.#listener.listen(this.#options.listen);
   }
@@ -84,8 +84,8 @@ export class TcpTransport implements Transport {
   send(to: NodeId, message: PeerMessage): void {
     this.#assertAddressed(to, message);
     const link = this.#links.get(to) ?? this.#leaving.get(to)?.link;
-    // While a connection gives way to another one, messages wait for that: the peer's own may end
-    // at the same moment. Urgent messages may be lost, but must not wait.
+    // While the link's connection is being replaced, queue messages for it, because the inbound one
+    // may close at the same moment. Urgent messages may be lost, but must not wait.
     const isWaiting = link?.renewing === true && !isUrgent(message);
     // A joining node responds to its leader on the leader's own connection until it has the
     // leader's address from the log.
@@ -148,7 +148,7 @@ export class TcpTransport implements Transport {
     await listenerClosed;
   }
 
-  /** The receiver takes both addresses from the frame: another one in the message would be lost. */
+  /** Checks a message's sender and receiver, because only the frame's addresses are sent. */
   #assertAddressed(to: NodeId, message: PeerMessage): void {
     if (message.type !== "raft") return;
     const { from, to: addressee, type } = message.message;
@@ -188,7 +188,7 @@ export class TcpTransport implements Transport {
       unreachable: () => runtime.defer(() => this.#reportUnreachable(peer)),
     });
     this.#links.set(peer, link);
-    // They came before this node knew the members.
+    // Check the connections that the peer opened before this node knew the members.
     this.#inbound.expect(peer, name);
     this.#snapshots.expect(peer, name);
     link.wake();

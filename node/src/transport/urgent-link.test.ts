@@ -20,33 +20,33 @@ interface Passing {
   readonly near: Socket;
 }
 
-/** The way from one peer to another, with every connection that takes it. */
-class Way {
+/** A TCP relay from one peer to another, which tracks every connection through it. */
+class Relay {
   readonly open = new Set<Passing>();
   urgentRejected = 0;
   rejectsUrgent = false;
   port = 0;
 
-  static async to(t: TestContext, peer: TestPeer): Promise<Way> {
-    const way = new Way();
+  static async to(t: TestContext, peer: TestPeer): Promise<Relay> {
+    const relay = new Relay();
     const server = createServer((near) => {
       near.on("error", () => undefined);
-      near.once("data", (hello: Buffer) => way.#pass(near, hello, peer.port));
+      near.once("data", (hello: Buffer) => relay.#pass(near, hello, peer.port));
     });
     await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-    way.port = boundPort(server);
+    relay.port = boundPort(server);
     t.after(() => {
       server.close();
-      for (const { near } of way.open) near.destroy();
+      for (const { near } of relay.open) near.destroy();
     });
-    return way;
+    return relay;
   }
 
   get purposes(): string[] {
     return [...this.open].map(({ purpose }) => purpose);
   }
 
-  /** Nothing more passes on connections that aren't for urgent messages. */
+  /** Blocks all traffic on the connections that aren't for urgent messages. */
   hold(): void {
     for (const { purpose, near } of this.open) if (purpose !== "urgent") near.pause();
   }
@@ -56,7 +56,7 @@ class Way {
   }
 
   #pass(near: Socket, hello: Buffer, port: number): void {
-    // TLS hides the purpose. A peer only dials the second connection while it has the first.
+    // TLS hides a connection's purpose, but the urgent one is always dialled after the main one.
     const purpose: Passing["purpose"] = this.purposes.includes("messages") ? "urgent" : "messages";
     if (purpose === "urgent" && this.rejectsUrgent) {
       this.urgentRejected += 1;
@@ -77,46 +77,46 @@ class Way {
   }
 }
 
-/** Two peers, of which the first reaches the second on this way. */
-async function connected(t: TestContext): Promise<{ a: TestPeer; b: TestPeer; way: Way }> {
+/** Connects two peers, so that the first reaches the second through a relay. */
+async function connected(t: TestContext): Promise<{ a: TestPeer; b: TestPeer; relay: Relay }> {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
-  const way = await Way.to(t, b);
-  a.transport.setPeers([memberAt(2, way.port)]);
+  const relay = await Relay.to(t, b);
+  a.transport.setPeers([memberAt(2, relay.port)]);
   await until(() => isConnected(a, 2), "connected");
-  return { a, b, way };
+  return { a, b, relay };
 }
 
-async function becomesUrgent(a: TestPeer, way: Way): Promise<void> {
+async function becomesUrgent(a: TestPeer, relay: Relay): Promise<void> {
   a.runtime.advance(1_000);
   await until(() => a.transport.stats().peers[0]?.urgentConnected === true, "a second connection");
-  assert.ok(way.purposes.includes("urgent"));
+  assert.ok(relay.purposes.includes("urgent"));
 }
 
-test("a heartbeat doesn't wait behind entries that are on their way", async (t) => {
-  const { a, b, way } = await connected(t);
-  await becomesUrgent(a, way);
-  way.hold();
+test("a heartbeat doesn't wait behind log entries that are being sent", async (t) => {
+  const { a, b, relay } = await connected(t);
+  await becomesUrgent(a, relay);
+  relay.hold();
   a.transport.send(b.id, append(1, 2, [100_000]));
   a.transport.send(b.id, heartbeat(1, 2, 1));
   await until(() => b.received.length === 1, "the heartbeat arrives");
-  // What belongs to the log stays behind its entries.
+  // An append message, even an empty one, must stay in order behind earlier entries.
   a.transport.send(b.id, append(1, 2, []));
-  way.release();
+  relay.release();
   await until(() => b.received.length === 3, "all arrive");
   assert.deepEqual(b.received.map(entrySizes), [null, [100_000], []]);
 });
 
-test("a peer that rejects the second connection gets everything on the first", async (t) => {
-  const { a, b, way } = await connected(t);
-  way.rejectsUrgent = true;
-  // At 1, 2, 4, 8 … seconds after the one before.
+test("a peer that rejects the urgent connection gets all messages on the main one", async (t) => {
+  const { a, b, relay } = await connected(t);
+  relay.rejectsUrgent = true;
+  // The attempts come at intervals of 1, 2, 4, 8 … seconds.
   for (let second = 0; second < 16; second += 1) {
     a.runtime.advance(1_000);
     b.runtime.advance(1_000);
     await turns(100);
   }
-  assert.equal(way.urgentRejected, 5);
+  assert.equal(relay.urgentRejected, 5);
   a.transport.send(b.id, heartbeat(1, 2, 1));
   await until(() => b.received.length === 1, "the heartbeat arrives");
   assert.deepEqual(a.unreachable, []);
@@ -124,39 +124,39 @@ test("a peer that rejects the second connection gets everything on the first", a
   assert.equal(logged.length, 1, "reported once");
 });
 
-test("the second connection ends with the first, and comes back with it", async (t) => {
-  const { a, b, way } = await connected(t);
-  await becomesUrgent(a, way);
-  for (const { purpose, near } of way.open) if (purpose !== "urgent") near.destroy();
-  await until(() => a.unreachable.length === 1 && way.open.size === 0, "both are closed");
+test("the urgent connection closes and reconnects together with the main one", async (t) => {
+  const { a, b, relay } = await connected(t);
+  await becomesUrgent(a, relay);
+  for (const { purpose, near } of relay.open) if (purpose !== "urgent") near.destroy();
+  await until(() => a.unreachable.length === 1 && relay.open.size === 0, "both are closed");
   await until(() => {
     a.runtime.advance(100);
     return isConnected(a, 2);
   }, "connected again");
-  await becomesUrgent(a, way);
+  await becomesUrgent(a, relay);
   a.transport.send(b.id, heartbeat(1, 2, 1));
   await until(() => b.received.length === 1, "the heartbeat arrives");
 });
 
-test("when the second connection breaks, the first takes over until it is back", async (t) => {
-  const { a, b, way } = await connected(t);
-  await becomesUrgent(a, way);
-  for (const { purpose, near } of way.open) if (purpose === "urgent") near.destroy();
-  await until(() => way.open.size === 1, "it is closed");
+test("if the urgent connection breaks, the main one carries its messages until it's back", async (t) => {
+  const { a, b, relay } = await connected(t);
+  await becomesUrgent(a, relay);
+  for (const { purpose, near } of relay.open) if (purpose === "urgent") near.destroy();
+  await until(() => relay.open.size === 1, "it is closed");
   await turns(100);
   a.transport.send(b.id, heartbeat(1, 2, 1));
   await until(() => b.received.length === 1, "the heartbeat arrives");
   assert.deepEqual(a.unreachable, [], "the peer is still reached");
-  await becomesUrgent(a, way);
+  await becomesUrgent(a, relay);
 });
 
-test("a second connection that keeps breaking is made less and less often", async (t) => {
-  const { a, way } = await connected(t);
+test("an urgent connection that keeps breaking is redialled with a growing backoff", async (t) => {
+  const { a, relay } = await connected(t);
   let made = 0;
   for (let second = 0; second < 16; second += 1) {
     a.runtime.advance(1_000);
     await turns(100);
-    for (const { purpose, near } of way.open) {
+    for (const { purpose, near } of relay.open) {
       if (purpose !== "urgent") continue;
       made += 1;
       near.destroy();
@@ -167,10 +167,10 @@ test("a second connection that keeps breaking is made less and less often", asyn
   assert.equal(isConnected(a, 2), true);
 });
 
-test("a busy connection isn't taken for dead while the second one responds", async (t) => {
-  const { a, b, way } = await connected(t);
-  await becomesUrgent(a, way);
-  way.hold();
+test("a busy main connection isn't considered dead while the urgent one responds", async (t) => {
+  const { a, b, relay } = await connected(t);
+  await becomesUrgent(a, relay);
+  relay.hold();
   // When a peer dials, the connection to it is probed: the peer may have restarted elsewhere.
   b.transport.setPeers([a.member()]);
   await until(() => a.transport.stats().inboundConnections === 1, "b dials too");
@@ -197,7 +197,7 @@ test("a connection isn't considered dead while a response waits to be read", asy
   assert.deepEqual(a.unreachable, []);
 });
 
-test("a connection for urgent messages alone is rejected", async (t) => {
+test("an urgent connection is rejected if its peer has no main connection", async (t) => {
   const a = await startPeer(t, 1);
   const outcome = await dialAs(t, a, { purpose: "urgent", self: memberAt(2, 1).id });
   assert.equal(outcome.type, "rejected");

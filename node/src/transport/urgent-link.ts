@@ -1,8 +1,8 @@
 /**
- * The second connection to a peer, for messages that must not wait behind large ones. On a slow
- * link, a follower would hear no heartbeat while entries are on their way, and depose a leader that
- * is healthy. It accompanies the connection for all other messages and ends with it. While it's
- * being established, urgent messages use the first connection.
+ * The second connection to a peer, for messages that must not wait behind large ones. Without it, a
+ * follower on a slow link would get no heartbeat while entries are in transit, and would depose a
+ * healthy leader. It closes with the main connection, which carries all other messages. While it's
+ * being established, urgent messages use the main connection.
  */
 import type { PeerMessage } from "../replica/index.ts";
 import type { Connection } from "./connection/connection.ts";
@@ -14,18 +14,18 @@ import type {
 import { Outbox, type OutboxOptions } from "./outbox.ts";
 
 export interface UrgentLinkOptions extends OutboxOptions {
-  /** Starts one attempt; the returned function gives it up (its outcome still comes). */
+  /** Starts a connection attempt. The returned function cancels it, but `done` is still called. */
   dial(done: (outcome: HandshakeOutcome) => void): () => void;
-  /** Makes the connection of a proved socket; `onClosed` and `onDrain` come back to the link. */
+  /** Wraps an authenticated socket in a connection that reports closes and drains to `link`. */
   adopt(proved: ProvedSocket, link: UrgentLink): Connection;
-  /** Counts an attempt that failed; `repeated`: it is not the first one. */
+  /** Counts a failed connection attempt. `repeated` is true if it wasn't the first attempt. */
   rejected(rejection: RejectedSocket, repeated: boolean): void;
 }
 
 /**
- * Messages of Raft without entries, and the clock by which forwarded writes expire. All of them may
- * overtake entries. An append without entries may not: it would be rejected, and sent again with
- * all that is on its way.
+ * Reports whether a message may overtake log entries: Raft messages without entries, and the clock
+ * by which forwarded writes expire. An empty append may not, because the follower would reject it
+ * and the leader would resend everything in flight.
  */
 export function isUrgent(message: PeerMessage): boolean {
   if (message.type === "raft") return message.message.type !== "appendEntries";
@@ -37,7 +37,7 @@ export class UrgentLink {
   readonly #outbox: Outbox;
   #connection: Connection | null = null;
   #cancelDial: (() => void) | null = null;
-  /** Since a connection lasted. */
+  /** Connection attempts since the last time that a connection stayed up. */
   #attempts = 0;
   #dialledMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
@@ -47,7 +47,7 @@ export class UrgentLink {
     this.#outbox = new Outbox(options);
   }
 
-  /** null while there is none. */
+  /** The urgent connection, or null while it isn't established. */
   get connection(): Connection | null {
     return this.#connection;
   }
@@ -56,14 +56,14 @@ export class UrgentLink {
     return this.#connection !== null && !this.#connection.closing;
   }
 
-  /** @returns false without a connection: the message must take the other one. */
+  /** Sends a message. Returns false if not connected: the caller must use the main connection. */
   send(message: PeerMessage): boolean {
     if (!this.connected) return false;
     this.#outbox.send(message);
     return true;
   }
 
-  /** Keeps the connection, or tries to make it. */
+  /** Keeps the connection alive, or redials if there is none. */
   beat(nowMs: number): void {
     const { urgentRetryMsMax, pingMs } = this.#options.limits;
     const waitedMs = nowMs - this.#dialledMs;
@@ -71,13 +71,13 @@ export class UrgentLink {
       this.#connection.beat(nowMs);
       if (waitedMs >= urgentRetryMsMax) this.#attempts = 0;
     } else if (this.#cancelDial === null) {
-      // Doubles with each attempt: heartbeats are lost whenever a connection breaks unnoticed.
+      // The delay doubles with each attempt, because every unnoticed break loses heartbeats.
       const pauseMs = Math.min(urgentRetryMsMax, pingMs * 2 ** Math.min(this.#attempts - 1, 30));
       if (waitedMs >= pauseMs) this.#dial(nowMs);
     }
   }
 
-  /** Ends it for good. */
+  /** Closes the link permanently. */
   close(reason: string): void {
     this.#isClosed = true;
     this.#cancelDial?.();

@@ -13,16 +13,16 @@ import type { MethodRules } from "../../src/service/index.ts";
 import { frame, makeServer } from "./grpc/etcd.ts";
 import { makeApi, type TestApi } from "./http/api.ts";
 
-/** One method on one API. */
+/** An endpoint under test: one method of one API. */
 export interface Endpoint {
   readonly api: "grpc" | "gateway" | "http";
-  /** As in the audit log. The gateway's methods have the names of gRPC's. */
+  /** The method's name in the audit log. The JSON gateway's methods use the gRPC names. */
   readonly name: string;
   readonly title: string;
   readonly rules: MethodRules & { readonly mutates: boolean };
   readonly verb: string;
   readonly path: string;
-  /** Missing on the HTTP API. */
+  /** The definition of the etcd method. Undefined for endpoints of the HTTP API. */
   readonly method?: Method;
 }
 
@@ -49,17 +49,17 @@ export const endpoints: readonly Endpoint[] = [
   })),
 ];
 
-/** A request: a message for etcd's methods, or what differs from the route's defaults. */
+/** A sample request: a message for an etcd method, or overrides of an HTTP route's defaults. */
 export type Sample =
   | { readonly message: object }
   | { readonly path?: string; readonly body?: string };
 
-/** A call whose response is read only after `read`. */
+/** An open call whose response isn't consumed until the test calls `read`. */
 export class OpenCall {
-  /** The body so far. */
+  /** The part of the response body that was received so far. */
   received = "";
   hasEnded = false;
-  /** Resolves with the status and, for gRPC, the text of a call that has failed at once. */
+  /** Resolves with the response's status and, if a gRPC call failed at once, its error text. */
   readonly head: Promise<string>;
   readonly #endpoint: Endpoint;
   readonly #request: Writable;
@@ -106,7 +106,7 @@ export class OpenCall {
     try {
       for await (const piece of await this.#response) this.received += piece.toString("latin1");
     } catch {
-      // A reset also ends it.
+      // A stream reset also ends the response.
     }
     this.hasEnded = true;
     return this.received;
@@ -122,12 +122,12 @@ export interface Options {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** Both ports of a node. All calls on etcd's port share one connection, as behind a proxy. */
+/** A test node with both API ports. Calls to the etcd port share a connection, as via a proxy. */
 export interface TestNode extends TestApi {
-  /** The HTTP API's port and etcd's. */
+  /** The ports of the HTTP API and of the etcd API. */
   readonly ports: readonly number[];
   open(endpoint: Endpoint, authorization: string | null, options?: Options): OpenCall;
-  /** Opens a call and sends a request. It ends the request unless more can follow. */
+  /** Opens a call and sends a request. Closes the sending side unless more requests can follow. */
   call(endpoint: Endpoint, authorization: string | null, sample: Sample): OpenCall;
 }
 

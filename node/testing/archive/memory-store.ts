@@ -2,7 +2,7 @@
 import type { Listing, ObjectStore } from "../../src/archive/index.ts";
 
 export class MemoryStore implements ObjectStore {
-  /** By path. Tests may remove or damage them. */
+  /** The stored objects by path. Tests may remove or damage them. */
   readonly objects: Map<string, Uint8Array> = new Map();
 
   put(path: string, bytes: Uint8Array): Promise<void> {

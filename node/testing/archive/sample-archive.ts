@@ -1,4 +1,4 @@
-/** Archives that are made by hand. Entry n has the revision n and the time 10 n. */
+/** Hand-built backup archives for tests. Entry n has revision n and timestamp 10 × n. */
 import { type Catalog, CatalogReader } from "../../src/archive/catalog.ts";
 import type { Archive } from "../../src/archive/index.ts";
 import {
@@ -58,11 +58,11 @@ export function timelineAt(
   };
 }
 
-/** One shard's directory. */
+/** A hand-built archive directory of one shard. */
 export class SampleArchive implements Archive {
   readonly store: MemoryStore;
   readonly directory: string;
-  /** An empty object counts as damaged. */
+  /** A fake cipher that treats an empty object as damaged. */
   readonly cipher: Archive["cipher"] = {
     seal: (_, plain) => plain,
     open: (path, sealed) =>
@@ -82,7 +82,7 @@ export class SampleArchive implements Archive {
     return this;
   }
 
-  /** @param change `forkAt` is the first entry with another term */
+  /** Adds a log segment. @param change its `forkAt` is the first entry of a different term */
   log(
     first: number,
     last: number,

@@ -1,4 +1,4 @@
-/** What every ObjectStore must do. */
+/** Contract tests that every ObjectStore implementation must pass. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
@@ -53,7 +53,7 @@ const cases: Record<string, (store: ObjectStore) => Promise<void>> = {
   },
 };
 
-/** @param nameCount more names than the store lists at a time */
+/** Registers the contract tests. @param nameCount more objects than fit in one listing page */
 export function testStoreContract(title: string, open: () => ObjectStore, nameCount: number): void {
   for (const [name, run] of Object.entries(cases)) test(`${title}: ${name}`, () => run(open()));
   test(`${title}: a listing of several pages is complete`, async () => {

@@ -1,4 +1,4 @@
-/** An audit log in a directory of its own, and what a test wants to see of it. */
+/** An audit log in a temporary directory, with helpers that let tests inspect it. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -24,7 +24,7 @@ export const rejected: AuditEntry = {
 
 export type Entry = Readonly<Record<string, unknown>>;
 
-/** The lines of a log that are about requests. */
+/** Returns the audit log's entries about requests. */
 export function entriesOf(text: string): readonly Entry[] {
   return text
     .trimEnd()
@@ -33,7 +33,7 @@ export function entriesOf(text: string): readonly Entry[] {
     .filter(({ audit }) => audit === "request");
 }
 
-/** The number of requests that entries stand for. */
+/** Returns the number of requests that these audit entries represent. */
 export function requestsIn(entries: readonly Entry[]): number {
   return entries.reduce((sum, { suppressed = 0 }) => sum + 1 + Number(suppressed), 0);
 }
@@ -55,9 +55,9 @@ export interface TestAudit extends Disposable {
   /** Opens a log, records puts of these keys, and closes it. */
   write(keys: readonly string[], file?: Partial<AuditFileSetup>): Promise<void>;
   text(): string;
-  /** Without those of the overflow logs. */
+  /** Lists the audit log's files, excluding those of the overflow logs. */
   files(): readonly string[];
-  /** What `kv audit verify` finds wrong, without the path. */
+  /** Returns the problems that `kv audit verify` finds, without the file path. */
   problems(): Promise<readonly string[]>;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Keys, files and tokens for the tests of access control. Tokens are signed with node:crypto and
- * not with the library under test, so that forged ones can be made without its consent.
+ * Keys, files and tokens for the access control tests. Tokens are signed with node:crypto instead
+ * of the library under test, so that tests can forge tokens that it would reject.
  */
 import {
   constants,
@@ -46,7 +46,7 @@ export function makeDirectory(): TestDirectory {
 
 export const silentLog: AuthLog = { info: () => {}, warn: () => {}, error: () => {} };
 
-/** A log that keeps its lines as JSON, so that a test can look for what must not be there. */
+/** A logger that keeps its lines as JSON, so that a test can check that nothing leaked. */
 export interface RecordingLog extends AuthLog {
   readonly lines: string[];
 }
@@ -59,7 +59,7 @@ export function makeRecordingLog(): RecordingLog {
   return { lines, info: record, warn: record, error: record };
 }
 
-/** What a token is signed with: secret or private key, and the algorithm that is really used. */
+/** A token's signing secret or private key, and the algorithm that is actually used. */
 export type Signer =
   | { readonly algorithm: SecretAlgorithm; readonly secret: Uint8Array }
   | { readonly algorithm: PublicAlgorithm; readonly privateKey: KeyObject };
@@ -87,7 +87,7 @@ function signInput(input: string, signer: Signer): Buffer {
   return signBytes(hash, bytes, { key: privateKey, padding, saltLength });
 }
 
-/** A compact token; `header` is added to `alg` and `typ` and may replace them. */
+/** Returns a signed JWT. `header` adds fields to `alg` and `typ`, and may override them. */
 export function signToken(signer: Signer, claims: object, header: object = {}): string {
   const input = `${encode({ alg: signer.algorithm, typ: "JWT", ...header })}.${encode(claims)}`;
   return `${input}.${signInput(input, signer).toString("base64url")}`;
@@ -98,7 +98,7 @@ export function unsignedToken(claims: object, alg = "none"): string {
   return `${encode({ alg, typ: "JWT" })}.${encode(claims)}.`;
 }
 
-/** Claims that every check lets pass at `atSeconds`, with `kv` granting all verbs on `app/`. */
+/** Returns claims that are valid at `atSeconds`. The `kv` claim grants all verbs on `app/`. */
 export function goodClaims(atSeconds: number = NOW_SECONDS): Record<string, unknown> {
   return {
     iss: ISSUER,
@@ -122,7 +122,7 @@ export interface TestKeyPair {
   readonly signer: Extract<Signer, { privateKey: KeyObject }>;
   readonly publicPem: string;
   readonly privatePem: string;
-  /** RFC 7517, without `kid`, `alg` and `use`. */
+  /** The public key as a JWK (RFC 7517), without `kid`, `alg` and `use`. */
   readonly publicJwk: Readonly<Record<string, unknown>>;
 }
 
@@ -154,7 +154,7 @@ export function makeKeyPair(algorithm: PublicAlgorithm): TestKeyPair {
   };
 }
 
-/** A key's configuration with the test issuer and audience; override what the test is about. */
+/** Returns a token key's spec with the test issuer and audience, and the given overrides. */
 export function makeSpec(overrides: Partial<AuthKeySpec> & { file: string }): AuthKeySpec {
   return {
     name: "test",
@@ -167,12 +167,12 @@ export function makeSpec(overrides: Partial<AuthKeySpec> & { file: string }): Au
   };
 }
 
-/** A key set's file with these keys. */
+/** Returns the text of a JWKS file with these keys. */
 export function keySetText(...keys: readonly object[]): string {
   return JSON.stringify({ keys });
 }
 
-/** The same as the configuration has it. */
+/** Returns a token key in the configuration file's format, with the test issuer and audience. */
 export function makeKeyConfig(overrides: Partial<AuthKeyConfig> & { file: string }): AuthKeyConfig {
   return {
     name: "test",
@@ -184,7 +184,7 @@ export function makeKeyConfig(overrides: Partial<AuthKeyConfig> & { file: string
   };
 }
 
-/** A key set as the configuration has it, of an issuer whose tokens do not grant. */
+/** Returns the configuration of a key set whose issuer's tokens can't carry their own grants. */
 export function makeKeySetConfig(
   overrides: Partial<AuthKeyConfig> & ({ jwksFile: string } | { jwksUrl: string }),
 ): AuthKeyConfig {
@@ -197,7 +197,7 @@ export function makeKeySetConfig(
   };
 }
 
-/** The defaults, with files that are looked at only when a test asks for it. */
+/** Returns the default auth configuration. Its files are reloaded only when a test asks. */
 export function makeAuthConfig(keys: readonly AuthKeyConfig[], policiesFile = ""): AuthConfig {
   return {
     keys,

@@ -1,4 +1,4 @@
-/** A Kubernetes KMS v2 plugin with a key in memory, which tests can stop and have reject. */
+/** A Kubernetes KMS v2 plugin with an in-memory key. Tests can stop it or make it reject calls. */
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -16,14 +16,14 @@ const PLACE = "kvcluster.test/place";
 
 export class TestKms {
   readonly socket: string;
-  /** Set: it rejects for this reason. */
+  /** If not empty, the plugin rejects calls with this reason. */
   rejection = "";
-  /** Calls served. */
+  /** The number of calls that the plugin has served. */
   calls = 0;
   readonly #key: Buffer;
   #server: Http2Server | null = null;
 
-  /** @param fixed Without it, the socket is in a temporary directory and the key is random. */
+  /** @param fixed the socket path and the key. The default is a temporary path and a random key. */
   constructor(t: Pick<TestContext, "after">, fixed?: { socket: string; key: Buffer }) {
     this.#key = fixed?.key ?? randomBytes(32);
     if (fixed !== undefined) {

@@ -1,4 +1,4 @@
-/** Commands drawn from a seed, over few keys that are chosen to collide and to be hard to order. */
+/** Seeded random commands over a few keys that often collide and are tricky to sort. */
 import { isRetryableCommand } from "../../src/kv/codec/command.ts";
 import { ATTACHED_VALUE_BYTES_MAX } from "../../src/kv/codec/record.ts";
 import type {
@@ -13,7 +13,7 @@ import type {
 } from "../../src/kv/types.ts";
 import { toRevision } from "../../src/kv/types.ts";
 
-/** A whole number in [0, below). */
+/** Returns a random integer in [0, below). */
 export type Draw = (below: number) => number;
 
 export function drawFrom(random: () => number): Draw {
@@ -24,7 +24,7 @@ function bytes(...values: number[]): Uint8Array {
   return Uint8Array.from(values);
 }
 
-/** Prefixes of each other, zero bytes, the escape's own bytes, and the highest byte. */
+/** Tricky keys: prefixes of each other, and keys with zero bytes, escape bytes or 0xff. */
 export const HARD_KEYS: readonly Uint8Array[] = [
   bytes(0),
   bytes(0, 0),
@@ -46,19 +46,19 @@ export const HARD_KEYS: readonly Uint8Array[] = [
 
 const HARD_BYTES = [0, 1, 0x61, 0x62, 0xff];
 
-/** Mostly one of a few keys, so that commands meet; sometimes one that may well be new. */
+/** Returns a random key: usually one of a few, so that commands conflict, sometimes a new one. */
 export function drawKey(draw: Draw): Uint8Array {
   const key = HARD_KEYS[draw(HARD_KEYS.length + 4)];
   if (key !== undefined) return key;
   return Uint8Array.from({ length: 1 + draw(3) }, () => HARD_BYTES[draw(HARD_BYTES.length)] ?? 0);
 }
 
-/** The end of a range: often empty (to the last key), sometimes before the start. */
+/** Returns a random range end: often empty (unbounded), sometimes before the start. */
 export function drawEnd(draw: Draw): Uint8Array {
   return draw(3) === 0 ? bytes() : drawKey(draw);
 }
 
-/** Some are too large for their record's row. */
+/** Returns a random value. Some are too large to be stored in their key's database row. */
 export function drawValue(draw: Draw): Uint8Array {
   return draw(8) === 0
     ? new Uint8Array(ATTACHED_VALUE_BYTES_MAX - 10 + draw(20)).fill(draw(256))
@@ -84,7 +84,7 @@ export function drawLease(draw: Draw): bigint {
   return LEASES[draw(LEASES.length)] ?? 1n;
 }
 
-/** Mostly none. */
+/** Returns a random lease option for a put. Most puts get no lease. */
 function drawLeaseOfPut(draw: Draw): Pick<PutOperation, "lease"> {
   const kind = draw(8);
   if (kind === 0) return { lease: "kept" };
@@ -95,7 +95,7 @@ function drawLeaseCommand(draw: Draw, revision: number): Command {
   const lease = drawLease(draw);
   const kind = draw(7);
   if (kind < 4) {
-    // Half of the grants are within the limit, however many leases there are.
+    // Half of the lease grants get a limit that they can't exceed.
     const leasesMax = draw(2) === 0 ? LEASES.length : draw(LEASES.length + 1);
     return { type: "grantLease", lease, ttlMs: draw(2 ** 40), owner: `o${draw(9)}`, leasesMax };
   }
@@ -129,10 +129,10 @@ function pick<T>(draw: Draw, choices: readonly [T, ...T[]]): T {
   return choices[draw(choices.length)] ?? choices[0];
 }
 
-/** Where the parts of a transaction come from. */
+/** The generators of a random transaction's keys and operations. */
 export interface TransactionSource {
   readonly draw: Draw;
-  /** The state's, so that comparisons often hold. */
+  /** The store's current revision, so that random comparisons often succeed. */
   readonly revision: number;
   key(): Uint8Array;
   put(): PutOperation;
@@ -184,7 +184,7 @@ function drawBranches(source: TransactionSource, depth: number): Transaction {
   return { comparisons, success: branch(), failure: branch() };
 }
 
-/** Some have limits that they reach. */
+/** Returns a random transaction. Some have limits that are low enough to be reached. */
 export function drawTransaction(source: TransactionSource): Command {
   return {
     type: "transaction",
@@ -196,7 +196,7 @@ export function drawTransaction(source: TransactionSource): Command {
 
 const CHANGES = 94;
 
-/** @param revision the state's, so that conditions and compactions often fit */
+/** Returns a random command. @param revision the current one, so that conditions often hold */
 export function drawCommand(draw: Draw, revision: number): Command {
   const kind = draw(100);
   if (kind < CHANGES) return drawChangeOf(kind, draw, revision);
@@ -219,7 +219,7 @@ function drawReencryption(draw: Draw, revision: number): Command {
   return { type: "reencrypt", startedAt: draw(99), from: drawKey(draw), next, keys: 4, values };
 }
 
-/** A command that changes keys, when its condition is met. Some are repeated. */
+/** Returns a random command that changes keys if its condition holds. Some are retries. */
 export function drawChange(draw: Draw, revision: number): Command {
   const command = drawChangeOf(draw(CHANGES), draw, revision);
   if (draw(4) > 0 || !isRetryableCommand(command)) return command;

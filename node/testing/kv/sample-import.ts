@@ -6,7 +6,7 @@ import {
   toRevision,
 } from "../../src/kv/index.ts";
 
-/** The lease of `a`. */
+/** The lease of the key `a` in the sample import. */
 export const SAMPLE_LEASE = {
   lease: 0xffffffffffffffffn,
   ttlMs: 60_000,

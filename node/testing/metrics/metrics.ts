@@ -1,6 +1,6 @@
 /**
- * Metrics of a node as its parts would give them, and a parser of the Prometheus text format that
- * is strict enough to find what a scraper would reject.
+ * Sample metric sources of a node, and a parser of the Prometheus text format that is strict enough
+ * to find what a scraper would reject.
  */
 
 import {
@@ -228,7 +228,7 @@ function makeNode(replica: ReplicaService | null): NodeService {
   };
 }
 
-/** Sources of a leader, or, without a status, of a blank node. */
+/** Returns the metric sources of a leader, or of a blank node if `status` is null. */
 export function makeSources(status: (() => ReplicaStatus) | null): MetricsSources {
   return {
     node: makeNode(status === null ? null : makeReplica(status)),
@@ -250,13 +250,13 @@ export function makeSources(status: (() => ReplicaStatus) | null): MetricsSource
 export interface ParsedMetric {
   readonly type: string;
   readonly help: string;
-  /** Sample as printed, name and labels → value. */
+  /** The value of each sample, keyed by its name and labels as printed. */
   readonly samples: Map<string, number>;
 }
 
 const SAMPLE_FORM = /^([a-zA-Z_:][\w:]*)(?:\{((?:\w+="(?:[^"\\\n]|\\[\\"n])*",?)*)\})? (\S+)$/;
 
-/** @throws Error at anything that is not the text format 0.0.4 or that appears twice */
+/** Parses Prometheus text format 0.0.4. @throws Error on invalid syntax or a duplicate */
 export function parseExposition(text: string): Map<string, ParsedMetric> {
   const metrics = new Map<string, ParsedMetric>();
   let current: { name: string; metric: ParsedMetric } | null = null;
@@ -285,7 +285,7 @@ export function parseExposition(text: string): Map<string, ParsedMetric> {
     const id = labels === "" ? name : `${name}{${labels}}`;
     if (current.metric.samples.has(id)) throw new Error(`${id} appears twice`);
     const metric = value === "+Inf" ? Number.POSITIVE_INFINITY : Number(value);
-    // prom-client writes "Nan", which Go's ParseFloat and so Prometheus take in any case.
+    // prom-client writes "Nan". Prometheus accepts it, because Go's ParseFloat ignores case.
     if (Number.isNaN(metric) && value.toLowerCase() !== "nan")
       throw new Error(`no number: ${line}`);
     current.metric.samples.set(id, metric);

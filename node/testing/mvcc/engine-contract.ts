@@ -1,4 +1,4 @@
-/** What every engine must do, run by each adapter's test. */
+/** Contract tests that every storage engine must pass. Each adapter's test runs them. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
@@ -205,14 +205,14 @@ const cases: Readonly<Record<string, (engine: Engine) => void>> = {
   },
 };
 
-/** @param withEngine opens a fresh engine, runs the body and cleans up whatever happened */
+/** @param withEngine opens a fresh engine, runs the test body and always cleans up */
 export function testEngineContract(
   name: string,
   withEngine: (body: (engine: Engine) => void) => Promise<void>,
 ): void {
   for (const [behaviour, body] of Object.entries(cases)) {
     test(`${name}: ${behaviour}`, () => withEngine(body));
-    test(`${name}, rows share memory: ${behaviour}`, () =>
+    test(`${name}, with rows that share memory: ${behaviour}`, () =>
       withEngine((engine) => {
         const iterate = engine.iterate.bind(engine);
         engine.iterate = (range) => iterate({ ...range, sharesMemory: true });

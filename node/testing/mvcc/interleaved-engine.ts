@@ -1,4 +1,4 @@
-/** An engine that lets a test change the state between the steps of a reader, and counts them. */
+/** An engine wrapper that counts a reader's steps and lets a test change the state between them. */
 import type {
   Engine,
   EngineBatch,
@@ -15,7 +15,7 @@ export class InterleavedEngine implements Engine {
   rowsRead = 0;
   seeks = 0;
 
-  /** @param before runs before each read and each walk is opened */
+  /** @param before runs before each read and before each iterator is opened */
   constructor(engine: Engine, before: () => void = () => {}) {
     this.#engine = engine;
     this.#before = before;

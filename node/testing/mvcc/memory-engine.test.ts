@@ -19,7 +19,7 @@ function read(engine: MemoryEngine): number | undefined {
   return engine.getMany([Uint8Array.of(1)])[0]?.[0];
 }
 
-test("a crash keeps what was synced and a prefix of what came after", () => {
+test("a crash keeps all synced batches and a prefix of the unsynced ones", () => {
   for (const [kept, expected] of [
     [0, 2],
     [1, 3],
@@ -37,7 +37,7 @@ test("a crash keeps what was synced and a prefix of what came after", () => {
   }
 });
 
-test("what survived a crash survives the next one", () => {
+test("data that survived one crash also survives the next", () => {
   const engine = new MemoryEngine();
   write(engine, 1, false);
   write(engine, 2, false);
@@ -46,7 +46,7 @@ test("what survived a crash survives the next one", () => {
   assert.equal(read(survivor.crash(0)), 1);
 });
 
-test("unsynced batches beyond their maximum become durable, oldest first", () => {
+test("when there are too many unsynced batches, the oldest become durable", () => {
   const engine = new MemoryEngine();
   for (let n = 0; n < UNSYNCED_BATCHES_MAX + 3; n += 1) write(engine, n % 256, false);
   assert.equal(engine.unsyncedBatches, UNSYNCED_BATCHES_MAX);

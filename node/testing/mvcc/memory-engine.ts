@@ -19,15 +19,15 @@ import { corrupt, StorageError } from "../../src/mvcc/errors.ts";
 
 // The package is CommonJS: its default export is a property of what Node imports.
 const BTree = sortedBTree.default;
-/** Keys are strings of one character per byte: they sort as the bytes do. */
+/** Keys are strings of one character per byte, so that they sort in byte order. */
 type Tree = InstanceType<typeof BTree<string, Uint8Array>>;
-/** What becomes of one row; a null value removes it. */
+/** A change to one row. A null value deletes the row. */
 type Operation =
   | { readonly type: "set"; readonly key: string; readonly value: Uint8Array | null }
   | { readonly type: "deleteRange"; readonly key: string; readonly end: string }
   | { readonly type: "increment"; readonly key: string };
 
-/** Older unsynced batches become durable by themselves, as when RocksDB flushes a memtable. */
+/** Beyond this many unsynced batches, the oldest become durable, as in a memtable flush. */
 export const UNSYNCED_BATCHES_MAX = 1024;
 const EMPTY = new Uint8Array(0);
 const COUNTER_BYTES = 8;
@@ -58,14 +58,14 @@ export class MemoryEngine implements Engine {
     this.#durable = this.#tree.clone();
   }
 
-  /** Batches that a crash may lose. */
+  /** The number of unsynced batches, which a crash may lose. */
   get unsyncedBatches(): number {
     return this.#unsynced.length;
   }
 
   /**
-   * Ends this engine as a power cut would and gives the one that a restart finds.
-   * @param keepUnsynced how many batches after the last sync survive, from the oldest
+   * Simulates a power cut, and returns the engine as a restart would find it.
+   * @param keepUnsynced how many batches after the last sync survive, starting with the oldest
    */
   crash(keepUnsynced: number): MemoryEngine {
     const survivor = new MemoryEngine(this.path);
@@ -77,7 +77,7 @@ export class MemoryEngine implements Engine {
     return survivor;
   }
 
-  /** An independent engine with everything that was written so far. */
+  /** Returns an independent copy of the engine with everything that was written so far. */
   copy(): MemoryEngine {
     const copy = new MemoryEngine(this.path);
     copy.#durable = this.#tree.clone();
@@ -85,14 +85,14 @@ export class MemoryEngine implements Engine {
     return copy;
   }
 
-  /** Damages the disk: the stored bytes of `key` become `value`, unnoticed. For tests. */
+  /** Simulates silent corruption by replacing the stored bytes of `key` with `value`. */
   overwrite(key: Uint8Array, value: Uint8Array): void {
     this.#tree.set(toText(key), Uint8Array.from(value));
   }
 
   /**
-   * Bit rot as RocksDB sees it: the row's checksum is wrong, so reading it fails until it is
-   * written again. @param fraction which row, from 0 to 1. @returns its key; null without rows
+   * Simulates a row with a wrong checksum: reading it fails until it's written again.
+   * @param fraction selects the row, from 0 to 1 @returns its key, or null if there are no rows
    */
   corrupt(fraction: number): Uint8Array | null {
     const key = this.#tree.keysArray()[Math.floor(fraction * this.#tree.size)];
@@ -144,19 +144,19 @@ export class MemoryEngine implements Engine {
     this.write(batch, { sync: false });
   }
 
-  /** What is in memory has nowhere to go before a sync. */
+  /** An in-memory engine has nothing to write back to disk before a sync. */
   writeBack(done: (error: unknown) => void): void {
     this.#assertOpen();
     done(this.#rejection);
   }
 
-  /** The disk fails: every write-back ends with this error. For tests. */
+  /** Simulates a disk failure: every later write-back fails with this error. */
   rejectWriteBacks(error: Error): void {
     this.#rejection = error;
   }
 
   flush(): void {
-    // Nothing is in files.
+    // An in-memory engine has no files to flush to.
   }
 
   suggestFlush(): void {
@@ -164,7 +164,7 @@ export class MemoryEngine implements Engine {
   }
 
   approximateBytes(): number {
-    // Counting bytes would cost a walk; rows are what a simulation's limits are about.
+    // Counting bytes would need a full scan, and the simulation's limits count rows anyway.
     return this.#tree.size;
   }
 
@@ -200,7 +200,7 @@ export class MemoryEngine implements Engine {
   }
 }
 
-/** A number of 64 bits, little-endian, and one more; nothing counts as zero. */
+/** Increments a 64-bit little-endian counter. A missing row counts as zero. */
 function plusOne(row: Uint8Array | undefined): Uint8Array {
   const sum = Buffer.alloc(COUNTER_BYTES);
   sum.writeBigUInt64LE(1n + (row === undefined ? 0n : Buffer.from(row).readBigUInt64LE()));

@@ -1,4 +1,4 @@
-/** Disks for the model test: where a replica's state lies, and what the end of a process leaves. */
+/** Disks for the model test. They hold a replica's state and decide what survives a restart. */
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,11 +10,11 @@ import type { Draw } from "../kv/random-command.ts";
 import { MemoryEngine } from "./memory-engine.ts";
 
 export interface ModelDisk {
-  /** Another one after each restart. */
+  /** The storage engine on this disk. Each restart replaces it. */
   readonly engine: Engine;
   /** Ends the process and starts the next one. A power cut may lose what wasn't synced. */
   restart(options: { readonly isPowerCut: boolean }): Promise<void>;
-  /** A blank disk of the same kind. */
+  /** Creates a blank disk of the same kind. */
   createBlank(): Promise<ModelDisk>;
   remove(): Promise<void>;
 }

@@ -1,4 +1,4 @@
-/** Steps of an import for the model test. Some are repeated, out of turn or inconsistent. */
+/** Random import steps for the model test. Some are repeated, out of order or inconsistent. */
 import {
   type ImportCommand,
   type ImportedChange,
@@ -31,7 +31,7 @@ function drawStep(draw: Draw, model: ReferenceState): ImportStep {
   return { type: "load", changes };
 }
 
-/** A record with earlier versions that the store has never had. */
+/** Returns a random imported record whose earlier versions the store has never had. */
 function drawRecord(draw: Draw, { revision, sealingKey }: ReferenceState): ImportedChange {
   const modRevision = toRevision(Math.max(0, revision - draw(8)));
   const value = drawValue(draw);

@@ -1,4 +1,4 @@
-/** One replica of the model test: its state with small limits, drawn again at each start. */
+/** One replica of the model test: a state machine with small limits, random at each start. */
 
 import type { EngineReader } from "../../src/mvcc/read/state-reader.ts";
 import {
@@ -11,15 +11,15 @@ import type { Draw } from "../kv/random-command.ts";
 import type { ModelDisk } from "./model-disks.ts";
 import { readerOf } from "./state.ts";
 
-/** One of `choices`. */
+/** Returns a random element of `choices`. */
 function pick<T>(draw: Draw, ...choices: readonly [T, ...T[]]): T {
   return choices[draw(choices.length)] ?? choices[0];
 }
 
-/** The same for all replicas, and so small that most records are forgotten. */
+/** Idempotency limits shared by all replicas. They're so small that most records are evicted. */
 export const MODEL_IDEMPOTENCY: IdempotencyLimits = { recordsMax: 8, recordMsMax: 60 };
 
-/** Mostly so small that each command reaches several of them. */
+/** Returns random state machine limits, usually so small that each command hits several. */
 function drawOptions(draw: Draw): StateMachineOptions {
   return {
     ...STATE_MACHINE_DEFAULTS,
@@ -48,7 +48,7 @@ export class ModelReplica {
   state: StateMachine;
   reader: EngineReader;
 
-  /** @param defer is called between the steps of a list */
+  /** @param defer called between the steps of a range scan */
   constructor(disk: ModelDisk, draw: Draw, defer: () => Promise<void>) {
     this.disk = disk;
     this.#draw = draw;

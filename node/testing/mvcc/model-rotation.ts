@@ -3,7 +3,7 @@ import { type Command, FEATURE_VERSION, type PutOperation, toLogged } from "../.
 import type { Draw } from "../kv/random-command.ts";
 import type { ReferenceState } from "./reference-state.ts";
 
-/** Of different lengths, so that values become shorter and longer. */
+/** The key IDs differ in length, so that re-encryption makes values both shorter and longer. */
 const KEY_IDS = ["k", "key-2", `key-${"3".repeat(40)}`];
 
 function headerOf(id: string): Buffer {
@@ -18,7 +18,7 @@ export function sealWith(id: string, value: Uint8Array): Uint8Array {
   return Uint8Array.from([...headerOf(id), ...value]);
 }
 
-/** A change as a node proposes it. Seldom, the node doesn't know the present key yet. */
+/** Encrypts a command's values as a proposing node would, occasionally with an outdated key. */
 export function sealChange(draw: Draw, command: Command, id: string | null): Command {
   if (id === null || draw(20) === 0) return command;
   const seal = <T extends Pick<PutOperation, "value">>(put: T): T => ({
@@ -50,7 +50,7 @@ export function sealChange(draw: Draw, command: Command, id: string | null): Com
   }
 }
 
-/** The next step of a rotation, or the first one of another. */
+/** Returns the next step of the running key rotation, or the first step of a new one. */
 export function drawRotation(draw: Draw, model: ReferenceState): Command {
   const { reencryption, sealingKey } = model;
   if (reencryption === null || reencryption.next === null || sealingKey === null) {

@@ -50,11 +50,11 @@ import {
 
 export interface ModelStats {
   commands: number;
-  /** Results, reads and summaries that were compared with the model. */
+  /** The number of results, reads and summaries that were compared with the model. */
   responses: number;
   restarts: number;
   snapshots: number;
-  /** Checks that no older encryption key was needed. */
+  /** The number of key rotations after which the run verified that no older key was needed. */
   rotations: number;
 }
 
@@ -64,7 +64,7 @@ export interface ModelOptions {
   readonly engine: "memory" | "rocksdb";
 }
 
-/** @throws Error with the seed for the first difference */
+/** Runs the model test for one seed. @throws Error with the seed, at the first mismatch */
 export async function runModel(options: ModelOptions): Promise<ModelStats> {
   const { seed, entries, engine } = options;
   const draw = drawFrom(seededRandom(seed));
@@ -91,21 +91,21 @@ class ModelRun {
     rotations: 0,
   };
   readonly #draw: Draw;
-  /** Half of the runs keep a long history. */
-  readonly #isCalm: boolean;
+  /** Whether this run compacts rarely and so keeps a long history. True for half of the runs. */
+  readonly #compactsRarely: boolean;
   readonly #model = new ReferenceState(MODEL_IDEMPOTENCY);
   readonly #log: Entry[] = [];
-  /** What the leader had applied, by its last index. */
+  /** Summaries of the leader's state, keyed by applied index. */
   readonly #summaries = new Map<number, StateSummary>();
   #leader: ModelReplica;
   #follower: ModelReplica;
   #isListing = false;
-  /** A third of the runs begin with an import, which ends after this entry. */
+  /** The log index at which the initial import ends. A third of the runs begin with an import. */
   #importsUntil = 0;
 
   constructor(draw: Draw, [one, other]: readonly [ModelDisk, ModelDisk]) {
     this.#draw = draw;
-    this.#isCalm = draw(2) === 0;
+    this.#compactsRarely = draw(2) === 0;
     this.#leader = this.#open(one);
     this.#follower = this.#open(other);
   }
@@ -122,7 +122,7 @@ class ModelRun {
       this.#work();
       if (draw(3) === 0) this.#leader.state.removeCompacted();
       if (draw(20) === 0) this.#leader.state.sync();
-      if (draw(this.#isCalm ? 60 : 5) === 0) this.#compact();
+      if (draw(this.#compactsRarely ? 60 : 5) === 0) this.#compact();
       if (draw(40) === 0) await this.#restart(this.#leader);
       this.#readKeys(this.#leader);
       if (draw(2) === 0) await this.#list();
@@ -138,7 +138,7 @@ class ModelRun {
 
   #open(disk: ModelDisk): ModelReplica {
     return new ModelReplica(disk, this.#draw, () => {
-      // Commands go on while a list is read.
+      // Keep applying commands while a range scan is in progress.
       if (this.#isListing && this.#draw(8) === 0) this.#work();
       return Promise.resolve();
     });
@@ -149,14 +149,14 @@ class ModelRun {
     this.stats.responses += 1;
   }
 
-  /** The leader applies new entries. */
+  /** Applies new random entries on the leader. */
   #work(): void {
     const first = this.#log.length + 1;
     const count = 1 + this.#draw(this.#draw(4) === 0 ? 100 : 10);
     this.#apply(Array.from({ length: count }, (_, at) => this.#drawEntry(first + at)));
   }
 
-  /** Not during a list: a step may add to the revision that the list reads. */
+  /** Applies import steps. Not allowed during a scan, since a step may add to its revision. */
   #import(): void {
     const isDue = this.#log.length < this.#importsUntil;
     if (!isDue && !this.#model.import.isActive) return;
@@ -166,7 +166,7 @@ class ModelRun {
     }
   }
 
-  /** Forgets all but the last revisions, and removes the past before there are newer ones. */
+  /** Compacts all but the latest revisions, and deletes the old rows before any further write. */
   #compact(): void {
     const revision = toRevision(Math.max(0, this.#model.revision - this.#draw(3)));
     this.#apply([commandEntry(this.#log.length + 1, { type: "compact", revision })]);
@@ -209,7 +209,7 @@ class ModelRun {
     const origin = draw(4) === 0 ? 1 : ORIGIN;
     const kind = draw(200);
     if (kind === 0) return noopEntry(index);
-    // As the first entry, it would begin a cluster, which the model knows nothing about.
+    // A configuration at index 1 would bootstrap a cluster, which the model doesn't support.
     if (kind === 1 && index > 1)
       return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
     if (kind < 5) {
@@ -225,7 +225,7 @@ class ModelRun {
       const { configurationIndex } = this.#leader.state;
       return commandEntry(index, { type: "changeSettings", settings, configurationIndex }, origin);
     }
-    // What a list has read may be encrypted with another key since.
+    // Don't rotate keys during a scan: that could re-encrypt values that it has already read.
     if (kind < 20 && !this.#isListing) {
       return commandEntry(index, drawRotation(draw, this.#model), origin);
     }
@@ -236,7 +236,8 @@ class ModelRun {
   #drawCompaction(): Revision {
     const { revision, compactRevision } = this.#model;
     const window = revision - compactRevision;
-    if (this.#isCalm) return toRevision(compactRevision + this.#draw(Math.ceil(window / 3) + 1));
+    if (this.#compactsRarely)
+      return toRevision(compactRevision + this.#draw(Math.ceil(window / 3) + 1));
     const choices = [revision, revision + 1, compactRevision, compactRevision + 1];
     const chosen = choices[this.#draw(8)] ?? compactRevision + this.#draw(window + 1);
     return toRevision(chosen);
@@ -253,7 +254,7 @@ class ModelRun {
   #readKeys({ reader }: ModelReplica): void {
     const keys = Array.from({ length: 1 + this.#draw(4) }, () => drawKey(this.#draw));
     const current = keys.map((key) => this.#model.keys.get(Buffer.from(key).toString("latin1")));
-    // From a slow disk, only the first ones are read at once.
+    // On a slow disk, `getMany` reads only the first few keys synchronously.
     const found = reader.getMany(keys);
     this.#compare(found, current.slice(0, Math.max(1, found.length)), "current records");
     for (const key of keys) {
@@ -263,7 +264,7 @@ class ModelRun {
     }
   }
 
-  /** Lists a range while commands go on. */
+  /** Scans a range while commands are being applied. */
   async #list(): Promise<void> {
     const { revision: firstRevision, compactRevision: firstCompactRevision } = this.#model;
     const revision = this.#draw(3) === 0 ? null : this.#drawRevision();
@@ -285,7 +286,7 @@ class ModelRun {
     this.#compare(response, expected, `list at ${response.revision}`);
   }
 
-  /** The follower gets on, in one way or another. */
+  /** Advances the follower in a randomly chosen way. */
   async #follow(): Promise<void> {
     const draw = this.#draw;
     const { appliedIndex } = this.#follower.state.summary;
@@ -298,7 +299,7 @@ class ModelRun {
     [this.#leader, this.#follower] = [this.#follower, this.#leader];
   }
 
-  /** Applies old entries, in portions that differ from those of the leader. */
+  /** Applies past entries to a replica, in batches that differ from the leader's. */
   #catchUp({ state }: ModelReplica, index: number): void {
     while (state.summary.appliedIndex < index) {
       const from = state.summary.appliedIndex;
@@ -320,7 +321,7 @@ class ModelRun {
     this.stats.restarts += 1;
   }
 
-  /** The follower's state is replaced by the leader's, which goes on meanwhile. */
+  /** Replaces the follower's state with a snapshot of the leader, which keeps applying entries. */
   async #sendSnapshot(): Promise<void> {
     const { summary } = this.#leader.state;
     const source = this.#leader.state.exportSnapshot();
@@ -339,9 +340,9 @@ class ModelRun {
   }
 
   /**
-   * Removes what was compacted. Some old events may be left, and two old history segments: the one
-   * in which the compact revision lies, and the one before it, if nothing was in the later one by
-   * then.
+   * Deletes compacted rows and checks the rest. Some old events may remain, and two old history
+   * segments: the one that contains the compact revision, and the one before it if the later one
+   * was still empty at that revision.
    */
   #checkRows({ disk: { engine }, state }: ModelReplica): void {
     while (state.isCompactionPending) state.removeCompacted();
@@ -372,7 +373,7 @@ class ModelRun {
     }
   }
 
-  /** After a rotation and a compaction, no value that a backup has needs an older key. */
+  /** Checks that after a rotation and a compaction, no value in a backup needs an older key. */
   #checkEncryption(engine: Engine): void {
     const { reencryption, sealingKey, compactRevision } = this.#model;
     if (reencryption?.next !== null || sealingKey === null) return;
@@ -386,7 +387,7 @@ class ModelRun {
     this.stats.rotations += 1;
   }
 
-  /** The latest ones. Older ones in their blocks are forgotten. */
+  /** Checks the latest idempotency records. Their blocks may also hold older, evicted ones. */
   #checkRecords(engine: Engine): void {
     const blocks = rowsOf(engine, TAG_IDEMPOTENCY);
     const ids = this.#model.remembered.map((id) => Buffer.from(id, "latin1"));

@@ -1,4 +1,4 @@
-/** Imports in the reference model. */
+/** How the reference model of the state machine applies imports. */
 import {
   type Command,
   type CommandFailure,
@@ -34,7 +34,7 @@ export class ReferenceImport {
   sequence = 0;
   floor = 0;
   base = 0;
-  /** null before the first import. */
+  /** The revision of the latest import, or null before the first one. */
   revision: number | null = null;
   #run = "";
   #source = "";

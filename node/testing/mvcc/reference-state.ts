@@ -30,7 +30,7 @@ import type {
 import { ReferenceImport } from "./reference-import.ts";
 import { decideTransaction, reencrypted } from "./reference-transaction.ts";
 
-/** A record, or that there was none, from a revision on. */
+/** One version of a key: its record, or its absence, starting at a revision. */
 export interface Version {
   readonly revision: Revision;
   readonly record: KvRecord | undefined;
@@ -38,12 +38,12 @@ export interface Version {
 
 interface ModelReencryption {
   readonly startedAt: number;
-  /** null: done. */
+  /** The key at which re-encryption continues, or null once it has finished. */
   readonly next: string | null;
-  /** When it was done. */
+  /** The revision at which re-encryption finished. */
   readonly revision: Revision;
   /**
-   * Keys that existed when the store was taken to be empty. A cluster is empty at revision 1, but
+   * Keys that existed when the store was assumed to be empty. A cluster is empty at revision 1, but
    * the model has no bootstrap entry, so that revision is its first write.
    */
   readonly skipped?: number;
@@ -56,7 +56,7 @@ interface Change {
   readonly lease?: bigint | "kept";
 }
 
-/** Keys as text, one code unit a byte: the order of texts is the order of keys. */
+/** Converts a key to a string with one code unit per byte, which preserves the sort order. */
 export function keyText(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }
@@ -87,40 +87,40 @@ function groupIn(key: string, { grouping }: ScanRequest): string | null {
 export class ReferenceState {
   revision: Revision = toRevision(0);
   compactRevision: Revision = toRevision(0);
-  /** Current records. */
+  /** The current record of each key. */
   readonly keys: Map<string, KvRecord> = new Map();
-  /** Each with the entry that has granted it. */
+  /** The live leases, each with the index of the log entry that granted it. */
   readonly leases: Map<bigint, number> = new Map();
-  /** All changes, oldest first. */
+  /** All changes to keys, oldest first. */
   readonly events: (EventPosition & StoredEvent)[] = [];
-  /** Of the latest configuration. */
+  /** The log index of the latest Raft configuration. */
   configurationIndex = 0;
-  /** Id of the encryption key. */
+  /** The ID of the key that encrypts new values. */
   sealingKey: string | null = null;
   reencryption: ModelReencryption | null = null;
   demotedAt: number | null = null;
   #cancellation = "";
   readonly import: ReferenceImport = new ReferenceImport(this);
   #featureVersion = 1;
-  /** Of each key, oldest first. */
+  /** The versions of each key, oldest first. */
   readonly versions: Map<string, Version[]> = new Map();
   readonly #limits: IdempotencyLimits;
   #clockMs = 0;
-  /** Idempotency records so far. */
-  #noted = 0;
-  /** Those that aren't forgotten, oldest first. */
+  /** The number of idempotency records created so far. */
+  #recordCount = 0;
+  /** The idempotency records that haven't been evicted, oldest first. */
   #records: readonly { readonly id: string; readonly atMs: number }[] = [];
 
   constructor(limits: IdempotencyLimits = IDEMPOTENCY_LIMITS) {
     this.#limits = limits;
   }
 
-  /** Ids of the commands that are remembered. */
+  /** The IDs of the commands that still have an idempotency record. */
   get remembered(): readonly string[] {
     return this.#records.map(({ id }) => id);
   }
 
-  /** @param timestampMs of the leader */
+  /** Applies a command to the model. @param timestampMs the leader's clock */
   apply(
     command: Command,
     entry: Pick<Entry, "index" | "term">,
@@ -252,7 +252,7 @@ export class ReferenceState {
     const id = keyText(command.mark.id);
     const found = this.remembered.indexOf(id);
     if (found >= 0) {
-      const record = this.#noted - this.#records.length + found;
+      const record = this.#recordCount - this.#records.length + found;
       return { type: "repeated", revision: this.revision, record };
     }
     const result = this.apply(command.command, entry, timestampMs);
@@ -262,7 +262,7 @@ export class ReferenceState {
     const old = this.#records.filter(({ atMs }) => this.#clockMs - atMs > recordMsMax).length;
     const kept = this.#records.slice(Math.min(old, EXPIRED_PER_WRITE_MAX));
     this.#records = [...kept, { id, atMs: this.#clockMs }].slice(-recordsMax);
-    this.#noted += 1;
+    this.#recordCount += 1;
     return result;
   }
 
@@ -325,7 +325,7 @@ export class ReferenceState {
     return { type: "granted", revision: this.revision, lease };
   }
 
-  /** Sorted. */
+  /** Returns the keys that are attached to a lease, sorted. */
   keysOf(lease: bigint): readonly string[] {
     return [...this.keys.keys()].filter((key) => this.keys.get(key)?.lease === lease).toSorted();
   }
@@ -345,7 +345,7 @@ export class ReferenceState {
     return this.page(request, revision);
   }
 
-  /** The response to `request` at a revision, whatever was compacted since. */
+  /** Returns the expected page for a scan at a revision, even if that revision was compacted. */
   page(request: ScanRequest, revision: Revision): Extract<ScanResult, { readonly type: "page" }> {
     const rows: KeyValue[] = [];
     let count = 0;
@@ -442,7 +442,7 @@ export class ReferenceState {
   }
 }
 
-/** Keys from `start` to before `end`, sorted; an empty end has no limit. */
+/** Returns the keys in [start, end), sorted. An empty `end` means no upper bound. */
 export function inRange(
   keys: Iterable<string>,
   range: { readonly start: Uint8Array; readonly end: Uint8Array },

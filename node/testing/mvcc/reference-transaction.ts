@@ -1,4 +1,4 @@
-/** What a transaction changes, decided as plainly as possible and without the product's code. */
+/** A minimal reference implementation of transactions that uses none of the production code. */
 import type {
   CommandFailure,
   Comparison,
@@ -25,7 +25,7 @@ function contains({ start, end }: KeySpan, key: string): boolean {
     : key >= textOf(start) && (end.length === 0 || key < textOf(end));
 }
 
-/** The length that each re-encrypted value had when it was put. That decided where it's stored. */
+/** The original length of each re-encrypted value, which determined where the value is stored. */
 const putLengths = new WeakMap<Uint8Array, number>();
 
 function putLength(value: Uint8Array): number {
@@ -37,7 +37,7 @@ export function reencrypted(record: KvRecord, value: Uint8Array): KvRecord {
   return { ...record, value };
 }
 
-/** What a command is charged for deleting a key. */
+/** Returns the cost that a command is charged for deleting a key. */
 function deletionCost(key: string, { lease, value }: KvRecord): number {
   const rows = 2 + (lease === 0n ? 0 : 1) + (putLength(value) > ATTACHED_VALUE_BYTES_MAX ? 1 : 0);
   return rows * (key.length + 24);
@@ -60,7 +60,7 @@ function holds({ target, operator, operand }: MetadataComparison, record?: KvRec
 
 class Decision {
   readonly changes = new Map<string, Change>();
-  /** The first one counts. What is decided after it is dropped. */
+  /** The transaction's first failure. All changes that are decided after it are discarded. */
   failure: CommandFailure | null = null;
   readonly #state: State;
   readonly #left: { keysMax: number; bytesMax: number };

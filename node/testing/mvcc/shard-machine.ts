@@ -1,4 +1,4 @@
-/** One of several shards: the real state machine, without Raft. */
+/** A test shard that runs the real state machine without Raft. */
 import assert from "node:assert/strict";
 import type {
   Command,

@@ -1,4 +1,4 @@
-/** What the tests of the state share: entries, commands, comparison with the model. */
+/** Shared helpers for the state machine tests: entries, commands and comparison with the model. */
 import assert from "node:assert/strict";
 import { type Command, encodeCommand, type Revision, toRevision } from "../../src/kv/index.ts";
 import type { Engine } from "../../src/mvcc/engine.ts";
@@ -24,7 +24,7 @@ export function bytes(text: string): Uint8Array {
   return Uint8Array.from(Buffer.from(text, "latin1"));
 }
 
-/** Of the entry at `index`. */
+/** Returns the term of the test entry at `index`. */
 export function termAt(index: number): Term {
   return toTerm(1 + Math.floor(index / 100));
 }
@@ -55,7 +55,7 @@ export function remove(key: string): Command {
   };
 }
 
-/** Applies commands behind what the state has. */
+/** Applies commands as the state machine's next log entries. */
 export function applyAll(state: StateMachine, ...commands: readonly Command[]): void {
   const first = state.summary.appliedIndex + 1;
   state.apply(
@@ -95,17 +95,17 @@ export function noopEntry(index: number): Entry {
   };
 }
 
-/** Mostly commands, sometimes a noop or a configuration. */
+/** Returns a random log entry: usually a command, sometimes a no-op or a configuration. */
 export function drawEntry(draw: Draw, index: number, revision: number): Entry {
   const kind = draw(30);
   if (kind === 0) return noopEntry(index);
-  // As the first entry, it would begin a cluster, which the model knows nothing about.
+  // A configuration at index 1 would bootstrap a cluster, which the model doesn't support.
   if (kind === 1 && index > 1)
     return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
   return commandEntry(index, drawCommand(draw, revision), draw(4) === 0 ? 1 : ORIGIN);
 }
 
-/** A scan of all keys, as they are now. */
+/** A scan of all keys at the current revision. */
 export const EVERYTHING: ScanRequest = {
   start: new Uint8Array(0),
   end: new Uint8Array(0),
@@ -128,13 +128,13 @@ export function drawScan(draw: Draw, revision: Revision): ScanRequest {
   };
 }
 
-/** Every delimiter that is hard: keys that end with it, consist of it or have it twice. */
+/** Groups a scan by a tricky delimiter: keys end with it, equal it or contain it twice. */
 export function groupingOf(request: ScanRequest, number: number): ScanRequest {
   const delimiter = HARD_KEYS[number % HARD_KEYS.length] ?? bytes("a");
   return { ...request, countMax: 0, grouping: { delimiter, prefixBytes: number % 3 } };
 }
 
-/** Small turns, so that a walk crosses many of them. */
+/** Returns a reader that yields after every few rows, so that a scan takes many steps. */
 export function readerOf(
   engine: Engine,
   defer: () => Promise<void> = () => Promise.resolve(),
@@ -148,7 +148,7 @@ export function readerOf(
   });
 }
 
-/** Values may be Buffers or not; what counts is their bytes. */
+/** Normalizes Buffers and Uint8Arrays, so that comparisons consider only their bytes. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString("hex");
   if (Array.isArray(value)) return value.map(plain);
@@ -160,7 +160,7 @@ export function assertSame(actual: unknown, expected: unknown, message = ""): vo
   assert.deepEqual({ message, value: plain(actual) }, { message, value: plain(expected) });
 }
 
-/** Compares reads of every key and some scans, at revisions drawn from all there were. */
+/** Compares reads of every key, and some scans, with the model at random revisions. */
 export async function assertReadsAsModel(
   draw: Draw,
   engine: Engine,

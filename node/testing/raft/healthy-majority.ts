@@ -15,7 +15,7 @@ const PROPOSAL_TICKS = 20;
 
 const encoder = new TextEncoder();
 
-/** Nodes as bits, by their position in the cluster. */
+/** A set of nodes as a bit mask, indexed by their position in the cluster. */
 type NodeSet = number;
 
 function sizeOf(set: NodeSet): number {
@@ -27,16 +27,16 @@ function sizeOf(set: NodeSet): number {
 interface PossibleConfiguration {
   readonly voters: NodeSet;
   readonly learners: NodeSet;
-  /** The node that has its entry and acts on it; null once it was applied. */
+  /** The node that has this configuration's entry and acts on it. Null once it was applied. */
   readonly holder: NodeSet | null;
 }
 
 /**
- * The largest sets of nodes whose loss leaves a majority. While a change of the members is pending,
- * the nodes that are left must be a majority before and after it: they can't know whether it was
- * committed. A change doesn't matter if only lost nodes have it, or nodes that lose their vote by
- * it and don't lead.
- * @param mayPromoteLost whether a leader that lives on may promote learners right after their loss
+ * Returns the largest sets of nodes whose loss leaves a majority. While a membership change is
+ * pending, the survivors must be a majority before and after it, because they can't know whether it
+ * was committed. A change is ignored if only lost nodes have it, or non-leaders that it removes
+ * from the voters.
+ * @param mayPromoteLost whether a surviving leader may promote learners right after their loss
  */
 export function largestLosses(
   cluster: TestCluster,
@@ -59,7 +59,7 @@ export function largestLosses(
   return losses;
 }
 
-/** The newest configuration that was applied anywhere, and those that may follow it. */
+/** Returns the newest configuration that any node applied, and those that may follow it. */
 function possibleConfigurations(cluster: TestCluster): readonly PossibleConfiguration[] {
   const ids = [...cluster.nodes.keys()];
   const bitsOf = (members: readonly Member[]): NodeSet =>
@@ -78,7 +78,7 @@ function possibleConfigurations(cluster: TestCluster): readonly PossibleConfigur
     }
   };
   const addLater = (entry: Entry, holder: number): void => {
-    // Up to what was applied, another configuration is a leftover that the committed log replaces.
+    // Skip configurations up to the applied one: the committed log overwrites such leftovers.
     if (entry.type !== "configuration" || entry.index <= (newest?.index ?? 0)) return;
     add(decodeConfiguration(entry.data), holder);
   };
@@ -96,7 +96,7 @@ function possibleConfigurations(cluster: TestCluster): readonly PossibleConfigur
   return found;
 }
 
-/** The cluster after a power cut: some writes under way were lost, and states may be older. */
+/** Returns the cluster after a power cut: some pending writes are lost, and states may be older. */
 export function afterPowerCut(
   cluster: TestCluster,
   random: () => number,
@@ -116,8 +116,8 @@ export function afterPowerCut(
 }
 
 /**
- * Every member that is there must apply a write.
- * @returns after how many ticks they had
+ * Asserts that every surviving member applies a new write.
+ * @returns the number of ticks that this took
  */
 export function requireProgress(cluster: TestCluster, random: () => number): number {
   const goal = `goal ${cluster.nextRequest()}`;
@@ -143,7 +143,7 @@ export function requireProgress(cluster: TestCluster, random: () => number): num
   assert.fail(`no progress in ${PROGRESS_TICKS_MAX} ticks:\n${statuses.join("\n")}`);
 }
 
-/** The leader of the latest term. */
+/** Returns the ID of the leader with the highest term, or null. */
 function leaderOf(cluster: TestCluster): number | null {
   let leader: number | null = null;
   let term = 0;

@@ -1,4 +1,4 @@
-/** Messages and clusters for the tests that cite the paper and the thesis. */
+/** Messages and clusters for the tests that cite the Raft paper and thesis. */
 import assert from "node:assert/strict";
 import {
   type Effects,

@@ -18,27 +18,27 @@ import { afterPowerCut, largestLosses, requireProgress } from "./healthy-majorit
 import { defaultOptions, TestCluster, testMember } from "./test-cluster.ts";
 
 const ACTIONS = 2_500;
-/** Actions between two power cuts. */
+/** The number of random actions between two power cuts. */
 const ACTIONS_PER_POWER_CUT = 500;
 const NODES_MAX = 7;
-/** More packets than this on their way are thinned out. */
+/** If more packets than this are in flight, some are dropped. */
 const PACKETS_MAX = 200;
 
-/** What runs did. */
+/** Statistics of the random runs. */
 export interface RunStats {
-  /** Steps of the cores. */
+  /** The number of steps that the Raft cores took. */
   readonly steps: number;
   readonly commands: number;
   readonly leaders: number;
   readonly snapshots: number;
-  /** Changes of the members that a leader accepted. */
+  /** The number of membership changes that a leader accepted. */
   readonly changes: number;
   readonly reads: number;
-  /** Majorities that had to make progress. */
+  /** The number of surviving majorities that were checked for progress. */
   readonly majorities: number;
-  /** Those of them that had a change of the members in a log, not known to be committed. */
+  /** How many of the checked majorities had a membership change not known to be committed. */
   readonly majoritiesInChange: number;
-  /** The longest time that one of them needed. */
+  /** The most ticks that any surviving majority needed to make progress. */
   readonly slowestTicks: number;
 }
 
@@ -76,7 +76,7 @@ function hasPendingChange({ nodes }: TestCluster): boolean {
   );
 }
 
-/** The commands that the member furthest ahead has applied. */
+/** Returns the commands that the most advanced member has applied. */
 function longestHistory({ nodes }: TestCluster): readonly string[] {
   return [...nodes.values()]
     .map(({ disk }) => disk.applied.commands)
@@ -86,7 +86,7 @@ function longestHistory({ nodes }: TestCluster): readonly string[] {
 class RandomRun {
   readonly #cluster: TestCluster;
   readonly #random: () => number;
-  /** Ticks at a time of each member's clock, by its id: some run ahead, others hardly move. */
+  /** The speed of each member's clock in ticks per step, by ID. Some are fast, others very slow. */
   readonly #clockRates: readonly number[];
   #proposals = 0;
   #changes = 0;
@@ -121,7 +121,7 @@ class RandomRun {
     };
   }
 
-  /** Any fault; the cluster checks itself after every step. */
+  /** Performs random actions and faults. The cluster checks its invariants after every step. */
   disturb(actions: number): void {
     for (let n = 1; n <= actions; n += 1) {
       this.#act();
@@ -129,7 +129,7 @@ class RandomRun {
     }
   }
 
-  /** On copies of the disks, so that the run goes on as if nothing had happened. */
+  /** Checks progress after a power cut, on copies of the disks so that the run is unaffected. */
   #cutPower(): void {
     const restarted = afterPowerCut(this.#cluster, this.#random);
     for (const lost of largestLosses(restarted, false)) {
@@ -138,7 +138,7 @@ class RandomRun {
     }
   }
 
-  /** Heals all but a minority, which is lost; the others go on with all that they remember. */
+  /** Heals all faults and removes a minority. The other nodes keep their in-memory state. */
   recover(): void {
     const cluster = this.#cluster;
     cluster.cut.clear();
@@ -223,14 +223,14 @@ class RandomRun {
     else cluster.cut.clear();
   }
 
-  /** Its disk or its state machine falls behind, or catches up. */
+  /** Makes a member's disk or state machine fall behind, or catch up. */
   #changeSpeed(id: number): void {
     const node = this.#cluster.node(id);
     node.holdsApplies = this.#random() < 0.5;
     node.holdsReads = this.#random() < 0.5;
   }
 
-  /** Writes that were not reported may be durable all the same. */
+  /** Crashes a member. Writes that weren't acknowledged may still be durable. */
   #crash(id: number): void {
     const { disk } = this.#cluster.node(id);
     while (disk.issued.length > 0 && this.#random() < 0.5) disk.complete();
@@ -249,11 +249,11 @@ class RandomRun {
 
   #movePacket(): void {
     const { packets, sent } = this.#cluster;
-    // Whatever was sent may arrive again, however late.
+    // Any message that was ever sent may be delivered again, however late.
     const late = this.#random() < 0.03 ? sent[this.#below(sent.length)] : undefined;
     if (late !== undefined) packets.push({ type: "message", message: late });
     if (packets.length === 0) return;
-    // Mostly in order, sometimes not; a long queue is thinned out.
+    // Packets usually arrive in order, but not always. A long queue drops some of them.
     const at = this.#random() < 0.7 ? 0 : this.#below(packets.length);
     const packet = packets[at];
     const dice = this.#random();
@@ -262,7 +262,7 @@ class RandomRun {
     else this.#cluster.deliver(at);
   }
 
-  /** The receiver takes it together with what comes next. */
+  /** Delivers a message so that the receiver handles it in one step with its next input. */
   #deliverWithNext(at: number, message: Message): void {
     const { packets, nodes } = this.#cluster;
     const receiver = nodes.get(message.to);
@@ -289,7 +289,7 @@ class RandomRun {
 
   #readsAsked = new Map<number, number>();
 
-  /** Notes what was applied anywhere when the read was asked for. */
+  /** Starts a read, and records the highest index that any node had applied at that time. */
   #read(id: number): void {
     const applied = [...this.#cluster.nodes.values()].map((n) => n.disk.applied.metadata.index);
     this.#request(id, (request) => {
@@ -300,7 +300,7 @@ class RandomRun {
 
   #outcomesSeen = 0;
 
-  /** Linearizable: a read sees at least what anybody had applied when it was asked for. */
+  /** Asserts linearizability: a read sees at least what any node had applied when it began. */
   #assertReadsAreFresh(): void {
     const { outcomes } = this.#cluster;
     for (; this.#outcomesSeen < outcomes.length; this.#outcomesSeen += 1) {
@@ -361,7 +361,7 @@ class RandomRun {
   }
 }
 
-/** One whole run. @throws on any breach of safety or lack of progress. */
+/** Executes one random run. @throws on any safety violation or lack of progress */
 export function runRandomly(seed: number, trace: (line: string) => void = () => {}): RunStats {
   const run = new RandomRun(seed, trace);
   run.disturb(ACTIONS);

@@ -41,30 +41,30 @@ interface SnapshotPacket {
   readonly to: number;
   readonly term: number;
   readonly snapshot: TestSnapshot;
-  /** The receiver's core has taken note of it; what is left is to install it. */
+  /** Set once the receiver's Raft core has accepted the snapshot, but before it's installed. */
   readonly isAccepted?: true;
 }
 
-/** Something on a link: a message, or the stream of a snapshot. */
+/** A packet on a simulated link: a Raft message or a snapshot stream. */
 export type Packet = { readonly type: "message"; readonly message: Message } | SnapshotPacket;
 
 export interface TestNode {
   readonly id: number;
   raft: Raft | null;
-  /** As of its last step. */
+  /** The node's Raft status after its last step. */
   status: RaftStatus | null;
   disk: TestDisk;
-  /** The election timeout that it will draw, as a fraction of the way from T to 2T. */
+  /** The node's next randomized election timeout, as a fraction of the way from T to 2T. */
   random: number;
   holdsWrites: boolean;
   holdsApplies: boolean;
-  /** What it reads from its log waits for its next step, a snapshot for a second delivery. */
+  /** If true, log reads wait for the node's next step, and snapshots for a second delivery. */
   holdsReads: boolean;
-  /** Inputs that its next step takes first. */
+  /** Queued inputs that the node processes first in its next step. */
   inbox: Input[];
 }
 
-/** What a driver would have returned to its clients. */
+/** The result that a real replica would have returned to its client. */
 export interface Outcome {
   readonly id: number;
   readonly node: number;
@@ -86,13 +86,13 @@ export class TestCluster {
   options: RaftOptions = defaultOptions;
   readonly nodes: Map<number, TestNode> = new Map();
   packets: Packet[] = [];
-  /** Links `a->b` on which packets are lost, and those on which they wait. */
+  /** The links (`a->b`) that drop packets, and the links that hold packets back. */
   readonly cut: Set<string> = new Set();
   readonly held: Set<string> = new Set();
   /** Every message that was sent, lost ones included. */
   readonly sent: Message[] = [];
   readonly outcomes: Outcome[] = [];
-  /** Steps of all cores together. */
+  /** The total number of steps that all Raft cores took. */
   steps = 0;
   readonly #invariants = new ClusterInvariants();
   readonly trace: (line: string) => void;
@@ -102,24 +102,24 @@ export class TestCluster {
     this.trace = trace;
   }
 
-  /** A cluster whose log begins with a configuration of members 1 to `voters + learners`. */
+  /** Adds members 1 to `voters + learners`, with logs that begin with that configuration. */
   addNodes(voters: number, learners: number = 0): void {
     const count = voters + learners;
     const members = Array.from({ length: count }, (_, at) =>
       testMember(at + 1, at < voters ? "voter" : "learner"),
     );
     for (const { id } of members) {
-      // Compacted at the highest id: the id of a new member is the index of its entry.
+      // Compact the log at the highest member ID, since a new member's ID is its entry's index.
       this.addNode(id, { members, compacted: count, entryTerms: [] });
     }
   }
 
-  /** One member with a log of its own making. */
+  /** Adds a member that starts with the given log. */
   addNode(id: number, log: StartLog): void {
     this.addDisk(id, TestDisk.with(log));
   }
 
-  /** One member from what its disk has. */
+  /** Adds a member that starts from the given disk. */
   addDisk(id: number, disk: TestDisk): void {
     this.nodes.set(id, {
       id,
@@ -160,7 +160,7 @@ export class TestCluster {
     node.status = this.#invariants.observe(node.raft);
   }
 
-  /** The process dies: all that is not durable is gone. */
+  /** Crashes a member, which loses everything that isn't durable. */
   crash(id: number): void {
     const node = this.node(id);
     node.raft = null;
@@ -172,13 +172,13 @@ export class TestCluster {
     for (const stream of streams) this.drop(this.packets.indexOf(stream));
   }
 
-  /** The next number of a request; outcomes carry it. */
+  /** Returns a new request number, which identifies the request's outcome. */
   nextRequest(): number {
     this.#requests += 1;
     return this.#requests;
   }
 
-  /** One step of one member, and everything that its driver would do at once. */
+  /** Runs one step of a member's Raft core, and carries out its immediate effects. */
   step(id: number, inputs: readonly Input[]): Effects {
     const node = this.node(id);
     const before = this.status(id);
@@ -214,7 +214,7 @@ export class TestCluster {
     if (!isLost) this.packets.push({ type: "message", message });
   }
 
-  /** Ends the oldest write of a member. */
+  /** Completes a member's oldest pending disk write. */
   persist(id: number): void {
     const node = this.node(id);
     const issued = node.disk.complete();
@@ -231,13 +231,13 @@ export class TestCluster {
     this.step(id, [{ type: "persisted", index: last.index, term: last.term }]);
   }
 
-  /** Applies what is committed and durable. */
+  /** Applies a member's entries that are committed and durable. */
   apply(id: number): void {
     const node = this.node(id);
     const { commitIndex } = this.status(id);
     const from = node.disk.applied.metadata.index;
     const to = Math.min(commitIndex, node.disk.lastIndex);
-    // An entry on disk that a write under way replaces is not the committed one.
+    // Don't apply an entry on disk that a pending write replaces: it isn't the committed one.
     const isReplaced = node.disk.issued.some(
       ({ write }) => (write?.entries[0]?.index ?? to + 1) <= to,
     );
@@ -249,7 +249,7 @@ export class TestCluster {
     this.step(id, [{ type: "applied", index: toLogIndex(to) }]);
   }
 
-  /** Takes the packet at `at` from the network and hands it over. */
+  /** Removes the packet at position `at` from the network and delivers it. */
   deliver(at: number): void {
     const [packet] = this.packets.splice(at, 1);
     if (packet === undefined) throw new Error(`there is no packet ${at}`);
@@ -285,7 +285,7 @@ export class TestCluster {
     return `${from}->${to}`;
   }
 
-  /** Writes end and packets arrive until nothing moves but what is held. */
+  /** Completes writes and delivers packets until only the held ones remain. */
   stabilize(): void {
     for (let rounds = 0; ; rounds += 1) {
       if (rounds > 10_000) throw new Error("the cluster does not come to rest");
@@ -344,7 +344,7 @@ export class TestCluster {
     if (isWanted) {
       disk.install(packet.snapshot);
       this.trace(`${id} installed the snapshot up to ${metadata.index}`);
-      // Before all that waits: it may speak of entries that the log has now.
+      // Report the install first, because queued inputs may refer to entries that the log has now.
       inbox.unshift({ type: "snapshotInstalled", snapshot: metadata });
       this.step(id, []);
     }

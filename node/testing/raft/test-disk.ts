@@ -13,7 +13,7 @@ import type {
 } from "../../src/raft/index.ts";
 import { decodeConfiguration, toLogIndex, toNodeId, toTerm } from "../../src/raft/index.ts";
 
-/** A write on its way, and what may be said once it is durable. */
+/** A pending disk write, and the messages that may be sent once it's durable. */
 export interface IssuedWrite {
   readonly write: LogWrite | null;
   readonly messages: readonly Message[];
@@ -25,7 +25,7 @@ export interface TestSnapshot {
   readonly commands: readonly string[];
 }
 
-/** Members as of index `compacted`, and a command of each of these terms after it. */
+/** A member's initial log: the members at index `compacted`, then a command per listed term. */
 export interface StartLog {
   readonly members: readonly Member[];
   readonly compacted: number;
@@ -45,7 +45,7 @@ export class TestDisk {
   issued: IssuedWrite[] = [];
   /** What the state machine has applied. */
   applied: TestSnapshot;
-  /** The part of it that no crash can take: the log before it is gone. */
+  /** The applied state that survives any crash. The log before it has been compacted. */
   #synced: TestSnapshot;
 
   private constructor(hardState: HardState, applied: TestSnapshot, entries: readonly Entry[]) {
@@ -73,7 +73,7 @@ export class TestDisk {
     return new TestDisk({ currentTerm, votedFor: null }, { metadata, commands: [] }, entries);
   }
 
-  /** Another disk with the same on it. */
+  /** Returns a copy of this disk. */
   copy(): TestDisk {
     const copy = new TestDisk(this.hardState, this.applied, this.entries);
     copy.compacted = this.compacted;
@@ -142,7 +142,7 @@ export class TestDisk {
     this.entries = this.entries.filter((entry) => entry.index > index);
   }
 
-  /** Entries from `from`, issued ones included: reads queue behind writes. */
+  /** Returns entries starting at `from`, including pending ones, as reads queue behind writes. */
   read(from: number, to: number, bytesMax: number): readonly Entry[] {
     const image = new Map(this.entries.map((entry) => [entry.index as number, entry]));
     for (const { write } of this.issued) {
@@ -160,7 +160,7 @@ export class TestDisk {
     return found;
   }
 
-  /** What a restart finds. */
+  /** Returns the Raft state that a restart would load from this disk. */
   restore(id: number): RaftRestore {
     const { configuration, configurationIndex, index } = this.applied.metadata;
     const terms = this.entries.map((entry) => entry.term as number);

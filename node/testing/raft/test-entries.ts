@@ -1,4 +1,4 @@
-/** Short makers of entries for unit tests. */
+/** Short constructors of log entries for unit tests. */
 import { type Entry, type LogIndex, type Term, toLogIndex, toTerm } from "../../src/raft/index.ts";
 
 export function at(index: number): LogIndex {
@@ -9,7 +9,7 @@ export function inTerm(term: number): Term {
   return toTerm(term);
 }
 
-/** A command of `bytes` bytes. */
+/** Returns a command entry with `bytes` bytes of data. */
 export function entry(index: number, term: number, bytes: number = 1): Entry {
   return {
     index: at(index),

@@ -13,7 +13,7 @@ export function formatConfiguration(configuration: Configuration): string {
   return `voters=(${show("voter")}) learners=(${show("learner")})`;
 }
 
-/** `5/2 "x"`: index 5, term 2, a command; longer data is cut. */
+/** Formats an entry: `5/2 "x"` is a command at index 5 in term 2. Long data is truncated. */
 export function formatEntry(entry: Entry): string {
   const position = `${entry.index}/${entry.term}`;
   if (entry.type === "noop") return `${position} noop`;

@@ -1,6 +1,6 @@
 /**
- * One core on its own, with hand-made messages: for tests of a single rule. Node 1 of three voters,
- * by default; its log begins after index 3, term 1.
+ * A single Raft core with hand-built messages, for tests of one rule. By default it's node 1 of
+ * three voters, and its log begins after index 3, term 1.
  */
 import {
   type AppendEntries,
@@ -42,7 +42,7 @@ export function ticks(count: number): Input[] {
   return Array.from({ length: count }, () => ({ type: "tick" }));
 }
 
-/** Proposals of so many bytes, with ids from `from` on. */
+/** Returns `count` proposals of `bytes` bytes each, with IDs starting at `from`. */
 export function proposals(count: number, bytes: number, from: number = 1): Input[] {
   return Array.from({ length: count }, (_, n) => ({
     type: "propose",
@@ -71,7 +71,7 @@ export function persist(raft: Raft): Effects {
   return raft.step([{ type: "persisted", index, term: raft.term(index) ?? inTerm(0) }]);
 }
 
-/** An append from node 2 to node 1. */
+/** Returns an AppendEntries request from node 2 to node 1. */
 export function append(
   term: number,
   prev: readonly [index: number, term: number],
@@ -93,7 +93,7 @@ export function append(
   };
 }
 
-/** A success from `from`. */
+/** Returns a successful AppendEntries response from the node `from` to node 1. */
 export function acknowledgement(
   from: number,
   term: number,

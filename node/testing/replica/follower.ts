@@ -1,4 +1,4 @@
-/** A follower whose storage, network and clock do what a test says, step by step. */
+/** A follower whose storage, network and clock a test controls step by step. */
 import assert from "node:assert/strict";
 import type { CommandResult } from "../../src/kv/index.ts";
 import {
@@ -78,24 +78,24 @@ const SNAPSHOT: SnapshotMetadata = {
   configurationIndex: at(3),
 };
 
-/** A follower whose log ends at 5, with storage and a network that do what the test says. */
+/** A follower whose log ends at index 5, with storage and a network that the test controls. */
 export class Follower {
   readonly events: string[] = [];
   readonly sent: Message[] = [];
-  /** Sequences of each message of proposals to the leader. */
+  /** The sequence numbers of the proposals in each message that was forwarded to the leader. */
   readonly forwarded: number[][] = [];
-  /** What its monotonic clock says. */
+  /** The current time of the follower's monotonic clock. */
   nowMs = 0;
   handlers: TransportHandlers | null = null;
   /** Storage completes applies only when `respondToApplies` is called. */
   hasSlowApplies = false;
-  /** Storage has switched to the snapshot; the driver learns of it when this is called. */
+  /** Notifies the replica that storage has finished switching to the snapshot. */
   endInstall: () => void = () => {};
   #tick: () => void = () => {};
   #deferred: (() => void)[] = [];
   readonly #written: (() => void)[] = [];
   #applies: (() => void)[] = [];
-  /** Where storage's state begins. */
+  /** The log index at which the stored state begins. */
   #stateIndex = 0;
   readonly #replica: Replica;
 
@@ -140,7 +140,7 @@ export class Follower {
     this.#tick();
   }
 
-  /** All that waits runs; what is written does not become durable. */
+  /** Runs all pending tasks, without making any write durable. */
   run(): void {
     while (this.#deferred.length > 0) {
       const tasks = this.#deferred;
@@ -149,7 +149,7 @@ export class Follower {
     }
   }
 
-  /** All that waits runs, and all that is written becomes durable. */
+  /** Runs all pending tasks and makes all writes durable. */
   settle(): void {
     while (this.#deferred.length > 0 || this.#written.length > 0) {
       const tasks = [...this.#deferred, ...this.#written.splice(0)];
@@ -181,13 +181,13 @@ export class Follower {
     this.handlers?.onMessage(LEADER, { type: "raft", message });
   }
 
-  /** The leader shows itself, and that everything up to an index is committed. */
+  /** Delivers a heartbeat from the leader with the given commit index. */
   heartbeat(commitIndex: number): void {
     const message = { type: "heartbeat", leaderCommit: at(commitIndex), readSequence: 0 } as const;
     this.#hear(message);
   }
 
-  /** The leader's response to the read barrier that was asked for last. */
+  /** Delivers the leader's response to the most recent read barrier request. */
   grantRead(readIndex: number): void {
     const asked = this.sent.findLast((message) => message.type === "readIndexRequest");
     assert.ok(asked !== undefined, "no barrier was asked for");

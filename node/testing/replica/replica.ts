@@ -50,7 +50,7 @@ export function appliedUpTo(index: number): Applied {
   };
 }
 
-/** What node 1 knows of its cluster. */
+/** Returns a sample Raft status of node 1, with the given overrides. */
 export function statusWith(more: Partial<RaftStatus> = {}): RaftStatus {
   return {
     id: node(1),
@@ -71,7 +71,7 @@ export function statusWith(more: Partial<RaftStatus> = {}): RaftStatus {
   };
 }
 
-/** Of a node that encrypts nothing. */
+/** The empty key set of a node that encrypts nothing. */
 export const noKeys: SealingKeys = {
   active: () => null,
   use: () => {},
@@ -102,7 +102,7 @@ export function transferred(...ids: readonly number[]): Accepted {
   };
 }
 
-/** How a promise ended, or `pending`, once all that is ready has run. */
+/** Runs all ready tasks, and then returns a promise's outcome, or `pending`. */
 export async function endOf(promise: Promise<unknown>): Promise<unknown> {
   let end: unknown = "pending";
   promise.then(

@@ -1,7 +1,7 @@
 import type { MemberHistory } from "@kvcluster/protocol";
 import { MetricHistory } from "../../src/metrics/history.ts";
 
-/** Of a node that has just begun. */
+/** Returns the empty metric history of a node that has just started. */
 export function noHistory(everyMs: number, sinceMs: number): MemberHistory {
   return {
     name: "node-1",

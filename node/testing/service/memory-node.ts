@@ -1,7 +1,7 @@
 /**
- * A node in memory for the tests of the service and of its APIs: the real state machine, state
- * store and reader over the in-memory engine. Consensus is left out: what is proposed is applied at
- * once, and tests switch on the rejections that a replica can give.
+ * An in-memory node for the tests of the service and its APIs: the real state machine, state store
+ * and reader over the in-memory engine. There is no consensus: proposals are applied at once, and
+ * tests can turn on the errors that a replica can return.
  */
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
@@ -49,19 +49,19 @@ const term = toTerm(1);
 export class MemoryReplica implements ReplicaService {
   readonly reader: EngineReader;
   readonly store: StateMachine;
-  /** Every proposal, read or admin request is rejected with it while it is set. */
+  /** While this error is set, every proposal, read and admin request is rejected with it. */
   rejection: ReplicaError | null = null;
   ready = true;
   unappliedEntries = 0;
   hasLeader = true;
   isRecovering = false;
   staleness: number | null = 0;
-  /** Barriers asked for. */
+  /** The number of read barriers that were requested. */
   barriers = 0;
   proposals = 0;
-  /** Proposals and barriers wait for it. */
+  /** Proposals and read barriers wait for this promise, so that a test can delay them. */
   gate: Promise<void> = Promise.resolve();
-  /** Proposals that wait for it. */
+  /** The number of proposals that are waiting for `gate`. */
   waiting = 0;
   readonly #applied: AppliedListeners;
   #configuration: Configuration;
@@ -100,7 +100,7 @@ export class MemoryReplica implements ReplicaService {
     return this.store.summary.appliedIndex;
   }
 
-  /** Time stands still. */
+  /** Responds to a lease query. Time doesn't pass in this fake, so leases never expire. */
   async lease({ lease }: LeaseQuery, _deadlineMs: number): Promise<number> {
     if (this.rejection !== null) throw this.rejection;
     return this.reader.lease(lease)?.ttlMs ?? 0;
@@ -175,7 +175,7 @@ export class MemoryReplica implements ReplicaService {
     const index = toLogIndex(this.store.summary.appliedIndex + 1);
     const entry: Entry = { index, term, type, data };
     const applied = this.store.apply([entry], ORIGIN);
-    // No grace period, unless a test calls `store.retainHistory`.
+    // Compacted history is deleted at once, unless a test calls `store.retainHistory`.
     while (this.store.isCompactionPending) this.store.removeCompacted();
     for (const listener of this.#applied) listener(applied.summary.revision);
     return applied;
@@ -244,7 +244,7 @@ const self: Member = {
   role: "voter",
 };
 
-/** Of the node after `makeBlank`. */
+/** The node's incarnation ID after `makeBlank`. */
 export const blankIncarnation: Incarnation = toIncarnation("b".repeat(32));
 
 export class MemoryNode implements NodeService {
@@ -259,7 +259,7 @@ export class MemoryNode implements NodeService {
     name: self.name,
   };
   openSnapshots = 0;
-  /** Snapshots are aborted after so many chunks. */
+  /** Snapshots are aborted after this many chunks. */
   snapshotChunksMax: number = Number.POSITIVE_INFINITY;
 
   phase(): NodePhase {

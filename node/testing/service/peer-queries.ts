@@ -2,7 +2,7 @@
 import type { PeerQueries, QuerySender } from "../../src/service/admin/member-queries.ts";
 
 export class ScriptedPeers implements PeerQueries {
-  /** Responds to what this node sends. */
+  /** The test's handler for the queries that this node sends. */
   onSend: (query: string) => Promise<string> = () => Promise.reject(new Error("unreachable"));
   #handler: Parameters<PeerQueries["serve"]>[0] = () => Promise.reject(new Error("no service"));
 

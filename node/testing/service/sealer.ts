@@ -1,7 +1,7 @@
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
 import type { Sealer } from "../../src/service/sealer.ts";
 
-/** AES-256-GCM with the key's name as additional data, as crypto/ does it. */
+/** Returns an AES-256-GCM cipher with the key's name as additional data, as in crypto/. */
 export function makeSealer(): Sealer {
   const secret = randomBytes(32);
   const fingerprint = (parameters: string, body: Uint8Array): Uint8Array =>

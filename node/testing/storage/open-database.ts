@@ -2,7 +2,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** Returns null if the file was deleted after it was listed. */
+/** Reads a file. Returns null if it was deleted after it was listed. */
 export function readUnlessDeleted(path: string): Buffer | null {
   try {
     return readFileSync(path);

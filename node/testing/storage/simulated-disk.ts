@@ -47,15 +47,15 @@ export const SIMULATED_STORAGE: StorageOptions = {
   historySegmentBytes: 4 * 1024,
 };
 
-/** The states of a simulated disk: engines in memory by name. */
+/** The state databases of a simulated disk: in-memory engines, by name. */
 export class SimulatedStates implements StateDirectories {
   readonly #engines = new Map<string, MemoryEngine>();
-  /** Free space; tests may lower it. */
+  /** The simulated disk's free space in bytes. Tests may lower it. */
   availableBytes: number = Number.POSITIVE_INFINITY;
 
   open(name: string, done: (engine: Engine) => void): void {
     const found = this.#engines.get(name);
-    // What an engine of a former life wrote is there, synced or not: only power cuts lose it.
+    // Keep all writes of the previous process, synced or not. Only a power cut loses them.
     const engine = found?.crash(found.unsyncedBatches) ?? new MemoryEngine(name);
     this.#engines.set(name, engine);
     done(engine);
@@ -91,14 +91,14 @@ export class SimulatedStates implements StateDirectories {
     return this.availableBytes;
   }
 
-  /** Damages one row of the last state. @returns its name for messages; null when none is there */
+  /** Corrupts one row of the newest state. @returns a description of it, or null if empty */
   corrupt(random: () => number): string | null {
     const name = this.list().at(-1) ?? "";
     const key = this.#engines.get(name)?.corrupt(random()) ?? null;
     return key === null ? null : `${name}, row ${Buffer.from(key).toString("hex")}`;
   }
 
-  /** From now on the disk takes nothing of any state that is open. */
+  /** Makes every later write-back of the open state databases fail with this error. */
   rejectWriteBacks(error: Error): void {
     for (const engine of this.#engines.values()) engine.rejectWriteBacks(error);
   }
@@ -112,7 +112,7 @@ export class SimulatedStates implements StateDirectories {
 }
 
 export class SimulatedDisk {
-  /** For faults: failNext, limitCapacity, misdirectNextWrite, crashAfter, flipBit. */
+  /** The disk's files, with fault injection such as `failNext`, `crashAfter` and `flipBit`. */
   readonly files: SimulatedFiles;
   readonly states: SimulatedStates = new SimulatedStates();
   readonly random: () => number;
@@ -127,7 +127,7 @@ export class SimulatedDisk {
     this.files.syncDirectory("/");
   }
 
-  /** Who the node on this disk is; null while it is blank. */
+  /** Returns the identity of the node on this disk, or null if the disk is blank. */
   identity(): Identity | null {
     const unfinished = `${SIMULATED_ROOT}/${UNFINISHED_MEMBER_DIRECTORY}`;
     this.files.removeTree(unfinished);
@@ -143,7 +143,7 @@ export class SimulatedDisk {
     return joinMember(this.files, SIMULATED_ROOT, { ...record, log: this.#logOptions() });
   }
 
-  /** Like `restoreMember`: the log begins after a state that `forceNewCluster` has prepared. */
+  /** Simulates `restoreMember`: the log begins after a state that `forceNewCluster` prepared. */
   restore(identity: Identity, engine: MemoryEngine): void {
     const { appliedIndex: index, appliedTerm: term } = StateMachine.open(engine).summary;
     this.states.add(stateName(1), engine);
@@ -157,13 +157,13 @@ export class SimulatedDisk {
     });
   }
 
-  /** Like a volume snapshot: the blank `target` gets everything that was written so far. */
+  /** Copies everything written so far to the blank disk `target`, like a volume snapshot. */
   copyTo(target: SimulatedDisk): void {
     this.files.copyTo(target.files, SIMULATED_ROOT);
     this.states.copyTo(target.states);
   }
 
-  /** Power fails. The store on it must be dead already or die with it. */
+  /** Simulates a power cut. The node on this disk must be stopped before or at the same time. */
   crash(): void {
     this.files.crash();
     this.states.crash(this.random);
@@ -179,7 +179,7 @@ export class SimulatedDisk {
     return `${path} at byte ${offset}`;
   }
 
-  /** A block of the state rots: reading it fails, as its checksum says. @returns where */
+  /** Corrupts a block of the state, so that reads fail its checksum. @returns the location */
   corruptState(): string | null {
     return this.states.corrupt(this.random);
   }

@@ -1,6 +1,7 @@
 /**
  * The content of one simulated file: what the page cache shows and what the disk holds. A crash
- * keeps any part of the writes since the last sync, sector by sector. Nothing here knows of names.
+ * keeps any part of the writes since the last sync, sector by sector. File names are handled
+ * elsewhere.
  */
 
 /** The unit a disk writes atomically, which torn writes respect. */
@@ -50,8 +51,8 @@ export class SimulatedInode {
   #current = new GrowingBytes();
   #durable = new GrowingBytes();
   #dirty: DirtyOperation[] = [];
-  /** What a sync failed on: the kernel calls it clean, so no later sync writes it. */
-  #given: DirtyOperation[] = [];
+  /** Writes whose sync failed. The kernel marks them clean, so no later sync persists them. */
+  #failedSync: DirtyOperation[] = [];
 
   get size(): number {
     return this.#current.size;
@@ -79,28 +80,28 @@ export class SimulatedInode {
     this.#dirty = [];
   }
 
-  /** The sync failed; only a power cut will show what of it the disk has. */
+  /** Simulates a failed sync. Only a power cut reveals which of its writes reached the disk. */
   failSync(): void {
-    this.#given.push(...this.#dirty);
+    this.#failedSync.push(...this.#dirty);
     this.#dirty = [];
   }
 
-  /** Bit rot: what is on the disk changes, and so does what is read from it. */
+  /** Flips one bit, both on the disk and in what reads return. */
   flipBit(offset: number, bit: number): void {
     this.#current.flip(offset, bit);
     if (offset < this.#durable.size) this.#durable.flip(offset, bit);
   }
 
-  /** Power fails: each write since the last sync is kept, lost or torn at sector borders. */
+  /** Simulates a power cut: each unsynced write is kept, lost or torn at sector boundaries. */
   crash(random: () => number): void {
-    for (const operation of [...this.#given, ...this.#dirty]) {
+    for (const operation of [...this.#failedSync, ...this.#dirty]) {
       const fate = random();
       if (fate < 1 / 3) continue;
       if (fate < 2 / 3 || operation.type === "truncate") perform(this.#durable, operation);
       else tear(this.#durable, operation, random);
     }
     this.#dirty = [];
-    this.#given = [];
+    this.#failedSync = [];
     this.#current = new GrowingBytes();
     this.#current.write(0, this.#durable.view(0, this.#durable.size));
   }

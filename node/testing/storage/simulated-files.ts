@@ -6,7 +6,7 @@ import { ioError } from "../../src/mvcc/errors.ts";
 import type { Files, OpenFile } from "../../src/storage/files.ts";
 import { SECTOR_BYTES, SimulatedInode } from "./simulated-file.ts";
 
-/** Thrown in place of the operation at which the power fails; only `crash()` heals it. */
+/** Thrown by the operation at which the power fails. The disk is unusable until `crash()`. */
 export class SimulatedCrash extends Error {
   override readonly name = "SimulatedCrash";
 }
@@ -44,7 +44,7 @@ function systemError(code: string): Error {
   return Object.assign(new Error(`${code}: simulated`), { code });
 }
 
-/** What a call throws; undefined when it returns. */
+/** Returns the error that a call throws, or undefined if it succeeds. */
 function errorOf(call: () => void): unknown {
   try {
     call();
@@ -71,17 +71,17 @@ export class SimulatedFiles implements Files {
     this.#random = random;
   }
 
-  /** Operations so far that change the disk: writes, syncs, creations, renames, removals. */
+  /** The number of disk changes so far: writes, syncs, creations, renames and removals. */
   get operations(): number {
     return this.#operations;
   }
 
-  /** The power fails at the `count`-th change from now: before it, or after it but unsynced. */
+  /** Cuts the power at the `count`-th change from now, before it or after it but unsynced. */
   crashAfter(count: number): void {
     this.#crashAt = this.#operations + count;
   }
 
-  /** Loses what was not durable and closes every file of the life before. */
+  /** Discards what wasn't durable, and closes every file that was open before the crash. */
   crash(): void {
     this.#nodeProcess += 1;
     this.#crashAt = Number.POSITIVE_INFINITY;
@@ -94,18 +94,18 @@ export class SimulatedFiles implements Files {
     this.#failures.push({ operation, code });
   }
 
-  /** Every write past so many more bytes fails with ENOSPC, partly done. */
+  /** Makes writes fail with ENOSPC, partly done, once `bytes` more bytes have been written. */
   limitCapacity(bytes: number): void {
     this.#writtenBytes = 0;
     this.#capacityBytes = bytes;
   }
 
-  /** The next write lands so many bytes further on, as from a disk that seeks wrongly. */
+  /** Shifts the next write by `byBytes`, like a disk that seeks to the wrong position. */
   misdirectNextWrite(byBytes: number): void {
     this.#misdirectBy = byBytes;
   }
 
-  /** Has `syncLater` take its time: `defer` calls what it is given, later or never. */
+  /** Delays `syncLater`: `defer` receives each sync, and runs it later or never. */
   deferSyncs(defer: (perform: () => void) => void): void {
     this.#deferSync = defer;
   }
@@ -242,7 +242,7 @@ export class SimulatedFiles implements Files {
     this.#misdirectBy = 0;
     const limit = at + Math.max(0, this.#capacityBytes - this.#writtenBytes);
     this.#writtenBytes += bytes.length;
-    // File systems give space by blocks: a write that is cut short ends at a sector's border.
+    // File systems allocate space in blocks, so a short write ends at a sector boundary.
     const fits = at + bytes.length <= limit;
     const end = fits ? at + bytes.length : limit - (limit % SECTOR_BYTES);
     inode.write(at, bytes.subarray(0, Math.max(0, end - at)));

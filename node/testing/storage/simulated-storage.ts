@@ -12,21 +12,21 @@ import type { WriterResponse } from "../../src/storage/writer/messages.ts";
 import { Writer } from "../../src/storage/writer/writer.ts";
 import { SIMULATED_ROOT, SIMULATED_STORAGE, type SimulatedDisk } from "./simulated-disk.ts";
 
-/** The time in which the writer thread lives. */
+/** The clock and the latencies of the simulated writer thread. */
 export interface ThreadTime {
   nowUs(): number;
   /** The machine's clock, which may be slow or fast. */
   monotonicMs(): number;
   later(delayUs: number, task: () => void): void;
-  /** What a message to the thread takes. */
+  /** The latency of a message to the writer thread. */
   readonly hopUs: number;
-  /** What the disk takes for the work that has these responses. */
+  /** Returns the disk time needed for the batch that produced these responses. */
   workUs(responses: readonly WriterResponse[]): number;
-  /** What a sync takes beside other work. */
+  /** Returns the duration of a sync that runs concurrently with other work. */
   syncUs(): number;
 }
 
-/** Where each piece of work takes the same time. */
+/** Returns a writer thread timing in which every batch takes the same time. */
 export function steadyTime(
   runtime: Pick<Runtime, "after" | "monotonicMs">,
   workUs: number,
@@ -45,27 +45,27 @@ export interface SimulatedStorageSetup extends StorageListeners {
   readonly disk: SimulatedDisk;
   readonly origin: number;
   readonly time: ThreadTime;
-  /** The power failed inside an operation (`SimulatedFiles.crashAfter`): the node is down. */
+  /** Called when the power fails during an operation (`SimulatedFiles.crashAfter`). */
   readonly onPowerLoss: (error: Error) => void;
   readonly options?: StorageOptions;
-  /** Called once log and state are open. */
+  /** Returns the options for the state reader. Called once the log and the state are open. */
   readonly readerOptions?: () => Partial<ReaderOptions>;
 }
 
 export interface SimulatedStorage {
   readonly storage: Storage;
   readonly recovered: Recovered;
-  /** Ends this life: nothing is executed or called back any more. Then crash the disk or not. */
+  /** Stops the storage, so that no task or callback runs. The caller may then crash the disk. */
   kill(): void;
 }
 
 /**
- * @throws StorageError when what is on the disk cannot be served
- * @throws SimulatedCrash when the power fails meanwhile
+ * Opens the real storage code on a simulated disk.
+ * @throws StorageError if the disk's data is unusable, or SimulatedCrash if the power fails
  */
 export function openSimulatedStorage(setup: SimulatedStorageSetup): SimulatedStorage {
   const { disk, options = SIMULATED_STORAGE } = setup;
-  // Opening waits for each sync: nothing else goes on yet.
+  // Syncs are synchronous while the storage opens, because nothing else is running yet.
   disk.files.deferSyncs((perform) => perform());
   const data = openData(setup, options);
   const readerOptions = setup.readerOptions?.();
@@ -81,7 +81,7 @@ export function openSimulatedStorage(setup: SimulatedStorageSetup): SimulatedSto
     monotonicMs: () => setup.time.monotonicMs(),
     defer: (task) => thread.defer(task),
     onError: (error) => {
-      // By name: the disk may have been made by another release.
+      // Compare the error by name, because the disk may come from another release's code.
       if (!(error instanceof Error) || error.name !== "SimulatedCrash") return;
       thread.end();
       setup.onPowerLoss(error);
@@ -95,7 +95,7 @@ export function openSimulatedStorage(setup: SimulatedStorageSetup): SimulatedSto
     schedule: (task) => thread.later(hopUs, task),
     openReader: (_access, done) => thread.later(hopUs, () => done(openReader())),
     closeReader: () => undefined,
-    // The caller of the read meets it, too.
+    // Damage can be ignored here, because the caller of the read gets the error too.
     onDamage: () => undefined,
     onFatal: setup.onFatal,
     onTiming: setup.onTiming,
@@ -139,7 +139,7 @@ class SimulatedThread {
   connect(writer: Writer, client: WriterClient): void {
     this.#writer = writer;
     this.#client = client;
-    // The response `opened` is for the one who opened the storage.
+    // Discard the `opened` response, which only the code that opened the storage needs.
     this.#responses = [];
   }
 
@@ -160,7 +160,7 @@ class SimulatedThread {
     });
   }
 
-  /** A sync on its way to the disk, beside other work. */
+  /** Schedules a disk sync that runs concurrently with other work. */
   sync(perform: () => void): void {
     this.later(this.#time.syncUs(), () => {
       perform();

@@ -1,4 +1,4 @@
-// The entry point for simulations: log and state as they ship, on a simulated disk.
+// The entry point for simulations: the production log and state on a simulated disk.
 
 export { SIMULATED_ROOT, SIMULATED_STORAGE, SimulatedDisk } from "./simulated-disk.ts";
 export {

@@ -1,4 +1,4 @@
-/** Commands, a hand-turned clock and simulated stores for the tests of this layer. */
+/** Commands, a manual clock and simulated stores for the storage tests. */
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { type Command, encodeCommand } from "../../src/kv/index.ts";
@@ -81,7 +81,7 @@ export function hashAfter(entries: readonly Entry[], index: number): number {
   return state.summary.hash;
 }
 
-/** Time that passes only when the test lets it. */
+/** A runtime whose time advances only when the test advances it. */
 export class ManualRuntime {
   #now = 0;
   #tasks: { at: number; task: () => void }[] = [];
@@ -102,7 +102,7 @@ export class ManualRuntime {
     };
   }
 
-  /** Runs everything that is due, and what that makes due, until nothing is left. */
+  /** Runs all due tasks, including those that they schedule, until none is left. */
   run(): void {
     for (;;) {
       const next = this.#tasks.reduce<{ at: number; task: () => void } | undefined>(
@@ -120,7 +120,7 @@ export class ManualRuntime {
 export interface TestStorage extends SimulatedStorage {
   readonly runtime: ManualRuntime;
   readonly notices: readonly string[];
-  /** Set when the power failed inside an operation. */
+  /** Reports whether the power failed during an operation. */
   readonly isDown: () => boolean;
 }
 
@@ -150,7 +150,7 @@ export function openOn(disk: SimulatedDisk): TestStorage {
   return { ...opened, runtime, notices, isDown: () => down };
 }
 
-/** Runs a request to its end; undefined when the power failed meanwhile. */
+/** Runs a request to completion. Returns undefined if the power failed meanwhile. */
 function waitFor<T>(test: TestStorage, begin: (done: (value: T) => void) => void): T | undefined {
   const responses: T[] = [];
   begin((value) => responses.push(value));

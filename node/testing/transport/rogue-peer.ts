@@ -1,6 +1,6 @@
 /**
- * A peer that knows the secret and then breaks the rules: raw frames over a proved connection, in
- * either direction.
+ * A peer that knows the peer secret but violates the protocol. It sends raw frames over an
+ * authenticated connection, in either direction.
  */
 import assert from "node:assert/strict";
 import { createServer, type Socket } from "node:net";
@@ -38,7 +38,7 @@ function proof(self: NodeId): Credentials {
   };
 }
 
-/** TLS with the certificate of the member with this ID. */
+/** Returns TLS sockets that use the certificate of the member with this ID. */
 export async function secureSocketsOf(id: number): Promise<SecureSockets> {
   const certificate = await certificateOf(id);
   return new SecureSockets({ current: () => certificate }, undefined);
@@ -46,9 +46,9 @@ export async function secureSocketsOf(id: number): Promise<SecureSockets> {
 
 interface Caller {
   readonly purpose: Purpose;
-  /** The member that it claims to be. */
+  /** The member that the rogue peer claims to be. */
   readonly self: NodeId;
-  /** The member whose certificate it shows. Default: `self`. */
+  /** The member whose certificate the rogue peer presents. Default: `self`. */
   readonly certified?: number;
 }
 
@@ -78,7 +78,7 @@ export async function dialAs(
   return outcome;
 }
 
-/** A proved connection to a peer on which the test may write anything. */
+/** Opens an authenticated connection to a peer, on which the test may write any bytes. */
 export async function rogueSender(
   t: TestContext,
   peer: TestPeer,
@@ -98,7 +98,7 @@ function writerOf({ socket }: ProvedSocket, from: NodeId, to: NodeId): Write {
   };
 }
 
-/** A listener that proves itself as node 9 and then lets the test say anything. */
+/** Starts a listener that authenticates as node 9 and then lets the test send any bytes. */
 export async function rogueReceiver(
   t: TestContext,
   to: NodeId,

@@ -1,6 +1,6 @@
 /**
- * What the transport's tests share: a runtime whose time moves only when a test says so, and
- * transports on real loopback sockets that remember what they received.
+ * Shared helpers for the transport tests: a runtime with a manual clock, and transports on real
+ * loopback sockets that record what they receive.
  */
 import type { TestContext } from "node:test";
 import {
@@ -61,7 +61,7 @@ interface Timer {
 export class ManualRuntime implements TransportRuntime {
   #nowMs = 1_000;
   readonly #startedAtMs = Date.now() - 1_000;
-  /** Time that went by on the wall only. */
+  /** How far the wall clock is ahead of the monotonic clock. */
   wallAheadMs = 0;
   readonly #timers = new Set<Timer>();
 
@@ -91,7 +91,7 @@ export class ManualRuntime implements TransportRuntime {
     throw error;
   }
 
-  /** Moves time on, in order of due times. */
+  /** Advances the time, and fires the due timers in order. */
   advance(ms: number): void {
     const endMs = this.#nowMs + ms;
     for (;;) {
@@ -112,7 +112,7 @@ export class ManualRuntime implements TransportRuntime {
   }
 }
 
-/** Resolves when `condition` holds, looking again after each turn of the loop. */
+/** Resolves when `condition` holds. Checks it after each turn of the event loop. */
 export async function until(condition: () => boolean, what: string): Promise<void> {
   const deadline = performance.now() + 20_000;
   while (!condition()) {
@@ -121,7 +121,7 @@ export async function until(condition: () => boolean, what: string): Promise<voi
   }
 }
 
-/** Lets sockets do what is already under way. */
+/** Waits a few turns of the event loop, so that pending socket I/O completes. */
 export async function turns(count: number = 20): Promise<void> {
   for (let at = 0; at < count; at += 1) await new Promise((resolve) => setImmediate(resolve));
 }
@@ -141,7 +141,7 @@ export interface TestPeer {
   readonly logs: string[];
   readonly port: number;
   member(): Member;
-  /** Has the effect of new certificate files. */
+  /** Replaces the peer's certificate, as if its certificate files had changed. */
   replaceCertificate(certificate: PeerCertificate): void;
 }
 
@@ -155,7 +155,7 @@ export interface TestPeerOptions extends Partial<Pick<TransportOptions, Passed>>
 
 export const echo: TransportOptions["onQuery"] = async (_from, query) => query;
 
-/** A started transport that listens; closed when the test ends. */
+/** Starts a listening transport, which is closed when the test ends. */
 export async function startPeer(
   t: TestContext,
   id: number,
@@ -207,7 +207,7 @@ export async function startPeer(
   };
 }
 
-/** Each test member's own; a revived one gets another. */
+/** Returns a test member's incarnation ID. A recreated member gets a different one. */
 export function incarnationOf(id: number): Incarnation {
   return toIncarnation(id.toString(16).padStart(32, "0"));
 }
@@ -227,7 +227,7 @@ export function isConnected(peer: TestPeer, to: number): boolean {
   return peer.transport.stats().peers.some((stats) => stats.peer === to && stats.connected);
 }
 
-/** Makes them members of each other and waits until all links are up. */
+/** Joins the peers into one cluster and waits until all links are up. */
 export async function connectAll(...peers: readonly TestPeer[]): Promise<void> {
   const members = peers.map((peer) => peer.member());
   for (const peer of peers) peer.transport.setPeers(members);
@@ -251,7 +251,7 @@ export function heartbeat(from: number, to: number, readSequence: number): PeerM
   };
 }
 
-/** Entries of these sizes. */
+/** Returns an AppendEntries message with entries of these sizes. */
 export function append(from: number, to: number, sizes: readonly number[]): PeerMessage {
   return {
     type: "raft",
@@ -273,7 +273,7 @@ export function append(from: number, to: number, sizes: readonly number[]): Peer
   };
 }
 
-/** Null for a message that carries no part of the log. */
+/** Returns the sizes of a message's log entries, or null if its type carries none. */
 export function entrySizes({ message }: Received): number[] | null {
   if (message.type !== "raft" || message.message.type !== "appendEntries") return null;
   return message.message.entries.map(({ data }) => data.length);

@@ -57,12 +57,12 @@ function start(respond: (key: ClusterKey) => Promise<ReconcileResult>, workers =
   return { clock, queue, lines, passes, metrics, controller, stop, ended };
 }
 
-/** Until every promise that can settle has. */
+/** Waits until every promise that can settle has settled. */
 function settle(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-test("a cluster is looked at when it changes and again after the resync time", async () => {
+test("a cluster is reconciled when it changes and again after the resync period", async () => {
   const { controller, passes, clock, stop, ended } = start(async () => fine);
   controller.add(key);
   await settle();
@@ -88,7 +88,7 @@ test("a shard exports no conditions, because its parent reports them", async () 
   await ended;
 });
 
-test("a plan may ask for an earlier requeue, and a cluster that is gone gets none", async () => {
+test("a plan can request an earlier requeue, and a deleted cluster isn't requeued", async () => {
   const results: ReconcileResult[] = [{ ...fine, requeueAfterMs: 1_000 }, { type: "gone" }];
   const { controller, passes, clock, metrics, stop, ended } = start(
     async () => results.shift() ?? assert.fail("one pass too many"),
@@ -122,7 +122,7 @@ test("a deleted cluster is logged once, though each child triggers a reconcile",
   await ended;
 });
 
-test("failures come back with backoff, no later than the resync, and are reported", async () => {
+test("a failed reconcile is reported and retried with backoff, capped at the resync period", async () => {
   const { controller, passes, clock, lines, metrics, stop, ended } = start(async () => ({
     ...fine,
     failures: [failure],
@@ -138,7 +138,7 @@ test("failures come back with backoff, no later than the resync, and are reporte
     clock.advance(1_000);
     await settle();
   }
-  // Five times within a second of each other, after 1.3 s, 2.6 s, 5.1 s, then every 10 s.
+  // Expect five retries up to a second apart, then after 1.3 s, 2.6 s, 5.1 s and every 10 s.
   assert.equal(passes.length, 4 + 5 + 3 + 4);
   assert.match(lines.join("\n"), /warn could not apply Service store .*"code":"forbidden"/);
   const page = await metrics.render();
@@ -149,7 +149,7 @@ test("failures come back with backoff, no later than the resync, and are reporte
   await ended;
 });
 
-test("what others have to end first comes back after the time that the pass says", async () => {
+test("a failed reconcile that specifies a retry delay is retried after it, without backoff", async () => {
   const { controller, passes, clock, stop, ended } = start(async () => ({
     ...fine,
     failures: [failure],
@@ -166,7 +166,7 @@ test("what others have to end first comes back after the time that the pass says
   await ended;
 });
 
-test("a pass that throws is logged, counted and tried again", async () => {
+test("a reconcile that throws is logged, counted and retried", async () => {
   const { controller, passes, clock, lines, metrics, stop, ended } = start(async () => {
     throw new Error("defect");
   });
@@ -181,7 +181,7 @@ test("a pass that throws is logged, counted and tried again", async () => {
   await ended;
 });
 
-test("one cluster is never with two workers, and two clusters do not wait for one", async () => {
+test("two workers never reconcile one cluster at once, but different clusters run in parallel", async () => {
   const held: (() => void)[] = [];
   const { controller, passes, stop, ended } = start(
     () => new Promise((resolve) => held.push(() => resolve(fine))),
@@ -200,7 +200,7 @@ test("one cluster is never with two workers, and two clusters do not wait for on
   await ended;
 });
 
-test("stopping lets a pass end and starts no other", async () => {
+test("stopping the controller lets a running reconcile finish and starts no new one", async () => {
   const held: (() => void)[] = [];
   const { controller, passes, clock, stop, ended } = start(
     () => new Promise((resolve) => held.push(() => resolve(fine))),

@@ -72,7 +72,7 @@ export class Controller {
       if (result.type === "gone") this.#forget(key, took());
       else this.#handleResult(key, result, took());
     } catch (error) {
-      // The resource couldn't be read, or there is a bug. Report it and retry.
+      // Either the resource couldn't be read or there is a bug. Report the error and retry.
       metrics.noteReconcile("error", took());
       metrics.noteFailure(codeOf(error));
       metrics.noteAttempt(key, null);
@@ -104,7 +104,7 @@ export class Controller {
     metrics.noteReconcile(hasFailed ? "failed" : "ok", tookMs);
     metrics.noteActions(done.length);
     const succeededAt = hasFailed ? null : clock.now();
-    // The parent's conditions cover its shards. A shard's own would alert before it has joined.
+    // Export no conditions for a shard: its parent's cover it, and it would alert before joining.
     if (result.cluster.spec.shardOf === undefined) metrics.noteCluster(key, status, succeededAt);
     else metrics.noteAttempt(key, succeededAt);
     for (const failure of failures) this.#reportFailure(key, failure);

@@ -24,7 +24,7 @@ async function start(): Promise<string> {
   return `http://127.0.0.1:${port}`;
 }
 
-test("probes respond with 200 or 503 with what is wrong", async () => {
+test("health probes respond with 200, or with 503 and the failed checks", async () => {
   const url = await start();
   const live = await fetch(`${url}/livez`);
   assert.deepEqual([live.status, await live.text()], [200, "ok workers\n"]);
@@ -43,7 +43,7 @@ test("metrics are served, other paths and methods are rejected", async () => {
   assert.equal((await fetch(`${url}/metrics`, { method: "POST" })).status, 405);
 });
 
-test("a port that is taken is an error", async () => {
+test("listening on a port that is in use fails", async () => {
   const { port } = new URL(await start());
   const other = new HealthServer({
     live: () => [],

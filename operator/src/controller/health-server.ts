@@ -4,21 +4,21 @@ import type { AddressInfo } from "node:net";
 
 export interface HealthCheckResult {
   readonly name: string;
-  /** Null if the check passed. */
+  /** Why the health check failed, or null if it passed. */
   readonly error: string | null;
 }
 
 export interface HealthSources {
   /** Checks that fail only if a restart is needed. */
   readonly live: () => readonly HealthCheckResult[];
-  /** Whether this process knows the API server's present state; a standby does, too. */
+  /** Checks that this process's caches are current. A standby replica passes them too. */
   readonly ready: () => readonly HealthCheckResult[];
   readonly started: () => readonly HealthCheckResult[];
   readonly metrics: () => Promise<string>;
   readonly metricsType: string;
 }
 
-/** A scraper that is slower than this has gone away. */
+/** A scraper whose request takes longer than this is assumed to be dead. */
 const REQUEST_TIMEOUT_MS = 10_000;
 const CONNECTIONS_MAX = 64;
 
@@ -40,7 +40,7 @@ export class HealthServer {
     this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
-  /** @returns the port, which differs from 0. @throws when it is taken */
+  /** Starts listening. @returns the actual port, never 0 @throws if the port is in use */
   async listen(port: number): Promise<number> {
     await new Promise<void>((resolve, reject) => {
       this.#server.once("error", reject);

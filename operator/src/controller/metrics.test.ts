@@ -9,14 +9,14 @@ function make(): OperatorMetrics {
   });
 }
 
-test("every metric of the table is on the page, with its type", async () => {
+test("every defined metric appears in the scrape output with its type", async () => {
   const page = await make().render();
   for (const { name, type } of Object.values(metricTable)) {
     assert.ok(page.includes(`# TYPE ${name} ${type}\n`), name);
   }
 });
 
-test("queue and watches are asked when somebody scrapes", async () => {
+test("queue and watch metrics are collected at scrape time", async () => {
   const page = await make().render();
   for (const line of [
     'kvcluster_operator_build_info{version="1.2.3"} 1',
@@ -29,7 +29,7 @@ test("queue and watches are asked when somebody scrapes", async () => {
   }
 });
 
-test("a failed pass does not move the time of the last success", async () => {
+test("a failed reconcile doesn't update the last-success timestamp", async () => {
   const metrics = make();
   const key = { namespace: "shop", name: "store" };
   metrics.noteCluster(key, {}, 5_000);

@@ -112,7 +112,7 @@ export const metricTable: MetricTable = {
   watchFailures: counter("watch_failures_total", ["kind"], "Lists and watches that failed"),
 };
 
-/** Read at each scrape. */
+/** The sources of the metrics that are read at each scrape. */
 export interface MetricSources {
   readonly queue: () => {
     readonly depth: number;
@@ -129,7 +129,7 @@ export interface MetricSources {
 export interface KubeResponse {
   readonly method: string;
   readonly resource: string;
-  /** 0 without a response. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
   readonly durationMs: number;
 }
@@ -194,10 +194,10 @@ export class OperatorMetrics {
     this.#counter("queueRetries").inc();
   }
 
-  /** @param succeededAt ms since the epoch, or null if the reconcile failed */
+  /** Records a cluster's status. @param succeededAt epoch ms, or null if the reconcile failed */
   noteCluster(key: ClusterKey, status: KVClusterStatus, succeededAt: number | null): void {
     const labels = labelsOf(key);
-    // Archiving and Restorable disappear with `spec.backup`.
+    // The Archiving and Restorable conditions disappear when `spec.backup` is removed.
     for (const condition of conditionTypes)
       this.#gauge("condition").remove({ ...labels, condition });
     for (const { type, status: value } of status.conditions ?? []) {

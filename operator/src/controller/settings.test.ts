@@ -4,7 +4,7 @@ import { readSettings, SettingsError } from "./settings.ts";
 
 const env = { NODE_IMAGE: "kvcluster/node:1", POD_NAME: "operator-0", POD_NAMESPACE: "system" };
 
-test("three settings are enough, the others have defaults", () => {
+test("only three settings are required, and the others have defaults", () => {
   assert.deepEqual(readSettings({ argv: [], env }), {
     watchNamespaces: [],
     operatorClass: "",
@@ -23,7 +23,7 @@ test("three settings are enough, the others have defaults", () => {
   });
 });
 
-test("flags win over the environment", () => {
+test("flags override environment variables", () => {
   const settings = readSettings({
     argv: ["--watch-namespaces", "a, b,a", "--log-level=debug", "--leader-election=false"],
     env: { ...env, WATCH_NAMESPACES: "c", LOG_LEVEL: "error" },
@@ -51,7 +51,7 @@ test("the error names every invalid setting, and what was expected", () => {
   assert.throws(() => readSettings({ argv: [], env: wrong }), rejected);
 });
 
-test("what must be given is asked for, and unknown flags are rejected", () => {
+test("missing required settings and unknown flags are rejected", () => {
   assert.throws(
     () => readSettings({ argv: [], env: {} }),
     /NODE_IMAGE \(--node-image\) is not set/,
@@ -60,7 +60,7 @@ test("what must be given is asked for, and unknown flags are rejected", () => {
   assert.throws(() => readSettings({ argv: ["serve"], env }), SettingsError);
 });
 
-test("a value is never rounded or converted to another type", () => {
+test("a setting's value is never rounded or converted to another type", () => {
   const invalid = [
     ...["", "1.5", "0x10", "1e1", " 4", "true"].map((value) => `--http-port=${value}`),
     ...["1", "TRUE", ""].map((value) => `--leader-election=${value}`),
@@ -75,7 +75,7 @@ test("a value is never rounded or converted to another type", () => {
   assert.deepEqual([watchNamespaces, operatorClass], [["1"], "true"]);
 });
 
-test("labels are read as pairs", () => {
+test("a label setting is parsed into key-value pairs", () => {
   const labels = "app.kubernetes.io/name=op,app.kubernetes.io/instance=main";
   const { operatorLabels } = readSettings({ argv: [`--operator-labels=${labels}`], env });
   assert.deepEqual(operatorLabels, {

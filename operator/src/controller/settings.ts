@@ -128,13 +128,13 @@ export class SettingsError extends Error {
 }
 
 interface Setting {
-  /** `httpPort` */
+  /** The setting's name, such as `httpPort`. */
   readonly name: string;
-  /** `HTTP_PORT` */
+  /** The environment variable, such as `HTTP_PORT`. */
   readonly env: string;
-  /** `http-port` */
+  /** The command-line flag, such as `http-port`. */
   readonly flag: string;
-  /** Null if the setting is required. */
+  /** The default value, or null if the setting is required. */
   readonly default: string | null;
   readonly description: string;
   readonly schema: TSchema;
@@ -158,14 +158,14 @@ interface SettingsSources {
   readonly env: Readonly<Record<string, string | undefined>>;
 }
 
-/** @throws {SettingsError} that names every invalid flag or variable */
+/** Parses the settings. @throws {SettingsError} that names every invalid flag or variable */
 export function readSettings({ argv, env }: SettingsSources): OperatorSettings {
   const flags = parseFlags(argv);
   const values: Record<string, unknown> = {};
   const errors: string[] = [];
   for (const setting of settingsTable) {
     const given = flags[setting.flag] ?? env[setting.env] ?? setting.default;
-    // Stricter than Value.Convert, which would read "1.5" as 1.
+    // Parse more strictly than Value.Convert, which would read "1.5" as 1.
     const isLiteral = !Type.IsString(setting.schema) && /^(\d{1,9}|true|false)$/.test(given ?? "");
     const literal = given === "true" || given === "false" ? given === "true" : Number(given);
     values[setting.name] = isLiteral ? literal : given;

@@ -9,12 +9,12 @@ function make(settings?: WorkQueueSettings): { queue: WorkQueue; clock: ManualCl
   return { queue: new WorkQueue(parts), clock };
 }
 
-/** What `take` gives now, or undefined when it waits. */
+/** Returns the result of `take`, or undefined if it would block. */
 async function takeNow(queue: WorkQueue): Promise<string | null | undefined> {
   return await Promise.race([queue.take(), Promise.resolve().then(() => undefined)]);
 }
 
-test("a key that is added twice before it is taken is worked on once", async () => {
+test("a key that is added twice before a worker takes it is processed once", async () => {
   const { queue } = make();
   queue.add("a");
   queue.add("a");
@@ -25,7 +25,7 @@ test("a key that is added twice before it is taken is worked on once", async () 
   assert.equal(await takeNow(queue), undefined);
 });
 
-test("a key that is added while it is worked on comes back after, and never to two", async () => {
+test("a key added while it's being processed is requeued afterwards, never given to a second worker", async () => {
   const { queue } = make();
   queue.add("a");
   assert.equal(await queue.take(), "a");
@@ -41,7 +41,7 @@ test("a key that is added while it is worked on comes back after, and never to t
   assert.equal(await takeNow(queue), undefined);
 });
 
-test("a worker that waits gets the key as it is added", async () => {
+test("a waiting worker gets a key as soon as it's added", async () => {
   const { queue } = make();
   const [first, second] = [queue.take(), queue.take()];
   queue.add("a");
@@ -49,7 +49,7 @@ test("a worker that waits gets the key as it is added", async () => {
   assert.deepEqual([await first, await second], ["a", "b"]);
 });
 
-test("failures back off from 5 ms, doubled up to 1000 s, until one success", async () => {
+test("the retry backoff starts at 5 ms, doubles up to 1000 s, and resets after a success", async () => {
   const { queue } = make({
     backoffBaseMs: 5,
     backoffMaxMs: 1_000_000,
@@ -62,13 +62,13 @@ test("failures back off from 5 ms, doubled up to 1000 s, until one success", asy
   assert.equal(queue.addRateLimited("a"), 5);
 });
 
-test("jitter takes up to half of the backoff away", () => {
+test("jitter shortens the backoff by up to half", () => {
   const clock = new ManualClock();
   const queue = new WorkQueue({ clock, random: () => 0 });
   assert.equal(queue.addRateLimited("a"), 2.5);
 });
 
-test("many keys that fail at once come back no faster than the bucket lets", () => {
+test("the token bucket limits the retry rate when many keys fail at once", () => {
   const { queue } = make({
     backoffBaseMs: 5,
     backoffMaxMs: 1_000,
@@ -78,7 +78,7 @@ test("many keys that fail at once come back no faster than the bucket lets", () 
   assert.deepEqual(delays, [5, 5, 100, 200]);
 });
 
-test("of several times the earliest counts, and taking the key ends the wait", async () => {
+test("the earliest of a key's delayed adds wins, and taking the key cancels the delay", async () => {
   const { queue, clock } = make();
   queue.addAfter("a", 100);
   queue.addAfter("a", 50);
@@ -110,7 +110,7 @@ test("a queue that was shut down hands out nothing and leaves no timer", async (
   assert.deepEqual([queue.depth, clock.waiting.length], [0, 0]);
 });
 
-test("the queue reports its longest running work", async () => {
+test("the queue reports the duration of its longest-running item", async () => {
   const { queue, clock } = make();
   queue.add("a");
   await queue.take();

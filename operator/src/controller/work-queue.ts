@@ -14,7 +14,7 @@ interface TokenBucketSettings {
 class TokenBucket {
   readonly #settings: TokenBucketSettings;
   readonly #monotonic: () => number;
-  /** Negative: promised to those who wait already. */
+  /** The available tokens. Negative when future tokens are already reserved. */
   #tokens: number;
   #filledAt: number;
 
@@ -25,7 +25,7 @@ class TokenBucket {
     this.#filledAt = monotonic();
   }
 
-  /** Takes a token, perhaps one of the future. @returns ms until it is there */
+  /** Reserves a token, possibly a future one. @returns the ms until it's available */
   reserve(): number {
     const { perSecond, burst } = this.#settings;
     const now = this.#monotonic();
@@ -42,7 +42,7 @@ export interface WorkQueueSettings {
   readonly retries: TokenBucketSettings;
 }
 
-/** As in client-go and controller-runtime. */
+/** The default retry settings, the same as in client-go and controller-runtime. */
 export const defaultWorkQueueSettings: WorkQueueSettings = {
   backoffBaseMs: 5,
   backoffMaxMs: 1_000_000,
@@ -51,7 +51,7 @@ export const defaultWorkQueueSettings: WorkQueueSettings = {
 
 export interface WorkQueueParts {
   readonly clock: KubeClock;
-  /** 0 to 1, for jitter. */
+  /** Returns a random number from 0 to 1, for jitter. */
   readonly random: () => number;
   readonly settings?: WorkQueueSettings;
 }
@@ -83,17 +83,17 @@ export class WorkQueue {
     this.#bucket = new TokenBucket(this.#settings.retries, clock.monotonic);
   }
 
-  /** Keys that wait for a worker. */
+  /** The number of keys that are waiting for a worker. */
   get depth(): number {
     return this.#queue.length;
   }
 
-  /** Keys that a worker has. */
+  /** The number of keys that workers are processing. */
   get inProgress(): number {
     return this.#processing.size;
   }
 
-  /** ms since the longest of those was taken; 0 when there is none. */
+  /** The ms since the longest-running key was taken, or 0 if no key is being processed. */
   get longestMs(): number {
     const now = this.#clock.monotonic();
     return Math.max(0, ...[...this.#processing.values()].map((since) => now - since));
@@ -125,7 +125,7 @@ export class WorkQueue {
     this.#waiting.set(key, { at, cancel });
   }
 
-  /** Adds a key whose work failed. @returns ms until then */
+  /** Requeues a failed key with backoff. @returns the delay in ms */
   addRateLimited(key: string): number {
     const failures = this.#failures.get(key) ?? 0;
     this.#failures.set(key, failures + 1);
@@ -137,12 +137,12 @@ export class WorkQueue {
     return ms;
   }
 
-  /** The work succeeded: its backoff starts again. */
+  /** Resets a key's backoff after its work has succeeded. */
   forget(key: string): void {
     this.#failures.delete(key);
   }
 
-  /** The next key, now or when there is one; null once the queue was shut down. */
+  /** Waits for the next key and returns it. Returns null once the queue is shut down. */
   take(): Promise<string | null> {
     if (this.#isShutDown) return Promise.resolve(null);
     return new Promise((resolve) => {
@@ -151,7 +151,7 @@ export class WorkQueue {
     });
   }
 
-  /** Must follow every `take` of a key, whether or not the work succeeded. */
+  /** Marks a key as processed. Must follow every `take`, whether or not the work succeeded. */
   done(key: string): void {
     this.#processing.delete(key);
     if (!this.#dirty.has(key) || this.#isShutDown) return;

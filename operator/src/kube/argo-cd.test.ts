@@ -1,7 +1,7 @@
 /**
- * Argo CD as it chooses what to delete: its cache attributes objects without an owner by the label
- * (controller/cache/cache.go), a sync prunes those that aren't in Git (gitops-engine, pruneObject),
- * and the deletion of an application takes all of them (appcontroller.go, shouldBeDeleted).
+ * Models how Argo CD chooses what to delete. Its cache assigns ownerless objects to an application
+ * by label (controller/cache/cache.go), a sync prunes those that aren't in Git (gitops-engine,
+ * pruneObject), and deleting the application deletes them all (appcontroller.go, shouldBeDeleted).
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -50,7 +50,7 @@ function claimTemplates(): readonly Metadata[] {
   return recordsOf(volumeClaimTemplates).map(({ metadata }) => metadata as Metadata);
 }
 
-test("an application with the cluster's name takes neither Secrets nor volumes for its own", () => {
+test("an Argo CD application with the cluster's name deletes neither its Secrets nor its volumes", () => {
   const secrets = (["jwtSecret", "keyRing", "peerSecret"] as const).map((contents) => {
     const action = { type: "createSecret", name: "s", contents, isOwned: false } as const;
     return secretObject(cluster, { ...action, labels: childLabels("store") }).metadata;
@@ -63,7 +63,7 @@ test("an application with the cluster's name takes neither Secrets nor volumes f
   }
 });
 
-test("options that somebody else has set stay", () => {
+test("Argo CD sync options that someone else has set are preserved", () => {
   const present = { "argocd.argoproj.io/sync-options": "Prune=false, Validate=false", team: "a" };
   const annotations = keepAnnotations(present);
   assert.deepEqual(annotations, {

@@ -2,11 +2,11 @@
 
 /** Wall-clock time, monotonic time and timers, all in ms. */
 export interface KubeClock {
-  /** ms since the epoch; may jump. For what people and the API server read. */
+  /** Returns ms since the epoch, which may jump. For timestamps that people or Kubernetes read. */
   readonly now: () => number;
-  /** ms since some point; never goes back. For time limits and expiry. */
+  /** Returns ms since an arbitrary point, and never decreases. For timeouts and expiry. */
   readonly monotonic: () => number;
-  /** Calls back once after so many ms unless cancelled by the function returned. */
+  /** Calls `run` once after `ms`. The returned function cancels the timer. */
   readonly after: (ms: number, run: () => void) => () => void;
 }
 
@@ -19,7 +19,7 @@ export const systemClock: KubeClock = {
   },
 };
 
-/** Resolves after so many ms, or at once when `signal` aborts: check the signal afterwards. */
+/** Resolves after `ms`, or as soon as `signal` aborts. Callers must check the signal afterwards. */
 export function pause(clock: KubeClock, ms: number, signal: AbortSignal): Promise<void> {
   if (signal.aborted) return Promise.resolve();
   return new Promise((resolve) => {
@@ -52,12 +52,12 @@ export class Deadline {
     this.extend(ms);
   }
 
-  /** The time was up, as opposed to: the parent aborted. */
+  /** Whether the deadline expired, as opposed to being aborted by its parent signal. */
   get isExpired(): boolean {
     return this.#isExpired;
   }
 
-  /** Starts the time again: a sign of life was seen. */
+  /** Restarts the timer, for example after data has arrived. */
   extend(ms: number): void {
     this.#cancel();
     this.#cancel = this.#clock.after(ms, () => {
@@ -66,12 +66,12 @@ export class Deadline {
     });
   }
 
-  /** No longer counts the time; the parent still aborts. */
+  /** Stops the timer. The parent signal can still abort the deadline. */
   stopTimer(): void {
     this.#cancel();
   }
 
-  /** To be called in a `finally`: leaves neither timer nor listener behind. */
+  /** Removes the timer and the listener on the parent signal. Call it in a `finally`. */
   release(): void {
     this.#cancel();
     this.#parent?.removeEventListener("abort", this.#abort);

@@ -42,20 +42,20 @@ import { listObjects } from "./client/page-list.ts";
 import { type Resource, resourceOf, resources } from "./client/resources.ts";
 import { secretObject } from "./secrets/generated-secrets.ts";
 
-/** What is done here. Keys, passwords and certificates have files of their own. */
+/** The actions that this file executes. Keys, passwords and certificates have their own files. */
 type OwnAction = Exclude<
   KubeAction,
   { readonly type: "renewCertificates" | "rotateKey" | "deleteKeys" | "updatePassword" }
 >;
 type ActionOf<T extends KubeAction["type"]> = Extract<KubeAction, { readonly type: T }>;
 
-/** An intent, and what the API server made of it. */
+/** An object as the operator applied it, and as the API server returned it. */
 export interface Applied {
   readonly intent: KubeObject;
   readonly response: LiveObject;
 }
 
-/** @returns null unless something was applied. @throws KubeError */
+/** Executes one action. @returns the applied object, or null if none @throws KubeError */
 export async function execute(
   connection: KubeConnection,
   cluster: KVCluster,
@@ -146,7 +146,7 @@ async function change(
   }
 }
 
-/** An update, because an apply would keep the fields that somebody has added to the spec. */
+/** Creates or updates a shard's KVCluster. An apply would keep spec fields that others added. */
 async function writeShard(
   connection: KubeConnection,
   { object, uid }: ActionOf<"writeShard">,
@@ -213,9 +213,9 @@ async function releaseClaim(
 }
 
 /**
- * An apply takes over whatever has the name, and with our owner reference it would go when the
- * KVCluster goes: somebody's Service or ServiceAccount of the same name must not. What lost our
- * labels is still owned by us; what was orphaned still has them.
+ * Guards against adopting an unrelated object of the same name, such as a user's Service. An apply
+ * would take it over, and it would be deleted with the KVCluster. An object counts as ours if it
+ * has either our owner reference or our labels.
  * @throws KubeError invalid: an unrelated object has the name
  */
 async function rejectUnmanaged(
@@ -236,7 +236,7 @@ async function rejectUnmanaged(
   throw new KubeError("invalid", `${what}: rename or delete one of the two`);
 }
 
-/** Created once; an existing Secret is never overwritten. */
+/** Creates a Secret. An existing Secret is never overwritten. */
 async function createSecret(
   connection: KubeConnection,
   cluster: KVCluster,
@@ -262,8 +262,8 @@ async function deleteChild(
 }
 
 /**
- * Puts our owner reference in or takes it out, leaves others' alone, and sets labels and
- * annotations. A merge patch replaces the list, so the version it was read at is a precondition.
+ * Adds or removes the KVCluster's owner reference, keeps other owners, and sets labels and
+ * annotations. A merge patch replaces the whole list, so the version read is a precondition.
  */
 async function setOwned(
   connection: KubeConnection,
@@ -274,7 +274,7 @@ async function setOwned(
   const target = { resource, key: { namespace: cluster.metadata.namespace, name } };
   const live = await readObject(connection, target, { isConcealed: true });
   if (live === null) return null;
-  // Neither us nor an earlier KVCluster of our name, which would take it along as it goes.
+  // Drop all KVCluster owners: a deleted predecessor would get the object garbage-collected.
   const others = ownersOf(live.metadata).filter(({ kind }) => kind !== resources.kvCluster.kind);
   const ownerReferences = isOwned ? [...others, ownerOf(cluster, others)] : others;
   const { resourceVersion } = live.metadata;
@@ -285,7 +285,7 @@ async function setOwned(
   return { intent, response: decodeObject(response, resource) };
 }
 
-/** An object has at most one controller: with another's, ours is a plain owner. */
+/** Returns our owner reference. It's marked as controller only if the object has no other one. */
 function ownerOf(cluster: KVCluster, others: readonly OwnerReference[]): OwnerReference {
   const { controller: _, ...plain } = controllerRef(cluster);
   return others.some(({ controller }) => controller === true) ? plain : controllerRef(cluster);

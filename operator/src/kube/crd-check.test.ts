@@ -27,7 +27,7 @@ function withVersion(version: string) {
     request.reply(200, { metadata: { annotations: { [SCHEMA_VERSION_ANNOTATION]: version } } });
 }
 
-test("a CRD of our schema version or a newer one is fine", async (t) => {
+test("a CRD with the operator's schema version or a newer one is accepted", async (t) => {
   for (const reply of [withVersion(`${SCHEMA_VERSION}`), withVersion(`${SCHEMA_VERSION + 1}`)]) {
     assert.equal(await check(t, reply, reply), null);
   }
@@ -39,7 +39,7 @@ test("the CRD of KVRestore is required, too", async (t) => {
   assert.match(problem?.message ?? "", /apply crds\/kvrestores\.kvcluster\.io\.yaml/);
 });
 
-test("an invalid, a foreign or an absent CRD is distinguished, with what to do", async (t) => {
+test("an invalid, unversioned or missing CRD is reported with a code and a fix", async (t) => {
   const invalid = await check(t, withVersion("0"));
   const foreign = await check(t, (request) => request.reply(200, { metadata: {} }));
   const absent = await check(t, (request) => request.reject(404, "NotFound"));
@@ -49,7 +49,7 @@ test("an invalid, a foreign or an absent CRD is distinguished, with what to do",
   for (const error of [invalid, foreign, absent]) assert.match(error.message, /crds\.create=true/);
 });
 
-test("an API server that does not report is no absent CRD", async (t) => {
+test("a forbidden read of the CRD is an error, not a missing CRD", async (t) => {
   const reject = (request: Exchange): void => request.reject(403, "Forbidden");
   await assert.rejects(check(t, reject), { code: "forbidden" });
 });

@@ -1,11 +1,11 @@
-/** Whether the API server has our CRDs, in versions that this operator may work with. */
+/** Checks that the operator's CRDs are installed in versions that it supports. */
 import { API_GROUP, checkSchemaVersion, type SchemaError } from "../model/index.ts";
 import type { KubeConnection } from "./client/connection.ts";
 import { at, isRecord } from "./client/decode-json.ts";
 import { isKubeError } from "./client/kube-error.ts";
 import { resources } from "./client/resources.ts";
 
-/** `CRD_ABSENT`, or as the schema's own judgement; `message` says what to do. */
+/** A problem with a CRD: it's missing or has an unusable schema. `message` describes the fix. */
 export interface CrdError {
   readonly code: SchemaError["code"] | "CRD_ABSENT";
   readonly message: string;
@@ -13,7 +13,7 @@ export interface CrdError {
 
 const PATH = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 
-/** Null when all is well. @throws KubeError if the CRD can't be read */
+/** Returns the problem with the CRDs, or null. @throws KubeError if a CRD can't be read */
 export async function checkCrd(connection: KubeConnection): Promise<CrdError | null> {
   for (const { plural } of [resources.kvCluster, resources.kvRestore]) {
     const problem = await checkOne(connection, `${plural}.${API_GROUP}`);

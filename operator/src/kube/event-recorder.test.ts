@@ -45,7 +45,7 @@ async function created(bench: Bench, note: string): Promise<Exchange> {
   return create;
 }
 
-test("an event says what of which object, under a name that follows from it", async (t) => {
+test("an Event has the reason, the note and the object, and a name derived from them", async (t) => {
   const bench = await start(t);
   const event = (await created(bench, "member store-2 of 3")).json();
   const { metadata, regarding, ...rest } = event;
@@ -64,7 +64,7 @@ test("an event says what of which object, under a name that follows from it", as
   });
 });
 
-test("the same again is counted, and written at most every five minutes", async (t) => {
+test("a repeated Event is counted, and written at most every five minutes", async (t) => {
   const bench = await start(t);
   const name = String(Object((await created(bench, "a")).json()["metadata"]).name);
   for (let i = 0; i < 5; i++) await bench.record("a");
@@ -78,7 +78,7 @@ test("the same again is counted, and written at most every five minutes", async 
   await done;
 });
 
-test("another note is another event", async (t) => {
+test("a different note creates a separate Event", async (t) => {
   const bench = await start(t);
   const first = await created(bench, "a");
   const second = await created(bench, "b");
@@ -86,14 +86,14 @@ test("another note is another event", async (t) => {
   assert.notEqual(nameOf(first), nameOf(second));
 });
 
-test("after an hour, when the API server forgets it, the same is news", async (t) => {
+test("a repeat after an hour creates a new Event, because the old one has expired", async (t) => {
   const bench = await start(t);
   await created(bench, "a");
   bench.clock.advance(3_600_000);
   await created(bench, "a");
 });
 
-test("what an earlier process recorded is counted, not reported again", async (t) => {
+test("an Event that an earlier process recorded is counted, not duplicated", async (t) => {
   const bench = await start(t);
   const done = bench.record("a");
   (await bench.server.next()).reject(409, "AlreadyExists");
@@ -103,7 +103,7 @@ test("what an earlier process recorded is counted, not reported again", async (t
   await done;
 });
 
-test("an event that the API server let go is made again the next time", async (t) => {
+test("an Event that the API server deleted is recreated on the next repeat", async (t) => {
   const bench = await start(t);
   await created(bench, "a");
   bench.clock.advance(300_000);
@@ -113,7 +113,7 @@ test("an event that the API server let go is made again the next time", async (t
   await created(bench, "a");
 });
 
-test("one object has 100 Events at once and one more each ten seconds", async (t) => {
+test("each object gets a burst of 100 Events, and then one every ten seconds", async (t) => {
   const bench = await start(t);
   for (let i = 0; i < 100; i++) await created(bench, `${i} entries behind`);
   await bench.record("one too many");
@@ -124,7 +124,7 @@ test("one object has 100 Events at once and one more each ten seconds", async (t
   assert.equal(bench.server.count, 101);
 });
 
-test("chatter is not in the way of a warning", async (t) => {
+test("Normal Events don't use up the rate limit for warnings", async (t) => {
   const bench = await start(t);
   for (let i = 0; i < 100; i++) await created(bench, `${i} entries behind`);
   const warned = bench.record("quorum lost", "Warning");
@@ -133,7 +133,7 @@ test("chatter is not in the way of a warning", async (t) => {
   assert.deepEqual(bench.dropped, []);
 });
 
-test("a note is cut to what the API server takes, between characters", async (t) => {
+test("a long note is truncated to the API server's limit at a character boundary", async (t) => {
   const bench = await start(t);
   const note = String((await created(bench, "ü😀".repeat(400))).json()["note"]);
   assert.ok(Buffer.byteLength(note) <= 1024 && Buffer.byteLength(note) > 900);

@@ -1,7 +1,7 @@
 /**
- * Events on KVClusters (events.k8s.io/v1): what was decided and why, for `kubectl describe`. The
- * same reason and note for the same object is one Event, counted in its series and written again
- * at most every few minutes; its name follows from what it says, so that this holds over restarts.
+ * Records Events on KVClusters (events.k8s.io/v1) for `kubectl describe`. Repeats of a reason and
+ * note on one object form one Event series, which is rewritten at most every few minutes. An
+ * Event's name is derived from its content, so that this also works across restarts.
  */
 import { createHash } from "node:crypto";
 import { API_GROUP, API_VERSION, type EventIntent, type KVCluster } from "../model/index.ts";
@@ -15,9 +15,9 @@ import { microTime } from "./clock.ts";
 export interface EventRecorderOptions {
   readonly connection: KubeConnection;
   readonly clock: KubeClock;
-  /** Which process reports: its identity in the Lease. */
+  /** The reporting process, named by its identity in the leader election Lease. */
   readonly instance: string;
-  /** An Event beyond the limit for one object was not written: it goes to the log. */
+  /** Called with an Event that the per-object rate limit dropped, so that it can be logged. */
   readonly onDropped?: (cluster: KVCluster, event: EventIntent) => void;
 }
 
@@ -29,9 +29,9 @@ const REPEAT_AFTER_MS = 3_600_000;
 const SERIES_WRITE_MS = 300_000;
 const REMEMBERED_MAX = 2000;
 /**
- * For one object and type of Event: so many at once, and one more each ten seconds. Notes with
- * numbers never repeat. Scaling 3 → 5 → 3 takes 27; warnings have an allowance of their own, so
- * that no chatter is in their way.
+ * The burst of Events per object and type, refilled by one every ten seconds. It bounds notes with
+ * numbers, which never repeat. Scaling 3 → 5 → 3 takes 27. Warnings have their own limit, so that
+ * Normal Events can't crowd them out.
  */
 const BURST_MAX = 100;
 const REFILL_MS = 10_000;
@@ -45,16 +45,16 @@ interface Recorded {
 /** Writes Events, merges repeats into a series, and limits the rate for each object. */
 export class EventRecorder {
   readonly #options: EventRecorderOptions;
-  /** By event name, least recently recorded first. */
+  /** The recorded Events by name, least recently recorded first. */
   readonly #reported = new Map<string, Recorded>();
-  /** By uid of the object and type: when its allowance is whole again, on the monotonic clock. */
-  readonly #wholeAt = new Map<string, number>();
+  /** When each rate limit is fully refilled, in monotonic ms, by object uid and Event type. */
+  readonly #fullAt = new Map<string, number>();
 
   constructor(options: EventRecorderOptions) {
     this.#options = options;
   }
 
-  /** @throws KubeError */
+  /** Records an Event on a cluster. @throws KubeError */
   async record(cluster: KVCluster, event: EventIntent): Promise<void> {
     const now = this.#options.clock.monotonic();
     const name = eventName(cluster, event);
@@ -74,10 +74,10 @@ export class EventRecorder {
   }
 
   #isAllowed(whose: string, now: number): boolean {
-    for (const [known, wholeAt] of this.#wholeAt) if (wholeAt <= now) this.#wholeAt.delete(known);
-    const wholeAt = (this.#wholeAt.get(whose) ?? now) + REFILL_MS;
-    if (wholeAt > now + BURST_MAX * REFILL_MS) return false;
-    this.#wholeAt.set(whose, wholeAt);
+    for (const [known, fullAt] of this.#fullAt) if (fullAt <= now) this.#fullAt.delete(known);
+    const fullAt = (this.#fullAt.get(whose) ?? now) + REFILL_MS;
+    if (fullAt > now + BURST_MAX * REFILL_MS) return false;
+    this.#fullAt.set(whose, fullAt);
     return true;
   }
 
@@ -100,7 +100,7 @@ export class EventRecorder {
       });
     } catch (error) {
       if (!isKubeError(error, "alreadyExists")) throw error;
-      // An earlier process recorded it.
+      // The Event already exists, because an earlier operator process recorded it.
       await this.#count(cluster, name, 2);
     }
   }
@@ -112,7 +112,7 @@ export class EventRecorder {
     try {
       await patchObject(connection, { resource: resources.event, key }, { series });
     } catch (error) {
-      // The Event has expired, so the next one is created.
+      // The Event has expired on the API server, so the next repeat creates a new one.
       if (!isKubeError(error, "notFound")) throw error;
       this.#reported.delete(name);
     }
@@ -142,7 +142,7 @@ function referenceTo({ metadata }: KVCluster): Readonly<Record<string, string>> 
   };
 }
 
-/** At most so many bytes, cut between characters. */
+/** Truncates a note to the API's byte limit, at a character boundary. */
 function shorten(note: string): string {
   let text = note;
   while (Buffer.byteLength(text) > NOTE_BYTES_MAX) {

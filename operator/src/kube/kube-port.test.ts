@@ -39,7 +39,7 @@ async function start(t: TestContext): Promise<Bench> {
   return { server, caches, port };
 }
 
-/** The one request that an action makes. */
+/** Executes an action and returns the single request that it sends. */
 async function requestOf(bench: Bench, action: KubeAction, response: object): Promise<Exchange> {
   const done = bench.port.execute(cluster, action);
   const request = await bench.server.next();
@@ -50,7 +50,7 @@ async function requestOf(bench: Bench, action: KubeAction, response: object): Pr
 
 const wireStatefulSet = wireObject("store", "1");
 
-test("an intent is applied whole, by force, under our field manager", async (t) => {
+test("a desired object is force-applied in full under the operator's field manager", async (t) => {
   const bench = await start(t);
   const object = {
     apiVersion: "networking.k8s.io/v1",
@@ -67,7 +67,7 @@ test("an intent is applied whole, by force, under our field manager", async (t) 
   assert.deepEqual(request.json(), object);
 });
 
-test("what others added is patched away before the intent is applied", async (t) => {
+test("fields that others added are removed by a patch before the desired object is applied", async (t) => {
   const bench = await start(t);
   const object = { apiVersion: "v1", kind: "Service", metadata: { ...KEY, name: "store" } };
   const overwrite = { spec: { selector: null } };
@@ -82,7 +82,7 @@ test("what others added is patched away before the intent is applied", async (t)
   await done;
 });
 
-test("a shard is created, or its whole spec is replaced if it is the one seen", async (t) => {
+test("a shard's KVCluster is created, or its spec is replaced if its uid is the observed one", async (t) => {
   const bench = await start(t);
   const metadata = { ...KEY, annotations: { ours: "new" } };
   const object = { ...Object(wireCluster()), metadata, spec: { replicas: 3 } };
@@ -101,7 +101,7 @@ test("a shard is created, or its whole spec is replaced if it is the one seen", 
   await assert.rejects(requestOf(bench, { ...action, uid: "other" }, edited), { code: "conflict" });
 });
 
-test("every deletion names the uid that was seen", async (t) => {
+test("every deletion has the observed uid as a precondition", async (t) => {
   const bench = await start(t);
   const pdb = {
     apiVersion: "policy/v1",
@@ -134,7 +134,7 @@ test("every deletion names the uid that was seen", async (t) => {
   }
 });
 
-test("what is gone already was deleted, what has another uid was not", async (t) => {
+test("deleting an object succeeds if it's already gone, and fails if its uid has changed", async (t) => {
   const bench = await start(t);
   const action = { type: "deletePod", pod: "store-1", uid: "u1", force: false, why: "" } as const;
   const gone = bench.port.execute(cluster, action);
@@ -146,7 +146,7 @@ test("what is gone already was deleted, what has another uid was not", async (t)
   await rejected;
 });
 
-test("an eviction names the uid that was seen; a rejection is reported once", async (t) => {
+test("an eviction has the observed uid as a precondition, and a rejection is reported once", async (t) => {
   const bench = await start(t);
   const action = { type: "evictPod", pod: "store-1", uid: "u1", why: "" } as const;
   const request = await requestOf(bench, action, {});
@@ -181,7 +181,7 @@ test("an eviction names the uid that was seen; a rejection is reported once", as
   await replaced;
 });
 
-test("a Secret is created; one that is there is success and stays as it is", async (t) => {
+test("creating a Secret that already exists succeeds and leaves it unchanged", async (t) => {
   const bench = await start(t);
   const action = {
     type: "createSecret",
@@ -198,7 +198,7 @@ test("a Secret is created; one that is there is success and stays as it is", asy
   assert.equal(bench.server.count, 1);
 });
 
-test("a Secret that is rejected does not show up in the error", async (t) => {
+test("the error for a rejected Secret doesn't include its contents", async (t) => {
   const bench = await start(t);
   const action = {
     type: "createSecret",
@@ -217,7 +217,7 @@ test("a Secret that is rejected does not show up in the error", async (t) => {
   assert.equal(await failed, `POST /api/v1/${SHOP}/secrets returned 422 Invalid`);
 });
 
-test("a claim grows by a merge patch of its request", async (t) => {
+test("a volume claim is expanded by a merge patch of its storage request", async (t) => {
   const bench = await start(t);
   const action = { type: "resizeClaim", claim: "data-store-0", size: "2Gi" } as const;
   const request = await requestOf(bench, action, {});
@@ -235,7 +235,7 @@ const unmanagedObject = {
 };
 const ours = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", name: "store" };
 
-test("our owner reference comes and goes, others stay, on the version that was read", async (t) => {
+test("the operator's owner reference is added and removed conditionally, keeping other owners", async (t) => {
   const bench = await start(t);
   const patchOf = async (isOwned: boolean, owners: readonly object[]): Promise<unknown> => {
     const name = "data-store-0";
@@ -259,7 +259,7 @@ test("our owner reference comes and goes, others stay, on the version that was r
   assert.deepEqual(await patchOf(false, [earlier, unmanagedObject]), [unmanagedObject]);
 });
 
-test("status is applied to its subresource, on the version it was worked out from", async (t) => {
+test("status is applied to the status subresource, conditional on the observed version", async (t) => {
   const bench = await start(t);
   const done = bench.port.writeStatus(cluster, { clusterId: "c1" });
   const request = await bench.server.next();
@@ -279,7 +279,7 @@ test("status is applied to its subresource, on the version it was worked out fro
   await assert.rejects(again, { code: "conflict" });
 });
 
-test("a status written is seen by the next pass, also while the watch lags", async (t) => {
+test("the next reconcile sees a written status, even while the watch lags", async (t) => {
   const bench = await start(t);
   const stop = new AbortController();
   const ended = bench.caches.run(stop.signal);
@@ -307,7 +307,7 @@ test("a status written is seen by the next pass, also while the watch lags", asy
   }
 });
 
-test("the write to a cluster that has been deleted is forgotten with it", async (t) => {
+test("the remembered status write of a cluster is dropped when the cluster is deleted", async (t) => {
   const bench = await start(t);
   const forgotten = t.mock.method(OwnWrites.prototype, "forget");
   assert.equal(await bench.port.cluster(KEY), null);
@@ -317,7 +317,7 @@ test("the write to a cluster that has been deleted is forgotten with it", async 
   );
 });
 
-test("a fresh read asks the API server now, and reports when the cluster is gone", async (t) => {
+test("a fresh read bypasses the cache, and reports when the cluster was deleted", async (t) => {
   const bench = await start(t);
   const there = bench.port.cluster(KEY, "fresh");
   const request = await bench.server.next();
@@ -329,7 +329,7 @@ test("a fresh read asks the API server now, and reports when the cluster is gone
   assert.equal(await gone, null);
 });
 
-test("a resource that breaks the schema is reported with the field, not reconciled", async (t) => {
+test("a KVCluster that violates the schema is reported with the invalid field, and not reconciled", async (t) => {
   const bench = await start(t);
   const read = bench.port.cluster(KEY, "fresh");
   const failed = assert.rejects(read, { code: "malformed", message: /shop\/store: .*replicas/ });
@@ -375,7 +375,7 @@ test("a fresh read reads StatefulSet, pods and claims again, and lists no Secret
       request.reply(200, { metadata: { ...metadata, labels }, data });
     } else if (request.path.endsWith("/store-keyring")) {
       const { metadata } = Object(wireObject("store-keyring", "1"));
-      // Owned, but its label was removed: it has to be disowned before the data can be retained.
+      // The object is owned but lost its label. It must be disowned before data can be retained.
       request.reply(200, { metadata: { ...metadata, ownerReferences: [controllerRef(cluster)] } });
     } else if (/(store-peer|data-store-2)$/.test(request.path)) {
       request.reply(200, wireObject(request.path.split("/").at(-1) ?? "", "1"));
@@ -411,7 +411,7 @@ test("a fresh read reads StatefulSet, pods and claims again, and lists no Secret
   assert.equal(view.issuer.type, "unknown");
 });
 
-test("of ConfigMaps that the spec names the keys are read, by list: there is no get", async (t) => {
+test("the keys of ConfigMaps that the spec names are read with list, because get isn't permitted", async (t) => {
   const bench = await start(t);
   const jwks = { configMapKeyRef: { name: "tokens", key: "dex.json" } };
   const issuer = { name: "dex", issuer: "https://dex", audiences: ["kv"], jwks };
@@ -431,7 +431,7 @@ test("of ConfigMaps that the spec names the keys are read, by list: there is no 
   assert.deepEqual([...(await looking).configMaps], [["tokens", ["dex.json", "der"]]]);
 });
 
-test("the administrators' secret is read by name, null while there is none", async (t) => {
+test("the admin Secret is read by name, and is null until it exists", async (t) => {
   const bench = await start(t);
   const absent = bench.port.adminSecret(cluster);
   (await bench.server.next()).reject(404, "NotFound");

@@ -1,6 +1,4 @@
-/**
- * The reconciler's port to the API server. Owns how the parts of this directory are put together.
- */
+/** The reconciler's interface to the API server. It assembles the modules of this directory. */
 import {
   API_GROUP,
   API_VERSION,
@@ -31,9 +29,9 @@ import { updatePassword } from "./secrets/user-secrets.ts";
 
 export interface KubePortOptions {
   readonly connection: KubeConnection;
-  /** Running; nothing may be asked of the port before they have synced. */
+  /** The running watch caches. The port must not be used before they have synced. */
   readonly caches: Caches;
-  /** Running. */
+  /** The running tracker of the Kubernetes service account token issuer. */
   readonly issuer: TokenIssuer;
   readonly events: EventRecorder;
   readonly clock: KubeClock;
@@ -53,7 +51,7 @@ class ApiServerPort implements KubePort {
   readonly #ownWrites = new OwnWrites();
   readonly #mutations = new MutationMemory();
   readonly #absences: AbsenceMemory;
-  /** By a cluster's metadata: the version that our own write of the same pass gave it. */
+  /** The resourceVersion that a cluster got from an earlier write in the same reconcile. */
   readonly #versions = new WeakMap<KVCluster["metadata"], string>();
 
   constructor({ connection, caches, issuer, events, clock }: KubePortOptions) {
@@ -108,7 +106,7 @@ class ApiServerPort implements KubePort {
     const intent = {
       apiVersion: `${API_GROUP}/${API_VERSION}`,
       kind: "KVCluster",
-      // A uid would not be checked here (1.37); but no two objects ever have the same version.
+      // Kubernetes 1.37 ignores a uid here, but the resourceVersion is unique across objects.
       metadata: { namespace, name, resourceVersion: version },
       status,
     };

@@ -8,7 +8,7 @@ import {
 import { type ElectionEnd, LeaseElector } from "./lease-elector.ts";
 
 const LEASE = "/apis/coordination.k8s.io/v1/namespaces/kv/leases/operator";
-/** One jittered try of somebody who waits: 2 s and a tenth of it. */
+/** The retry interval of a waiting candidate: 2 s plus 10 % jitter. */
 const WAIT_MS = 2200;
 
 interface Candidate {
@@ -18,11 +18,11 @@ interface Candidate {
   readonly stop: AbortController;
   readonly end: Promise<ElectionEnd>;
   readonly failures: string[];
-  /** The signal given to the work, once it leads. */
+  /** Resolves with the signal that the work gets once the candidate becomes leader. */
   readonly leading: Promise<AbortSignal>;
-  /** … and the one that aborts only when the Lease is lost. */
+  /** Resolves with the work's second signal, which aborts only when the Lease is lost. */
   readonly holding: Promise<AbortSignal>;
-  /** Ends the work, which never ends by itself. */
+  /** Finishes the leader's work, which otherwise runs forever. */
   readonly finish: () => void;
 }
 
@@ -60,7 +60,7 @@ function leaseOf(holder: string, version: string, more: object = {}): object {
   };
 }
 
-/** Responds to a read and the write that follows; the write is returned. */
+/** Responds to a read of the Lease and to the write that follows, and returns the write. */
 async function exchange(
   server: ScriptedApiServer,
   live: object,
@@ -75,7 +75,7 @@ async function exchange(
   return write;
 }
 
-/** As leader whose renewals have begun; version 2. */
+/** Starts a candidate that holds the Lease at version 2 and has begun to renew it. */
 async function startLeading(t: TestContext): Promise<Candidate & { readonly work: AbortSignal }> {
   const candidate = await start(t);
   await exchange(candidate.server, leaseOf("", "1"), "2");
@@ -84,7 +84,7 @@ async function startLeading(t: TestContext): Promise<Candidate & { readonly work
   return { ...candidate, work };
 }
 
-test("a process that was stalled for too long no longer leads, before any timer ran", async (t) => {
+test("a process that stalled for too long stops being leader, even before any timer fires", async (t) => {
   const { clock, elector, end, finish, work } = await startLeading(t);
   clock.stall(9_999);
   assert.equal(elector.isLeader, true);
@@ -96,7 +96,7 @@ test("a process that was stalled for too long no longer leads, before any timer 
   assert.equal(await end, "lost");
 });
 
-test("a missing Lease is created with micro times and makes a leader", async (t) => {
+test("a candidate creates a missing Lease with MicroTime timestamps and becomes leader", async (t) => {
   const { server, elector, leading } = await start(t);
   (await server.next()).reject(404, "NotFound");
   const create = await server.next();
@@ -113,7 +113,7 @@ test("a missing Lease is created with micro times and makes a leader", async (t)
   assert.equal(elector.isLeader, true);
 });
 
-test("a released Lease is taken at once, on the version that was read", async (t) => {
+test("a released Lease is taken at once, conditional on the resourceVersion that was read", async (t) => {
   const { server, leading } = await start(t);
   const write = await exchange(server, leaseOf("", "41", { strategy: "kept" }), "42");
   const { metadata, spec } = write.json() as Record<string, Record<string, unknown>>;
@@ -125,7 +125,7 @@ test("a released Lease is taken at once, on the version that was read", async (t
   await leading;
 });
 
-test("a Lease that another renews is left alone, whatever its times say", async (t) => {
+test("a Lease that another process keeps renewing isn't taken, whatever its timestamps are", async (t) => {
   const { server, clock, elector } = await start(t);
   for (let version = 1; version <= 12; version++) {
     const stale = { renewTime: "1970-01-01T00:00:00.000000Z" };
@@ -147,7 +147,7 @@ test("a Lease that is not renewed for 15 s since it was first seen is taken", as
   await leading;
 });
 
-test("of two that take it at once the API server's version lets one through", async (t) => {
+test("if two candidates take the Lease at once, the resourceVersion check lets only one win", async (t) => {
   const { server, clock, elector, failures } = await start(t);
   (await server.next()).reply(200, leaseOf("", "1"));
   (await server.next()).reject(409, "Conflict");
@@ -159,7 +159,7 @@ test("of two that take it at once the API server's version lets one through", as
   assert.deepEqual([elector.isLeader, failures], [false, []]);
 });
 
-test("a leader renews every 2 s and keeps its acquire time and its transitions", async (t) => {
+test("a leader renews the Lease every 2 s and preserves acquireTime and leaseTransitions", async (t) => {
   const { server, clock, work } = await startLeading(t);
   for (let version = 2; version < 10; version++) {
     clock.advance(2000);
@@ -172,7 +172,7 @@ test("a leader renews every 2 s and keeps its acquire time and its transitions",
   assert.equal(work.aborted, false);
 });
 
-test("renewals may fail for 10 s, then the work is aborted and the Lease lost", async (t) => {
+test("if Lease renewals fail for 10 s, the leader aborts its work and the Lease counts as lost", async (t) => {
   const { server, clock, work, end, finish, failures, elector } = await startLeading(t);
   for (let ms = 2000; ms < 10_000; ms += 2000) {
     clock.advance(2000);
@@ -226,7 +226,7 @@ test("a renewal that hangs does not prolong leadership", async (t) => {
   assert.equal(await end, "lost");
 });
 
-test("another holder ends leadership at once, and its Lease is not released", async (t) => {
+test("a leader that finds another holder on the Lease steps down at once and doesn't release it", async (t) => {
   const { server, clock, work, end, finish } = await startLeading(t);
   clock.advance(2000);
   (await server.next()).reply(200, leaseOf("other", "9"));
@@ -238,7 +238,7 @@ test("another holder ends leadership at once, and its Lease is not released", as
   assert.equal(server.count, 3);
 });
 
-test("when stopped it renews until the work has ended, then gives the Lease back", async (t) => {
+test("a stopping leader renews the Lease until its work has ended, and then releases it", async (t) => {
   const { server, clock, stop, work, end, finish } = await startLeading(t);
   stop.abort();
   assert.equal(work.aborted, true);
@@ -252,7 +252,7 @@ test("when stopped it renews until the work has ended, then gives the Lease back
   assert.deepEqual(clock.waiting, []);
 });
 
-test("a Lease that is lost while the work comes to its end is reported", async (t) => {
+test("losing the Lease while the work is shutting down is reported", async (t) => {
   const { server, clock, elector, stop, end, finish, holding } = await startLeading(t);
   const held = await holding;
   stop.abort();
@@ -268,7 +268,7 @@ test("a Lease that is lost while the work comes to its end is reported", async (
   assert.equal(await end, "lost");
 });
 
-test("stopped while it waits, it never leads", async (t) => {
+test("a candidate that is stopped while waiting never becomes leader", async (t) => {
   const { server, clock, stop, end } = await start(t);
   (await server.next()).reply(200, leaseOf("other", "1"));
   await clock.timer(WAIT_MS);
@@ -277,7 +277,7 @@ test("stopped while it waits, it never leads", async (t) => {
   assert.equal(server.count, 1);
 });
 
-test("work that fails gives the Lease back and says why", async (t) => {
+test("if the leader's work fails, the Lease is released and the error is rethrown", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const elector = new LeaseElector({

@@ -1,8 +1,8 @@
 /**
- * Which of the operator's processes may act: the holder of one Lease, taken and renewed by
- * compare-and-swap on its resourceVersion. The library has none. Times as client-go's defaults:
- * expiry 15 s, own limit 10 s, a try every 2 s. Others' clocks are never believed: a Lease expires
- * by our own monotonic time since it was last seen to change.
+ * Leader election for the operator, which the client library lacks. The leader takes and renews a
+ * Lease by compare-and-swap. Timings are client-go's defaults: 15 s duration, 10 s renew deadline,
+ * 2 s retry period. Other clocks are never trusted: a Lease expires by this process's monotonic
+ * time since it last saw the Lease change.
  */
 
 import type { KubeConnection } from "./client/connection.ts";
@@ -23,9 +23,9 @@ export interface LeaseElectorOptions {
   readonly clock: KubeClock;
   readonly random: () => number;
   readonly lease: ObjectKey;
-  /** Unique among processes, for one life of this one: the pod's name and something random. */
+  /** The unique identity of this process: the pod's name and a random suffix. */
   readonly identity: string;
-  /** A try to take or renew the Lease failed; leadership may still hold. */
+  /** Called when an attempt to take or renew the Lease fails. The process may still be leader. */
   readonly onFailure?: (error: KubeError) => void;
 }
 
@@ -35,7 +35,7 @@ export type ElectionEnd = "lost" | "stopped";
 const LEASE_SECONDS = 15;
 const RENEW_LIMIT_MS = 10_000;
 const RETRY_MS = 2000;
-/** A renewal that hangs must leave time for another before the limit. */
+/** The timeout of a Lease request. It leaves time for a retry before the renew deadline. */
 const REQUEST_TIMEOUT_MS = 4000;
 
 interface LeaseSpec {
@@ -47,29 +47,29 @@ interface LeaseSpec {
 /** Leader election on a coordination.k8s.io Lease, like client-go's `leaderelection`. */
 export class LeaseElector {
   readonly #options: LeaseElectorOptions;
-  /** While it leads; its time is up when the Lease must be taken for lost. */
+  /** The deadline of the leader's work. It expires when the Lease must be assumed lost. */
   #work: Deadline | null = null;
-  /** On the monotonic clock. A process that was stalled acts again before its timers run. */
+  /** When leadership ends, in monotonic ms. A stalled process may resume before its timers fire. */
   #heldUntil = 0;
-  /** The version seen last, and when it was first seen. */
+  /** The Lease's most recent resourceVersion, and when this process first saw it. */
   #seen: { readonly version: string; readonly at: number } | null = null;
 
   constructor(options: LeaseElectorOptions) {
     this.#options = options;
   }
 
-  /** Whether this process may act right now; also while it is stopping. */
+  /** Whether this process holds the Lease and may act. Still true while it's stopping. */
   get isLeader(): boolean {
     const isOverdue = this.#options.clock.monotonic() >= this.#heldUntil;
     return this.#work !== null && !this.#work.isExpired && !isOverdue;
   }
 
   /**
-   * Waits for the Lease, then runs `lead` until `signal` aborts or the Lease is lost; either way
-   * the signal given to `lead` aborts and `lead` is waited for. Renews until it has ended, then
-   * gives the Lease back. @throws what `lead` throws
-   * @param lead is given as well a signal that aborts only when the Lease is lost: until then what
-   *   it has begun may end, and not a moment longer
+   * Acquires the Lease and runs `lead`. When `signal` aborts or the Lease is lost, aborts the
+   * signal given to `lead`. Renews the Lease until `lead` has ended, and then releases it.
+   * @param lead also gets a second signal, which aborts only when the Lease is lost. Work in
+   *   progress may finish until then, but no later.
+   * @throws whatever `lead` throws
    */
   async run(
     signal: AbortSignal,
@@ -82,7 +82,7 @@ export class LeaseElector {
     this.#work = work;
     const leading = AbortSignal.any([signal, work.signal]);
     const led = lead(leading, work.signal).finally(() => done.abort());
-    // It is awaited below; until then its rejection must not count as unhandled.
+    // The promise is awaited below. Until then, its rejection must not count as unhandled.
     led.catch(() => undefined);
     try {
       while (!done.signal.aborted && !work.isExpired) {
@@ -101,7 +101,7 @@ export class LeaseElector {
     return work.isExpired ? "lost" : "stopped";
   }
 
-  /** @returns ms of leadership left, counted from before the renewal was sent */
+  /** Extends leadership. @returns the ms left, counted from before the renewal was sent */
   #hold(renewedAt: number): number {
     this.#heldUntil = renewedAt + RENEW_LIMIT_MS;
     return Math.max(0, this.#heldUntil - this.#options.clock.monotonic());
@@ -117,7 +117,7 @@ export class LeaseElector {
     return null;
   }
 
-  /** When the successful try began; `taken`: another holds it; `failed`: nothing is known. */
+  /** Tries to take or renew the Lease. Returns the start time on success, or why it didn't work. */
   async #try(signal: AbortSignal): Promise<number | "taken" | "failed"> {
     const { clock, onFailure } = this.#options;
     const startedAt = clock.monotonic();
@@ -126,7 +126,7 @@ export class LeaseElector {
       return (await this.#takeOrRenew(deadline.signal)) ? startedAt : "taken";
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
-      // Another process was faster. The next read shows which.
+      // A conflict means that another process wrote the Lease first. The next read shows which.
       const isRace = isKubeError(error, "conflict", "alreadyExists");
       if (!isRace && !signal.aborted) onFailure?.(error);
       return "failed";
@@ -179,7 +179,7 @@ export class LeaseElector {
     };
   }
 
-  /** So that the next process need not wait 15 s. If it fails, it waits. */
+  /** Releases the Lease, so that the next leader needn't wait 15 s. A failure is harmless. */
   async #release(): Promise<void> {
     const { connection, clock, lease, identity, onFailure } = this.#options;
     const deadline = new Deadline(clock, REQUEST_TIMEOUT_MS);

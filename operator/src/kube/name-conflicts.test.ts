@@ -16,7 +16,7 @@ const object = {
 const action = { type: "apply", object, isNew: true, why: "created" } as const;
 const PATH = "/api/v1/namespaces/shop/services";
 
-test("an object of a stranger that has a child's name is not taken over", async (t) => {
+test("an unrelated object that has a child's name isn't taken over", async (t) => {
   for (const metadata of [
     { labels: { app: "shop" } },
     { labels: { "kvcluster.io/cluster": "other" } },
@@ -38,7 +38,7 @@ test("an object of a stranger that has a child's name is not taken over", async 
   }
 });
 
-test("a child that lost our labels, was orphaned or is not there is applied", async (t) => {
+test("a child that lost its labels, was orphaned or doesn't exist is applied", async (t) => {
   const owner = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", name: "store" };
   for (const metadata of [
     { ownerReferences: [{ ...owner, uid: CLUSTER_UID }] },

@@ -25,7 +25,7 @@ test("a StatefulSet is deleted only if the API server would accept the next one"
   await rejected;
   assert.equal(server.count, 1, "nothing was deleted");
   const done = execute(connection, clusterWith(), action);
-  // It is valid: only the present one is in its way.
+  // AlreadyExists means that the new StatefulSet is valid, and only the existing one blocks it.
   (await server.next()).reject(409, "AlreadyExists");
   const deletion = await server.next();
   assert.deepEqual([deletion.method, deletion.path], ["DELETE", `${PATH}/store`]);

@@ -25,7 +25,7 @@ interface Reported {
   readonly leads?: boolean;
   readonly clusterId?: string;
   readonly reads?: boolean;
-  /** What it says after the read. */
+  /** The status that the node reports after the linearizable read. */
   readonly after?: Reported;
 }
 
@@ -79,7 +79,7 @@ function clientThat(reported: Reported | null): Client {
 const three = [memberOf(1), memberOf(2), memberOf(3)];
 const two = [memberOf(1), memberOf(2)];
 
-test("the leader and a majority that say the same are believed", async () => {
+test("the member list is confirmed if the leader and a majority agree on it", async () => {
   const names = await confirm(
     { id: 1, members: three, leads: true },
     { id: 2, members: three },
@@ -88,12 +88,12 @@ test("the leader and a majority that say the same are believed", async () => {
   assert.deepEqual([...names], ["demo-1", "demo-2", "demo-3"]);
 });
 
-test("a removal that only the leader has appended may roll back and is not believed", async () => {
+test("a removal that only the leader has appended isn't confirmed, because it may roll back", async () => {
   const appended = confirm({ id: 1, members: two, leads: true }, { id: 2, members: three }, null);
   await assert.rejects(appended, { code: "UNPROVEN" });
 });
 
-test("the leader of the highest term counts", async () => {
+test("if several nodes claim to be leader, the one with the highest term is used", async () => {
   const names = await confirm(
     { id: 1, members: two, leads: true, term: 4, reads: false },
     { id: 2, members: three, leads: true, term: 5 },
@@ -102,7 +102,7 @@ test("the leader of the highest term counts", async () => {
   assert.ok(names.has("demo-3"));
 });
 
-test("a leader that cannot serve a linearizable read proves nothing", async () => {
+test("members aren't confirmed by a leader that can't serve a linearizable read", async () => {
   const deposed = confirm(
     { id: 1, members: two, leads: true, reads: false },
     { id: 2, members: two },
@@ -110,7 +110,7 @@ test("a leader that cannot serve a linearizable read proves nothing", async () =
   await assert.rejects(deposed, { code: "NO_LEADER" });
 });
 
-test("a leader whose read was passed on to its successor proves nothing", async () => {
+test("members aren't confirmed by a deposed leader that forwarded the read to its successor", async () => {
   for (const after of [
     { id: 1, members: two },
     { id: 1, members: two, leads: true, term: 6 },
@@ -121,7 +121,7 @@ test("a leader whose read was passed on to its successor proves nothing", async 
   }
 });
 
-test("learners and strangers do not make up a majority", async () => {
+test("learners and non-members don't count toward the confirming majority", async () => {
   const members = [...two, memberOf(4, "learner")];
   const withLearner = confirm({ id: 1, members, leads: true }, null, { id: 4, members });
   await assert.rejects(withLearner, { code: "UNPROVEN" });
@@ -132,7 +132,7 @@ test("learners and strangers do not make up a majority", async () => {
   await assert.rejects(unmanagedObject, { code: "UNPROVEN" });
 });
 
-test("no leader, and a leader of another cluster, are rejected", async () => {
+test("confirming members fails without a leader, or with the leader of another cluster", async () => {
   await assert.rejects(confirm({ id: 1, members: three }), { code: "NO_LEADER" });
   const foreign = { members: three, clusterId: "c2" };
   const other = confirm({ id: 1, leads: true, ...foreign }, { id: 2, ...foreign });

@@ -43,7 +43,7 @@ class Bench {
   }
 }
 
-test("a leader that was asked to hand over and still leads is asked ever less often", async () => {
+test("leadership transfers that leave the leader unchanged are retried with growing backoff", async () => {
   const bench = new Bench();
   assert.equal(await bench.transferLeadership(), "done");
   const askedAt: number[] = [];
@@ -60,7 +60,7 @@ test("a leader that was asked to hand over and still leads is asked ever less of
   assert.deepEqual(others, [], "always the same words, or each would be a write of the status");
 });
 
-test("a leader that rejects is asked again as after any failure", async () => {
+test("a leadership transfer that the leader rejects is retried without the transfer backoff", async () => {
   const bench = new Bench();
   bench.isRejecting = true;
   for (let time = 0; time < 2; time += 1)
@@ -69,7 +69,7 @@ test("a leader that rejects is asked again as after any failure", async () => {
   assert.equal(await bench.transferLeadership(), "done");
 });
 
-test("another leader, a later roll and another life of the cluster begin again", async () => {
+test("the transfer backoff resets for a new leader, a later rolling update and a recreated cluster", async () => {
   const bench = new Bench();
   assert.equal(await bench.transferLeadership(), "done");
   bench.leader = "demo-1";

@@ -13,7 +13,7 @@ const FORGOTTEN_AFTER_MS = 300_000;
 interface Asked {
   readonly leader: string;
   readonly times: number;
-  /** ms, monotonic. */
+  /** The time of the last transfer attempt, in monotonic ms. */
   readonly at: number;
 }
 
@@ -24,12 +24,12 @@ export class LeadershipTransfers {
   readonly #asked = new Map<string, Asked>();
   readonly #monotonic: () => number;
 
-  /** @param monotonic ms that never go back */
+  /** @param monotonic returns the monotonic time in ms */
   constructor(monotonic: () => number) {
     this.#monotonic = monotonic;
   }
 
-  /** Whether the leader may be asked now; unless it has to wait, it counts as asked. */
+  /** Decides whether a transfer may be requested now, and if so records the attempt. */
   take(key: ClusterKey, leader: string): TransferDecision {
     const now = this.#monotonic();
     const known = this.#asked.get(textOf(key));

@@ -1,21 +1,21 @@
 /** The error of a request to a node: what was attempted, and a stable code. */
 import { KVClientError } from "@kvcluster/client";
 
-/** Codes that no node and no client gives. */
+/** The operator's own error codes, which neither a node nor the client library returns. */
 export type MembersErrorCode =
   /** The pod that an action names has no address. */
   | "NO_ADDRESS"
-  /** Nodes do not agree who the members are, or too few of them respond. */
+  /** The nodes disagree about the member list, or too few of them respond. */
   | "UNPROVEN"
   /** A leader still leads after a leadership transfer. */
   | "LEADER_UNCHANGED"
-  /** The nodes belong to another cluster than the resource says. */
+  /** The nodes have a different cluster ID than the KVCluster's status. */
   | "FOREIGN_CLUSTER";
 
 /** A failed request to the nodes of a store. Callers act on `code`. */
 export class MembersError extends Error {
   override readonly name: string = "MembersError";
-  /** A code of the nodes' error table, of the client, or of this directory. */
+  /** The error code, from the nodes, the client library or the operator itself. */
   readonly code: MembersErrorCode | KVClientError["code"];
 
   constructor(code: MembersError["code"], message: string, options: ErrorOptions = {}) {
@@ -24,7 +24,7 @@ export class MembersError extends Error {
   }
 }
 
-/** What the client threw, with the leader's reason, and without numbers that change each time. */
+/** Wraps a client error. Keeps the leader's reason, but omits numbers that change each time. */
 export function toMembersError(attempted: string, error: unknown): MembersError {
   if (error instanceof MembersError) return error;
   if (!(error instanceof KVClientError)) {

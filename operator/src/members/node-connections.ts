@@ -1,7 +1,7 @@
 /**
- * One client for each pod that was asked, kept while the pod has its address and closed when it
- * goes. Holds the clusters' admin secrets in memory, as long as there are connections, and mints
- * short-lived tokens from them; neither is ever logged.
+ * Keeps one client for each queried pod, and closes it when the pod or its address goes away. While
+ * a cluster has connections, its admin secret stays in memory to mint short-lived tokens. Neither
+ * secrets nor tokens are ever logged.
  */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
@@ -14,17 +14,17 @@ import type { ClusterKey, NodeAccess } from "../reconcile/index.ts";
 /** The `sub` of the operator's tokens, for the nodes' logs. */
 const OPERATOR_NAME = "kvcluster-operator";
 
-/** The operator reads no key. */
+/** The operator's tokens grant only `admin`, because it never reads keys. */
 const grants: KvClaim = [{ prefix: "", verbs: ["admin"] }];
 
-/** Two attempts, so that a connection which the node has closed meanwhile is no failure. */
+/** Client limits. Two attempts, so that a connection that the node has closed isn't a failure. */
 const limits = {
   attemptsMax: 2,
   timeoutMs: 5_000,
   readAttemptTimeoutMs: 4_000,
   connectTimeoutMs: 1_000,
   connectionsPerEndpointMax: 4,
-  // Longer than the time between two passes, so that connections are used again.
+  // Longer than the interval between two reconciles, so that connections are reused.
   idleTimeoutMs: 45_000,
   responseBytesMax: 1_048_576,
 } as const satisfies Partial<ClientLimits>;
@@ -37,7 +37,7 @@ export const podEndpoint: EndpointOf = ({ ip }) => {
   return `http://${ip.includes(":") ? `[${ip}]` : ip}:${ports.http}`;
 };
 
-/** A certificate names the pod, whose name DNS may not know yet, or still with another address. */
+/** Connects by IP, because DNS for the pod's name, which TLS verifies, may be missing or stale. */
 async function connectTo(ip: string): Promise<Socket> {
   const socket = connect({ host: ip, port: ports.http, noDelay: true });
   try {
@@ -51,7 +51,7 @@ async function connectTo(ip: string): Promise<Socket> {
 
 type Reached = Pick<KVStoreClientOptions, "endpoints" | "tls" | "connect">;
 
-/** How a pod is reached that takes nothing but TLS. */
+/** Returns the client options for a pod that accepts only TLS. */
 function securely({ metadata }: KVCluster, { name, ip }: ObservedPod, ca: string): Reached | null {
   return ip === null || ca === ""
     ? null
@@ -65,7 +65,7 @@ function securely({ metadata }: KVCluster, { name, ip }: ObservedPod, ca: string
 interface Connections {
   readonly caCerts: string;
   readonly secret: Uint8Array;
-  /** By address and, for TLS, name. */
+  /** The clients, keyed by pod address and, with TLS, by pod name. */
   readonly clients: Map<string, KVStoreClient>;
 }
 
@@ -78,12 +78,12 @@ export class NodeConnections {
     this.#endpointOf = endpointOf;
   }
 
-  /** Connections open or being opened, for tests. */
+  /** The number of connections that are open or being opened, for tests. */
   get size(): number {
     return [...this.#clusters.values()].reduce((sum, { clients }) => sum + clients.size, 0);
   }
 
-  /** Clients by pod name, of the pods with an address; closes those of others. */
+  /** Returns a client for each pod with an address, by pod name. Closes all other clients. */
   open(cluster: KVCluster, access: NodeAccess): ReadonlyMap<string, KVStoreClient> {
     const connections = this.#connectionsOf(cluster, access);
     const opened = new Map<string, KVStoreClient>();
@@ -118,7 +118,7 @@ export class NodeConnections {
     for (const client of connections?.clients.values() ?? []) this.#close(client);
   }
 
-  /** Closes everything; calls under way fail. */
+  /** Closes all clients, which fails their running calls. */
   async close(): Promise<void> {
     for (const { clients } of this.#clusters.values()) {
       for (const client of clients.values()) this.#close(client);
@@ -155,7 +155,7 @@ function openClient(reached: Reached, { secret }: NodeAccess): KVStoreClient {
   });
 }
 
-/** Both are secrets of ours, so nothing is to be learnt from how long this takes. */
+/** Compares two secrets. Both are the operator's own, so constant time isn't needed. */
 function isSameSecret(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, index) => byte === b[index]);
 }

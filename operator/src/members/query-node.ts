@@ -3,16 +3,16 @@ import { KVClientError, type KVStoreClient } from "@kvcluster/client";
 import type { ClusterStatus, Readiness } from "@kvcluster/protocol";
 import type { NodeView } from "../model/index.ts";
 
-/** For each of the two rounds: readiness, then, of a node with an identity, status and version. */
+/** The timeout of each of two rounds: first readiness, then a member's status and version. */
 const ROUND_TIMEOUT_MS = 1_500;
 
 /** The node itself waits up to two seconds for shards that don't respond. */
 const SHARDS_TIMEOUT_MS = 5_000;
 
 export interface QueryOptions {
-  /** Which nodes are also asked for the shard map. */
+  /** Which nodes are also queried for the shard map. */
   readonly shardsFrom?: "none" | "leader" | "all";
-  /** Whether the leader is also asked about the archive. */
+  /** Whether the leader is also queried for the backup status. */
   readonly withBackup?: boolean;
 }
 
@@ -35,7 +35,7 @@ export async function queryNode(
     readiness.leader !== null && (shardsFrom === "all" || shardsFrom === readiness.role);
   // Members don't depend on the version, the encryption keys or the shard map.
   const [status, own, shards, backup] = await Promise.all([
-    askStatus(readiness, client),
+    queryStatus(readiness, client),
     client.status({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull),
     hasMap ? client.admin.shards({ timeoutMs: SHARDS_TIMEOUT_MS }).catch(toNull) : null,
     withBackup && readiness.role === "leader"
@@ -61,8 +61,8 @@ export async function queryNode(
   };
 }
 
-/** The status, null for a node that can have none, or why it could not be had. */
-async function askStatus(
+/** Returns a node's cluster status, null if the node can't have one, or why the query failed. */
+async function queryStatus(
   { phase }: Readiness,
   client: KVStoreClient,
 ): Promise<ClusterStatus | string | null> {
@@ -79,7 +79,7 @@ function toNull(error: unknown): null {
   throw error;
 }
 
-/** Short and the same each time, for it ends up in a condition's message. */
+/** Describes an error in short, stable words, because they end up in a condition's message. */
 function describe(error: unknown): string {
   if (error instanceof KVClientError) return error.code;
   return error instanceof Error ? error.message : String(error);

@@ -18,13 +18,13 @@ export interface Store {
   readonly cluster: KVCluster;
   readonly pods: readonly ObservedPod[];
   readonly nodes: readonly NodeView[];
-  /** By pod name. */
+  /** The clients of the store's nodes, by pod name. */
   readonly clients: ReadonlyMap<string, KVStoreClient>;
   readonly addressesOf: AddressesOf;
   readonly transfers: LeadershipTransfers;
 }
 
-/** Extended by each pass; how long a canceled scale-down keeps the node out of the Service. */
+/** How long a drain lasts. Each reconcile extends it, so it lapses if a scale-down is canceled. */
 const DRAIN_MS = 30_000;
 
 export async function executeStoreAction(store: Store, action: StoreAction): Promise<StoreResult> {
@@ -73,7 +73,7 @@ function addressesIn({ cluster, pods, addressesOf }: Store, pod: string): Addres
   return addressesOf(cluster.metadata, pod, scheme);
 }
 
-/** By its id, never by its name: a successor may have the name already. */
+/** Removes a member by ID, never by name, because a replacement may have the same name. */
 async function removeMember(store: Store, nodeId: number): Promise<StoreResult> {
   try {
     await leaderOf(store).admin.removeMember(nodeId);
@@ -84,7 +84,7 @@ async function removeMember(store: Store, nodeId: number): Promise<StoreResult> 
   return { type: "done" };
 }
 
-/** The resource's cluster, once it is known. @throws MembersError FOREIGN_CLUSTER */
+/** Checks that a cluster ID is the KVCluster's, if it has one. @throws FOREIGN_CLUSTER */
 export function assertSameCluster(cluster: KVCluster, clusterId: string): void {
   const known = cluster.status?.clusterId;
   if (known === undefined || known === clusterId) return;
@@ -92,7 +92,7 @@ export function assertSameCluster(cluster: KVCluster, clusterId: string): void {
   throw new MembersError("FOREIGN_CLUSTER", message);
 }
 
-/** @throws MembersError LEADER_UNCHANGED when it was asked before and leads all the same */
+/** Requests a leadership transfer. @throws MembersError LEADER_UNCHANGED if one failed before */
 async function transferLeadership(store: Store, to: string | null): Promise<StoreResult> {
   const { pod, knows } = leaderIn(store);
   const key = store.cluster.metadata;
@@ -100,7 +100,7 @@ async function transferLeadership(store: Store, to: string | null): Promise<Stor
   try {
     if (decision !== "wait") await clientOf(store, pod).admin.transferLeader(to);
   } catch (error) {
-    // It did not agree, and says why.
+    // The leader rejected the transfer with a reason, so the transfer backoff doesn't apply.
     store.transfers.forget(key);
     throw error;
   }
@@ -113,7 +113,7 @@ function leaderOf(store: Store): KVStoreClient {
   return clientOf(store, leaderIn(store).pod);
 }
 
-/** The node that leads in the highest term, else any that knows a leader: it passes requests on. */
+/** Picks the leader of the highest term, or else any node that can forward to a leader. */
 function leaderIn(store: Store): { readonly pod: string; readonly knows: string } {
   const views = store.nodes.flatMap((node) =>
     node.type === "responded" && node.status !== null && node.status.leader !== null

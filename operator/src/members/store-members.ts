@@ -1,4 +1,4 @@
-/** `MembersPort` over HTTP: the nodes of a store, asked at their pods' addresses. */
+/** Implements `MembersPort` over HTTP, by querying a store's nodes at their pods' addresses. */
 
 import type { KVCluster, NodeView, StoreAction } from "../model/index.ts";
 import { hasSharding, memberAddresses } from "../model/index.ts";
@@ -17,9 +17,9 @@ import { queryNode } from "./query-node.ts";
 import { type AddressesOf, executeStoreAction } from "./store-actions.ts";
 
 export interface StoreMembersOptions {
-  /** Where a pod is asked; its address and the client port unless given. */
+  /** Returns a pod's base URL. Default: the pod's IP address and the client port. */
   readonly endpointOf?: EndpointOf;
-  /** What a member says of where it is; its name in the headless Service unless given. */
+  /** Returns a member's advertised addresses. Default: its name in the headless Service. */
   readonly addressesOf?: AddressesOf;
 }
 
@@ -34,14 +34,14 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
     this.#addressesOf = options.addressesOf ?? memberAddresses;
   }
 
-  /** Clients that are kept, for tests and metrics. */
+  /** The number of open clients, for tests and metrics. */
   get connections(): number {
     return this.#connections.size;
   }
 
   async queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]> {
     const clients = this.#connections.open(cluster, access);
-    // Each node has its own part of a dry run.
+    // In a sharding dry run, each node reports only its own clients, so all must be queried.
     const isDryRun = cluster.status?.sharding?.dryRun !== undefined;
     const from = isDryRun ? "all" : hasSharding(cluster) ? "leader" : "none";
     const { backup, encryption, shardOf } = cluster.spec;

@@ -1,4 +1,4 @@
-/** Exports of the pure model: the resource, what was observed, what may be done. */
+/** Exports of the operator's pure model: the resource, the observation and the actions. */
 
 export { backupLimits } from "./api/backup-schema.ts";
 export {

@@ -1,6 +1,6 @@
 /** The fields that all Kubernetes objects have in common. */
 
-/** A Kubernetes object as JSON, kind known. */
+/** A Kubernetes object as JSON, with its apiVersion and kind. */
 export interface KubeObject {
   readonly apiVersion: string;
   readonly kind: string;

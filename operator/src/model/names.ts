@@ -4,7 +4,7 @@ export const API_GROUP = "kvcluster.io";
 export const API_VERSION = "v1alpha1";
 /** Field manager of every server-side apply. */
 export const FIELD_MANAGER = "kvcluster-operator";
-/** Hash of the intent of a child, so that fields taken out of the intent are noticed. */
+/** Annotation with the hash of a child's desired state, which reveals removed fields. */
 export const INTENT_ANNOTATION = "kvcluster.io/intent";
 /** Label on every child: the KVCluster's name. */
 export const CLUSTER_LABEL = "kvcluster.io/cluster";
@@ -12,30 +12,30 @@ export const CLUSTER_LABEL = "kvcluster.io/cluster";
 export const STORE_LABEL = "kvcluster.io/store";
 /** Label on the pods of a sharded store: the number of their shard. */
 export const SHARD_LABEL = "kvcluster.io/shard";
-/** On the KVCluster of a shard: the spec that its parent has given it, as JSON. */
+/** Annotation on a shard's KVCluster: the spec that its parent has given it, as JSON. */
 export const SPEC_ANNOTATION = "kvcluster.io/given-spec";
 /** On a shard's pod template: the last `kubectl rollout restart` of its parent. */
 export const PARENT_RESTART_ANNOTATION = "kvcluster.io/parent-restarted-at";
 /** Label that tells the two Services apart: `client` or `peers` (with the metrics port). */
 export const SERVICE_LABEL = "kvcluster.io/service";
-/** On the pod template: hash of `node.yaml`, so that a change rolls. */
+/** Annotation on the pod template: the hash of `node.yaml`, so that a change restarts the pods. */
 export const CONFIG_ANNOTATION = "kvcluster.io/config";
 /** On ConfigMap NAME-access: the API server's issuer that the nodes trust. */
 export const ISSUER_ANNOTATION = "kvcluster.io/issuer";
-/** On pods whose client port takes nothing but TLS. */
+/** Annotation on pods whose client port accepts only TLS. */
 export const SCHEME_ANNOTATION = "kvcluster.io/scheme";
-/** On the claim that a backup is restored to: uid of the KVCluster. */
+/** Annotation on the claim that a backup is restored to: the uid of the KVCluster. */
 export const RESTORE_ANNOTATION = "kvcluster.io/restore-for";
 /**
- * On a volume claim that an administrator prepared: `none` says that its volume is empty, so that a
- * new key ring may be made.
+ * Annotation on a volume claim that an administrator prepared. `none` declares the volume empty, so
+ * that the operator may create a new key ring.
  */
 export const CONTENTS_ANNOTATION = "kvcluster.io/contents";
 /** On volume claims: the part of the status that has to outlive the KVCluster, as JSON. */
 export const SAVED_STATUS_ANNOTATION = "kvcluster.io/saved-status";
 /**
- * On the claim template, and so on its claims: the storage class that the spec asked for. A claim's
- * own field doesn't show that, because Kubernetes and webhooks fill it in or change it.
+ * Annotation on the claim template and its claims: the storage class that the spec requested. A
+ * claim's own field doesn't show that, because Kubernetes and webhooks fill it in or change it.
  */
 export const CLASS_ANNOTATION = "kvcluster.io/requested-storage-class";
 /** On the pod template: `kubectl rollout restart` sets it to the current time. */
@@ -48,22 +48,22 @@ export const NODE_CONTAINER = "node";
 export const RESTORE_CONTAINER = "restore";
 /** The claim template of the first volume generation; a claim is `data-POD`. */
 export const CLAIM_TEMPLATE = "data";
-/** On the pods and the new claim of a recovery: the request and the data that they are for. */
+/** Annotation on a recovery's pods and new claim: the request and the data that they're for. */
 export const SUBJECT_ANNOTATION = "kvcluster.io/recovery-subject";
-/** On the new claim of a recovery, once it is committed: the cluster IDs before and after. */
+/** Annotations on a committed recovery's new claim: the cluster IDs before and after. */
 export const recoveredAnnotations = {
   from: "kvcluster.io/recovered-from",
   to: "kvcluster.io/recovered-as",
 } as const;
-/** `true` on the claims that a recovery or a removed shard has left. Only people delete them. */
+/** Label on claims left by a recovery or a removed shard. The operator never deletes them. */
 export const SUPERSEDED_LABEL = "kvcluster.io/superseded";
 /** The volume with the certificate that nodes show to clients. */
 export const TLS_VOLUME = "node-tls";
 /** Label on the pods that run `backup-tool`, of all shards: the parent's name. */
 export const ARCHIVE_LABEL = "kvcluster.io/archive-of";
-/** On the pod that plans a restore: hash of what the spec has asked for. */
+/** Annotation on the pod that plans a restore: the hash of the spec's restore request. */
 export const REQUEST_ANNOTATION = "kvcluster.io/restore-request";
-/** On a standby's pods, once it is promoted: the plan that they finish with. */
+/** Annotation on a promoted standby's pods: the restore plan that they finish with. */
 export const PLAN_ANNOTATION = "kvcluster.io/restore-plan";
 export const archiveVolumes = {
   location: "archive",
@@ -84,12 +84,12 @@ export const paths = {
   config: "/etc/kvcluster/config/node.yaml",
   policies: "/etc/kvcluster/access/policies.yaml",
   jwks: "/etc/kvcluster/access/jwks.json",
-  /** Of certificates that stand for tokens. */
+  /** The CAs of client certificates, which clients can use instead of tokens. */
   clientCaCerts: "/etc/kvcluster/access/client-ca-certs.crt",
   /** Public keys and key sets of foreign issuers, one file each. */
   issuers: "/etc/kvcluster/issuers",
   authSecret: "/etc/kvcluster/secrets/auth/jwt-secret",
-  /** In the pod that restores a backup: its file, or the Secret for the download. */
+  /** The backup file, or the Secret for downloading it, in the pod that restores a backup. */
   backup: "/backup",
   /** The archive's volume, or the credentials and the CA of its bucket. */
   archive: "/etc/kvcluster/archive",
@@ -98,24 +98,24 @@ export const paths = {
   plan: "/etc/kvcluster/restore",
   keyRing: "/etc/kvcluster/secrets/keyring/key-ring.json",
   peerSecret: "/etc/kvcluster/secrets/peer/peer-secret",
-  /** Of the client port, with `tls.crt`, `tls.key` and `ca.crt`. */
+  /** The client port's TLS directory, with `tls.crt`, `tls.key` and `ca.crt`. */
   tls: "/etc/kvcluster/tls",
-  /** Of the connections between nodes: `POD.crt` of each, and `ca.crt`. */
+  /** The TLS directory for peer connections, with each member's `POD.crt` and `ca.crt`. */
   peerTls: "/etc/kvcluster/peer-tls",
-  /** The key of this pod's certificate among them. */
+  /** The private key of this pod's peer certificate. */
   peerKey: "/etc/kvcluster/peer-key/tls.key",
-  /** The volume; the data directory is `data` in it, so that a `lost+found` does no harm. */
+  /** The data volume's mount point. The data is in its `data` subdirectory, beside `lost+found`. */
   volume: "/var/lib/kvcluster",
   dataDir: "/var/lib/kvcluster/data",
 } as const;
 
-/** Issuer, audience and `kid`-less HS256 key of administrators' and the operator's tokens. */
+/** The issuer and audience of the HS256 tokens of administrators and the operator. */
 export const ADMIN_ISSUER = "kvcluster";
 
 /** `iss` of clients that show a certificate instead of a token. */
 export const CERTIFICATE_ISSUER = "client-certificate";
 
-/** On pods: changed to make the kubelet refresh their policies file (plan/secrets/users.ts). */
+/** Pod annotation that makes the kubelet refresh the policies file (plan/secrets/users.ts). */
 export const ACCESS_ANNOTATION = "kvcluster.io/access";
 
 /** The Secret with a user's password. */
@@ -128,23 +128,23 @@ export interface ChildNames {
   readonly statefulSet: string;
   readonly clientService: string;
   readonly headlessService: string;
-  /** `node.yaml`: a change restarts pods. */
+  /** The ConfigMap with `node.yaml`. A change restarts the pods. */
   readonly configMap: string;
-  /** `policies.yaml`, `jwks.json`: reloaded without a restart. */
+  /** The ConfigMap with `policies.yaml` and `jwks.json`, which nodes reload without a restart. */
   readonly accessConfigMap: string;
-  /** key `jwt-secret` */
+  /** The Secret that signs admin tokens, with the key `jwt-secret`. */
   readonly authSecret: string;
-  /** key `key-ring.json` */
+  /** The Secret with the encryption keys, under the key `key-ring.json`. */
   readonly keyRingSecret: string;
-  /** key `peer-secret` */
+  /** The Secret that authenticates peers, with the key `peer-secret`. */
   readonly peerSecret: string;
   /** The cluster's own CA, with its key. Only the operator reads it. */
   readonly caSecret: string;
-  /** keys `tls.crt`, `tls.key`, `ca.crt` */
+  /** The client port's certificate Secret, with `tls.crt`, `tls.key` and `ca.crt`. */
   readonly certificateSecret: string;
-  /** keys `POD.crt` and `POD.key` of each node, and `ca.crt` */
+  /** The peer certificates' Secret, with each node's `POD.crt` and `POD.key`, and `ca.crt`. */
   readonly peerCertificatesSecret: string;
-  /** key `ca.crt`: what applications trust. */
+  /** The ConfigMap with the CAs that applications trust, under the key `ca.crt`. */
   readonly caConfigMap: string;
   readonly serviceAccount: string;
   readonly podDisruptionBudget: string;
@@ -152,7 +152,7 @@ export interface ChildNames {
   readonly serviceMonitor: string;
   readonly prometheusRule: string;
   readonly dashboard: string;
-  /** key `recovery-key`. The user creates it for a restore. */
+  /** The Secret with the key `recovery-key`, which the user creates for a restore. */
   readonly recoveryKeySecret: string;
   readonly restoreTest: string;
   readonly archiveNetworkPolicy: string;
@@ -209,12 +209,12 @@ export function planPodName(cluster: string): string {
   return `${cluster}-plan`;
 }
 
-/** Pod of an ordinal; also the member's name. */
+/** Returns the name of the pod at an ordinal, which is also the member's name. */
 export function podName(cluster: string, ordinal: number): string {
   return `${cluster}-${ordinal}`;
 }
 
-/** The pods of a recovery that read a member's volume. */
+/** Returns the name of the recovery pod that inspects a member's volume. */
 export function inspectionPodName(member: string): string {
   return `${member}-inspect`;
 }
@@ -242,10 +242,10 @@ export function claimName(cluster: string, ordinal: number, generation = 1): str
   return `${claimTemplateName(generation)}-${podName(cluster, ordinal)}`;
 }
 
-/** How clients reach a node. */
+/** The URL scheme with which clients reach a node. */
 export type Scheme = "http" | "https";
 
-/** Without the cluster domain, which no pod needs to know: its resolver adds it. */
+/** Returns a pod's DNS name without the cluster domain, which the resolver adds. */
 export function podHost(
   cluster: { readonly namespace: string; readonly name: string },
   pod: string,
@@ -253,7 +253,7 @@ export function podHost(
   return `${pod}.${childNames(cluster.name).headlessService}.${cluster.namespace}.svc`;
 }
 
-/** Where a member says that it is reached. */
+/** Returns the peer and client addresses that a member advertises. */
 export function memberAddresses(
   cluster: { readonly namespace: string; readonly name: string },
   pod: string,
@@ -295,7 +295,7 @@ export function childLabels(name: string): Readonly<Record<string, string>> {
 /** Selects all pods and claims of every KVCluster: of nodes and of restores. */
 export const POD_SELECTOR = "app.kubernetes.io/name in (kvcluster,kvcluster-restore)";
 
-/** Not selected by Services, the StatefulSet or the PodDisruptionBudget. */
+/** Returns a restore pod's labels, which no Service, StatefulSet or disruption budget selects. */
 export function restorePodLabels(name: string): Readonly<Record<string, string>> {
   return {
     ...childLabels(name),

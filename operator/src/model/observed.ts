@@ -14,7 +14,7 @@ import type { Scheme } from "./names.ts";
 /** The fields of the nodes' StatefulSet that the planner reads. */
 export interface ObservedStatefulSet {
   readonly uid: string;
-  /** `spec.replicas` */
+  /** The StatefulSet's `spec.replicas`. */
   readonly replicas: number;
   readonly generation: number;
   readonly observedGeneration: number;
@@ -22,13 +22,13 @@ export interface ObservedStatefulSet {
   readonly updateRevision: string | null;
   /** Image of the node container in the template. */
   readonly image: string;
-  /** Storage request in its claim template, a quantity. */
+  /** The storage request of the claim template, as a Kubernetes quantity. */
   readonly claimSize: string;
-  /** Of its claim template. Default: 1. */
+  /** The volume generation of the claim template. Default: 1. */
   readonly volumeGeneration?: number;
-  /** `classAnnotation` of its claim template. */
+  /** The storage class that the claim template's annotation records as requested. */
   readonly requestedClass?: string;
-  /** The annotation of `kubectl rollout restart` in its pod template. */
+  /** The pod template's `kubectl rollout restart` annotation. */
   readonly restartedAt?: string;
   readonly isDeleting: boolean;
 }
@@ -38,19 +38,19 @@ export interface ObservedPod {
   readonly name: string;
   readonly ordinal: number;
   readonly uid: string;
-  /** Label `controller-revision-hash`. */
+  /** The pod's `controller-revision-hash` label. */
   readonly revision: string;
   readonly ip: string | null;
-  /** Kubernetes node it runs on. */
+  /** The Kubernetes node that the pod runs on. */
   readonly nodeName: string | null;
   readonly phase: "Pending" | "Running" | "Succeeded" | "Failed" | "Unknown";
-  /** Condition Ready. */
+  /** Whether the pod's Ready condition is true. */
   readonly isReady: boolean;
-  /** ms since the epoch at which Ready last changed; creation when it has no such condition. */
+  /** When the Ready condition last changed, or else when the pod was created, in epoch ms. */
   readonly readySince: number;
-  /** Set while it is being deleted: ms since the epoch at which its grace has run out. */
+  /** When a terminating pod's grace period ends, in epoch ms. Null if it isn't being deleted. */
   readonly deletingUntil: number | null;
-  /** The node container was started this often. */
+  /** How often the node container has been restarted. */
   readonly restarts: number;
   /** The node container's startup probe has succeeded: the node has responded once. */
   readonly isStarted: boolean;
@@ -61,25 +61,25 @@ export interface ObservedPod {
   readonly isKubeletSilent: boolean;
   /** Waiting reason (`CrashLoopBackOff`, `ImagePullBackOff`, …) or why it is not scheduled. */
   readonly problem: string | null;
-  /** The problem is another container's, and the node's container runs. */
+  /** Whether the pod's problem is in a sidecar, while the node's container runs. */
   readonly isSidecarProblem?: boolean;
   readonly image: string;
-  /** `https`: its client port takes nothing but TLS. Left out: `http`. */
+  /** `https` if the pod's client port accepts only TLS. Default: `http`. */
   readonly scheme?: Scheme;
-  /** Secret with the certificate that its node shows to clients. Left out: none. */
+  /** The Secret with the certificate that the pod's node presents to clients, if any. */
   readonly certificateSecret?: string;
-  /** Its `ACCESS_ANNOTATION`. */
+  /** The pod's `ACCESS_ANNOTATION`, which the operator changes to refresh the policies file. */
   readonly accessMark?: string;
-  /** ms since the epoch. */
+  /** When the pod was created, in ms since the epoch. */
   readonly createdAt?: number;
 }
 
 /** A pod that can't be created, because a quota, pod security or a limit range rejects it. */
 export interface RejectedPod {
   readonly name: string;
-  /** The API server's response; null if no Event has it. */
+  /** The API server's reason for rejecting the pod, or null if no Event has it. */
   readonly why: string | null;
-  /** ms since the epoch. */
+  /** Since when the pod has been rejected or missing, in ms since the epoch. */
   readonly since: number;
 }
 
@@ -87,47 +87,47 @@ export interface RejectedPod {
 export interface ObservedRestorePod {
   readonly name: string;
   readonly uid: string;
-  /** Hash of the intent that it was made from. */
+  /** The hash of the desired state that the pod was created from. */
   readonly intent: string | null;
-  /** It is being deleted, or belongs to an earlier KVCluster of this name. */
+  /** Whether the pod is being deleted, or belongs to an earlier KVCluster of this name. */
   readonly isLeaving: boolean;
-  /** The end of its grace period, in ms since the epoch, while it is being deleted. */
+  /** When the pod's grace period ends, in ms since the epoch, if it's being deleted. */
   readonly deletingUntil?: number | null;
-  /** A standby's pod has caught up. */
+  /** Whether a standby's pod has caught up with the archive. */
   readonly isReady?: boolean;
-  /** A standby's pod has the plan of its promotion. */
+  /** Whether a standby's pod has been given the restore plan for its promotion. */
   readonly hasPlan?: boolean;
   readonly outcome: RestoreOutcome;
 }
 
 /** The pod that plans a restore from an archive. */
 export interface ObservedPlanPod extends Omit<ObservedRestorePod, "outcome"> {
-  /** Its `REQUEST_ANNOTATION`. */
+  /** The hash of the restore request that the pod plans (`REQUEST_ANNOTATION`). */
   readonly request: string | null;
   readonly outcome: PlanOutcome;
 }
 
 export type PlanOutcome =
   | RestoreOutcome
-  /** The result is empty if the archive is. */
+  /** The pod has produced a restore plan, which is empty for an empty archive. */
   | { readonly type: "planned"; readonly result: Omit<RestoreStatus, "mode" | "request"> };
 
 export type RestoreOutcome =
-  /** `problem`: why it doesn't start. */
+  /** The pod hasn't finished. `problem` is the reason if it can't start. */
   | { readonly type: "running"; readonly problem: string | null }
-  /** `keys` and `revision` are missing if an interrupted restore had been complete. */
+  /** The restore succeeded. `keys` and `revision` are null if an earlier attempt finished it. */
   | {
       readonly type: "restored";
       readonly clusterId: string;
       readonly keys: number | null;
       readonly revision: number | null;
-      /** Only after a salvage, and missing in the same case. */
+      /** Where a salvage found the newest data. Missing if an earlier attempt had completed it. */
       readonly newest?: { readonly source: "Member" | "Archive"; readonly reason: string };
     }
   | { readonly type: "failed"; readonly why: string }
-  /** It has failed, and the kubelet restarts it. */
+  /** The restore tool has failed, and the kubelet is restarting it. */
   | { readonly type: "retrying"; readonly why: string }
-  /** Evicted, or lost with its Kubernetes node. */
+  /** The pod was evicted, or lost with its Kubernetes node. */
   | { readonly type: "disrupted" };
 
 /** What `snapshot-tool salvage --dry-run` found on a volume. */
@@ -147,9 +147,9 @@ export type RecoveryOutcome =
 
 /** A pod that inspects or salvages a member's volume. */
 export interface ObservedRecoveryPod extends Omit<ObservedRestorePod, "outcome"> {
-  /** See `subjectAnnotation`. */
+  /** Identifies the recovery request and the data that the pod is for (`SUBJECT_ANNOTATION`). */
   readonly subject: string;
-  /** The end of its grace period, in ms since the epoch. Null unless it is being deleted. */
+  /** When the pod's grace period ends, in ms since the epoch. Null unless it's being deleted. */
   readonly deletingUntil: number | null;
   readonly outcome: RecoveryOutcome;
 }
@@ -166,39 +166,39 @@ export interface ObservedClaim {
   readonly ordinal: number;
   readonly uid: string;
   readonly phase: "Pending" | "Bound" | "Lost";
-  /** Requested and present size, quantities. */
+  /** The claim's requested size and its actual capacity, as Kubernetes quantities. */
   readonly requested: string;
   readonly capacity: string | null;
-  /** Its storage class. Left out or empty: none. */
+  /** The claim's storage class. Omitted or empty if it has none. */
   readonly storageClassName?: string;
-  /** Its `classAnnotation`. Left out: the StatefulSet didn't create it. */
+  /** The storage class that the spec requested. Omitted if the StatefulSet didn't create it. */
   readonly requestedClass?: string;
   readonly isDeleting: boolean;
-  /** It is owned by the KVCluster, so that it goes with it. */
+  /** Whether the KVCluster owns the claim, so that both are deleted together. */
   readonly isOwned: boolean;
-  /** A KVCluster of this name that was deleted owns it: it is about to be deleted, too. */
+  /** Whether a deleted KVCluster of this name owns the claim, which is then about to be deleted. */
   readonly hasDeletedOwner?: boolean;
-  /** It was made for the backup that this KVCluster begins with. */
+  /** Whether the claim was created to restore this KVCluster's initial backup. */
   readonly isForRestore?: boolean;
-  /** Volume generation, from its name. Default: 1. */
+  /** The volume generation, parsed from the claim's name. Default: 1. */
   readonly generation?: number;
-  /** A recovery has replaced it. */
+  /** Whether a recovery has replaced the claim. */
   readonly isSuperseded?: boolean;
-  /** Set if a recovery created it. `recovered` is null until the recovery is committed. */
+  /** Set if a recovery created the claim. `recovered` is null until the recovery is committed. */
   readonly salvage?: { readonly subject: string; readonly recovered: RecoveredIds | null };
-  /** An administrator says that its volume is empty. */
+  /** Whether an administrator has declared the claim's volume empty. */
   readonly isEmpty?: boolean;
-  /** It is unbound and names no volume or data source, so it has never held data. */
+  /** Whether the claim is unbound and names no volume or data source, so it never held data. */
   readonly isUnprovisioned?: boolean;
-  /** Why its volume doesn't grow, as Kubernetes reports it. */
+  /** Why the claim's volume can't be expanded, as Kubernetes reports it. */
   readonly resizeError?: string;
-  /** Labels and annotations that it should have and doesn't. */
+  /** The desired labels and annotations that the claim lacks. */
   readonly lacks?: readonly Difference[];
-  /** The copy of the status in its annotation. */
+  /** The copy of the KVCluster's status in the claim's annotation. */
   readonly savedStatus?: SavedStatus;
-  /** How that annotation differs from the current status. */
+  /** How the status saved on the claim differs from the current status. */
   readonly unsaved?: readonly Difference[];
-  /** ms since the epoch. */
+  /** When the claim was created, in ms since the epoch. */
   readonly createdAt: number;
 }
 
@@ -209,10 +209,10 @@ export type NodePhase =
   | "draining"
   | "corrupt"
   | "removed"
-  /** Its version is older than its data, which is intact. */
+  /** The node's version is too old for its data, which is intact. */
   | "incompatible";
 
-/** What the node in a pod responded; `unreachable` when it did not within the time limit. */
+/** A node's response to the operator's query, or `unreachable` if none came in time. */
 export type NodeView =
   | { readonly pod: string; readonly type: "unreachable"; readonly why: string }
   | {
@@ -220,18 +220,18 @@ export type NodeView =
       readonly type: "responded";
       readonly phase: NodePhase;
       readonly isReady: boolean;
-      /** It works, but its pod isn't ready because its shard isn't part of the store. */
+      /** Whether the node works, but its pod isn't ready because its shard isn't in the store. */
       readonly isDetached?: boolean;
-      /** `GET /v1/shards`. Only from the nodes of a parent. */
+      /** The response to `GET /v1/shards`. Only the nodes of shard 0 are queried. */
       readonly shards?: ShardsResponse;
-      /** `GET /v1/backup`. Only from the leader of shard 0, and only if the spec needs it. */
+      /** The response to `GET /v1/backup`. Only from shard 0's leader, if the spec needs it. */
       readonly backup?: BackupStatus;
-      /** Why it is not ready, from `/readyz`. */
+      /** Why the node isn't ready, from `/readyz`. */
       readonly reasons: readonly string[];
-      /** `GET /v1/cluster`; null when the node has no identity or the request failed. */
+      /** The response to `GET /v1/cluster`. Null if the node is blank or the request failed. */
       readonly status: ClusterStatus | null;
       readonly version: string | null;
-      /** From the leader only. */
+      /** The state of the encryption keys, which only the leader reports. */
       readonly keys?: ReportedKeys;
       /** Why writes fail on this node. Omitted: there are none. */
       readonly alarms?: readonly Alarm[];
@@ -249,10 +249,10 @@ export interface ReportedKeys {
 export type IssuerView =
   | {
       readonly type: "known";
-      /** Sorted. Several while API servers differ, as when the control plane migrates. */
+      /** The issuers, sorted. There are several if API servers differ, as in a migration. */
       readonly issuers: readonly string[];
       readonly jwks: string;
-      /** The process hasn't watched for long enough: there may be issuers that it didn't see. */
+      /** Whether this process started too recently to be sure that it has seen every issuer. */
       readonly isPartial?: boolean;
     }
   | { readonly type: "unknown"; readonly why: string };
@@ -261,39 +261,37 @@ export type IssuerView =
 export interface Capabilities {
   readonly serviceMonitor: boolean;
   readonly prometheusRule: boolean;
-  /** cert-manager's. Checked only if the cluster uses it. */
+  /** Whether cert-manager's Certificate kind exists. Checked only if the cluster uses it. */
   readonly certificate?: boolean;
 }
 
-/** What isn't secret about a key ring. */
+/** The non-secret metadata of a key ring. */
 export interface ObservedKeyRing {
   /** ID of the key that new values are to be encrypted with. */
   readonly active: string;
   /** IDs of all keys, sorted. */
   readonly keys: readonly string[];
-  /** A key service has encrypted a key. */
+  /** Whether any key in the ring is encrypted by a key service. */
   readonly isWrapped: boolean;
-  /** The controller that manages its Secret and would undo a change. Omitted: there is none. */
+  /** Another controller that manages the key ring's Secret and would undo changes, if any. */
   readonly controller?: string;
-  /** Of its Secret, ms since the epoch. */
+  /** When the key ring's Secret was created, in ms since the epoch. */
   readonly createdAt: number;
 }
 
-/** A Secret that the operator made or the spec names: whether it is there, never what is in it. */
+/** The metadata of a generated or user-provided Secret. It never includes the contents. */
 export interface ObservedSecret {
   readonly name: string;
   readonly uid: string;
   readonly keys: readonly string[];
   readonly isOwned: boolean;
-  /**
-   * A deleted KVCluster of this name owns it, so it is deleted unless that reference is removed.
-   */
+  /** Whether a deleted KVCluster of this name owns the Secret, which is then deleted too. */
   readonly hasDeletedOwner?: boolean;
-  /** Annotations that it should have and doesn't. */
+  /** The desired annotations that the Secret lacks. */
   readonly lacks?: readonly Difference[];
-  /** Of one that can be used. */
+  /** The key ring's metadata, if the Secret holds a valid key ring. */
   readonly keyRing?: ObservedKeyRing;
-  /** Why its contents cannot be used, found by observe (a key ring without active key, …). */
+  /** Why the Secret's contents are unusable, such as a key ring without an active key. */
   readonly error: string | null;
 }
 
@@ -305,7 +303,7 @@ export type ObservedOwnership = Pick<
 
 /** A user's Secret, without the password. */
 export interface ObservedPassword extends ObservedOwnership {
-  /** The `passwordGeneration` that it was generated for; 0 if it has no usable password. */
+  /** The `passwordGeneration` that the password was generated for, or 0 if none is usable. */
   readonly generation: number;
   /** The hash of the current password, and that of the previous one if it's kept. */
   readonly hashes: readonly string[];
@@ -313,81 +311,81 @@ export interface ObservedPassword extends ObservedOwnership {
 
 /** A CA that clients of a cluster trust. */
 export interface ObservedCa {
-  /** Fingerprint. */
+  /** The fingerprint of the CA's certificate. */
   readonly id: string;
-  /** ms since the epoch, as `notAfter`. */
+  /** When the CA becomes valid, in ms since the epoch like `notAfter`. */
   readonly notBefore: number;
   readonly notAfter: number;
-  /** Whether the operator can sign with it. */
+  /** Whether the operator has the CA's private key and can sign with it. */
   readonly hasKey: boolean;
 }
 
 /** A certificate of the nodes, without its key. */
 export interface ObservedCertificate {
   /**
-   * `clients`: what all nodes show to clients. `foreign`: what they show instead if somebody else
-   * issues it. Otherwise the name of the member that it is for.
+   * `clients` for the operator's client-facing certificate, `foreign` for one that someone else
+   * issues, and otherwise the name of the member that the certificate is for.
    */
   readonly name: string;
-  /** ms since the epoch, as `notAfter`. */
+  /** When the certificate becomes valid, in ms since the epoch like `notAfter`. */
   readonly notBefore: number;
   readonly notAfter: number;
-  /** `id` of the CA that has signed it; null: none of those that are known. */
+  /** The `id` of the CA that signed the certificate, or null if no known CA did. */
   readonly issuer: string | null;
-  /** Hosts or the member that it should name and doesn't. */
+  /** The host or member names that the certificate should cover but doesn't. */
   readonly lacks: readonly string[];
 }
 
 export interface ObservedCertificates {
-  /** The operator's own, also those whose key is lost. */
+  /** The operator's own CAs, including those whose private key is lost. */
   readonly caCerts: readonly ObservedCa[];
-  /** What clients should trust, PEM. Empty: nothing is known. */
+  /** The CAs that clients should trust, as PEM. Empty if unknown. */
   readonly caCertsText: string;
   readonly certificates: readonly ObservedCertificate[];
-  /** The Secrets in which the operator stores them. */
+  /** The Secrets in which the operator stores the CAs and the certificates. */
   readonly secrets?: readonly ObservedOwnership[];
   /**
-   * Pods that were made in this time have keys of a Secret that was deleted since, so their members
-   * get no other certificates. They trust the CA of the new ones. ms since the epoch.
+   * Pods created in this period (epoch ms) have keys from a Secret that was deleted since, so they
+   * can't use the new certificates. They do trust the CA that signed those.
    */
   readonly formerKeys?: { readonly from: number; readonly until: number };
 }
 
-/** The objects with the name of a further shard. They may belong to somebody else. */
+/** The objects that have the name of a shard other than 0. They may belong to someone else. */
 export interface ObservedShard {
   readonly number: number;
   readonly cluster: KVCluster | null;
   readonly children: readonly KubeObject[];
   readonly pods: readonly ObservedPod[];
-  /** Of all volume generations. */
+  /** The shard's volume claims, of all volume generations. */
   readonly claims: readonly ObservedClaim[];
 }
 
 /** The Kubernetes objects and the node responses of one KVCluster. */
 export interface Observed {
   readonly cluster: KVCluster;
-  /** ms since the epoch. */
+  /** The time of the observation, in ms since the epoch. */
   readonly now: number;
-  /** Everything but Secrets, pods and claims that carries our label: `KIND/NAME` → live object. */
+  /** The live objects with our label by `KIND/NAME`, except Secrets, pods and claims. */
   readonly children: ReadonlyMap<string, KubeObject>;
-  /** What the API server made of children when this process applied them, by the same key. */
+  /** How webhooks changed the children that this process applied, by `KIND/NAME`. */
   readonly mutations: ReadonlyMap<string, Mutation>;
   readonly secrets: ReadonlyMap<string, ObservedSecret>;
   /** The Secrets of `spec.auth.users` that exist, by user. `unmanaged`: it isn't ours. */
   readonly passwords?: ReadonlyMap<string, ObservedPassword | "unmanaged">;
   /**
-   * Secrets and volume claims that have the name of one of ours and not our label: `KIND/NAME`.
-   * They are in no other list. Claims are checked only on a fresh read.
+   * Secrets and volume claims that have one of our names but not our label, as `KIND/NAME`. They're
+   * in no other list. Claims are checked only on a fresh read.
    */
   readonly unmanaged: ReadonlySet<string>;
-  /** Keys of the ConfigMaps that the spec names, by ConfigMap; absent: it does not exist. */
+  /** The keys of each ConfigMap that the spec names. A missing ConfigMap has no entry. */
   readonly configMaps: ReadonlyMap<string, readonly string[]>;
   readonly statefulSet: ObservedStatefulSet | null;
-  /** By ordinal, ascending. */
+  /** The nodes' pods, by ascending ordinal. */
   readonly pods: readonly ObservedPod[];
-  /** Of the StatefulSet, by ordinal, ascending. */
+  /** The pods that the StatefulSet can't create, by ascending ordinal. */
   readonly rejectedPods: readonly RejectedPod[];
-  /** Of all volume generations. `plan` moves all but the current one to `inactiveClaims`. */
+  /** The claims of all volume generations. `plan` moves non-current ones to `inactiveClaims`. */
   readonly claims: readonly ObservedClaim[];
   readonly inactiveClaims?: readonly ObservedClaim[];
   readonly restorePod: ObservedRestorePod | null;
@@ -397,25 +395,25 @@ export interface Observed {
   /** The KVRestores that name this cluster, oldest first. */
   readonly restores: readonly KVRestore[];
   readonly recoveryPods: readonly ObservedRecoveryPod[];
-  /** One for each pod with an address; empty while the store was not asked. */
+  /** The response of each pod that has an address. Empty until the nodes are queried. */
   readonly nodes: readonly NodeView[];
   readonly issuer: IssuerView;
   readonly capabilities: Capabilities;
-  /** Only for the parent of a sharded store. */
+  /** The other shards' objects. Set only for the parent of a sharded store. */
   readonly shards?: readonly ObservedShard[];
-  /** Only for a further shard, and if it exists. */
+  /** The parent KVCluster, if this cluster is a shard and its parent exists. */
   readonly parent?: KVCluster;
-  /** Left out by simulations that have no certificates. */
+  /** The cluster's CAs and certificates. Omitted by simulations that have none. */
   readonly certificates?: ObservedCertificates;
 }
 
-/** The operator's own settings that decide what is made. */
+/** The operator's settings that affect the objects that it creates. */
 export interface OperatorDefaults {
-  /** Image for clusters that name none when they are made. */
+  /** The image for new clusters whose spec doesn't name one. */
   readonly image: string;
-  /** Labels of the operator's pods, for the NetworkPolicy's `from`; namespace by its name label. */
+  /** The operator's namespace and pod labels, which the NetworkPolicy admits as a source. */
   readonly operatorNamespace: string;
   readonly operatorLabels: Readonly<Record<string, string>>;
-  /** Where `docs/operations/runbooks` is published. Empty or left out: nowhere. */
+  /** The URL at which `docs/operations/runbooks` is published, if any. */
   readonly runbookBaseUrl?: string;
 }

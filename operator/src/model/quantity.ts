@@ -1,5 +1,5 @@
 /**
- * Kubernetes quantities ("500m", "1Gi", "1e3"), exactly, so that two spellings of one amount
+ * Parses Kubernetes quantities ("500m", "1Gi", "1e3") exactly, so that two spellings of one amount
  * compare as equal (apimachinery, `resource.Quantity`).
  */
 
@@ -21,10 +21,10 @@ const binarySuffixes = ["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
 const PATTERN =
   /^([+-]?)(\d+(?:\.\d*)?|\.\d+)(?:([eE])([+-]?\d{1,2})|(Ki|Mi|Gi|Ti|Pi|Ei|[numkMGTPE]?))$/;
 
-/** Amounts are counted in billionths, the finest that Kubernetes knows; finer is rounded up. */
+/** Amounts are counted in billionths, Kubernetes' finest unit. Smaller fractions are rounded up. */
 const SCALE = 9;
 
-/** A quantity in billionths, or null when the text is none. */
+/** Parses a quantity into billionths. Returns null if the text isn't a quantity. */
 export function parseQuantity(text: string): bigint | null {
   const [, sign, digits, isExponent, exponent, suffix = ""] = PATTERN.exec(text) ?? [];
   if (digits === undefined) return null;
@@ -38,12 +38,12 @@ export function parseQuantity(text: string): bigint | null {
   return sign === "-" ? -amount : amount;
 }
 
-/** Towards positive infinity; BigInt's division goes towards zero. */
+/** Divides and rounds toward positive infinity. BigInt's own division rounds toward zero. */
 function divideUp(amount: bigint, divisor: bigint): bigint {
   return amount > 0n ? (amount + divisor - 1n) / divisor : amount / divisor;
 }
 
-/** Bytes of a quantity of memory or storage, or null when the text is none. */
+/** Converts a memory or storage quantity to bytes. Returns null if the text isn't a quantity. */
 export function bytesOf(text: string): number | null {
   const amount = parseQuantity(text);
   return amount === null ? null : Number(amount / 1_000_000_000n);
@@ -57,7 +57,7 @@ function asStored(amount: bigint): bigint {
   return divideUp(amount, 1_000_000n);
 }
 
-/** As the API server keeps them. Less than 0 when `a` is less; null when one is no quantity. */
+/** Compares two quantities as the API server stores them. Negative if a < b; null if invalid. */
 export function compareQuantities(a: string, b: string): number | null {
   const [first, second] = [parseQuantity(a), parseQuantity(b)];
   if (first === null || second === null) return null;

@@ -11,7 +11,7 @@ export function isShard({ spec }: KVCluster): boolean {
   return spec.shardOf !== undefined;
 }
 
-/** The KVCluster that the user has created: this one, or its parent. */
+/** Returns the KVCluster that the user created: the given one, or its parent. */
 export function storeOf({ metadata, spec }: KVCluster): { name: string; uid: string } {
   const { name, uid } = spec.shardOf ?? metadata;
   return { name, uid };
@@ -22,7 +22,7 @@ export function hasSharding({ spec, status }: KVCluster): boolean {
   return spec.sharding !== undefined || status?.sharding !== undefined;
 }
 
-/** The nodes' setting `sharding.shard`. Null: they have none. */
+/** Returns the value of the nodes' setting `sharding.shard`, or null if it isn't set. */
 export function shardNumberOf(cluster: KVCluster): number | null {
   return cluster.spec.shardOf?.number ?? (hasSharding(cluster) ? 0 : null);
 }

@@ -17,9 +17,9 @@ export function isStoreAction(action: Action): action is StoreAction {
 }
 
 /**
- * Only on a fresh read. A StatefulSet's replicas follow from members and claims: what a late cache
- * takes for growth can be a shrinking below a member. A backup is restored (claim and pod) only
- * where there is no store.
+ * Kinds that are applied only after a fresh read. A StatefulSet's replicas follow from members and
+ * claims, so a stale cache could shrink it below a member. A backup is restored (claim and pod)
+ * only if there is no store.
  */
 const decidedFresh: ReadonlySet<string> = new Set(["StatefulSet", "PersistentVolumeClaim", "Pod"]);
 
@@ -44,15 +44,15 @@ export function isRepair(action: Action): action is KubeAction {
   }
 }
 
-/** The API server doesn't respond: whatever is asked next would wait for as long. */
+/** Error codes of an unresponsive API server. Further requests would only time out too. */
 const silentCodes: ReadonlySet<string> = new Set(["timeout", "aborted"]);
 
 /** What must wait in a pass after an action failed. */
 export type Held = "nothing" | "statefulSet" | "everything";
 
 /**
- * Only what a pod needs to start holds up the rest. A quota or a policy may forbid any other object
- * forever; the one before it stays in force, and members must be repaired all the same.
+ * Returns what a failed action blocks. Only objects that pods need to start block anything. A
+ * policy may forbid any other object forever, and members must still be repaired.
  */
 export function heldBy(cluster: string, failed: Action, code: string): Held {
   if (silentCodes.has(code)) return "everything";
@@ -71,12 +71,12 @@ export function heldBy(cluster: string, failed: Action, code: string): Held {
     case "deleteShardObject":
       return "nothing";
     case "renewCertificates":
-      // Nodes that run have the former ones, but no other may start without any.
+      // Running nodes keep their old certificates, but a new pod must not start without one.
       return "statefulSet";
     case "apply":
       if (failed.object.kind === "Pod" || failed.object.kind === "PersistentVolumeClaim") break;
       if (!isNeededByPods(cluster, failed.object)) return "nothing";
-      // Pods still start with the one that is there, but the new template belongs to the new one.
+      // Pods still start with the existing object, but the new pod template needs the updated one.
       if (failed.isNew !== true) return "statefulSet";
   }
   return "everything";
@@ -89,7 +89,7 @@ export function changesStatefulSet(action: Action): boolean {
   );
 }
 
-/** The same action, whichever step planned it: what was done in this pass is not done twice. */
+/** Identifies an action, whichever step planned it, so that a pass doesn't execute it twice. */
 export function actionKey(action: Action): string {
   return JSON.stringify(action);
 }

@@ -18,9 +18,9 @@ export class ActionRunner {
   readonly #parts: ActionRunnerParts;
   readonly #tried = new Set<string>();
   readonly #done: string[] = [];
-  /** Failures that held nothing up. */
+  /** The failures that didn't stop the pass. */
   readonly #passedBy = new Set<Failure>();
-  /** By failures of this pass. */
+  /** Which actions are blocked by the failures of this pass. */
   #held: Held = "nothing";
   #hasChangedMuch = false;
 
@@ -28,7 +28,7 @@ export class ActionRunner {
     this.#parts = parts;
   }
 
-  /** In few words, in order. */
+  /** Short descriptions of the executed actions, in order. */
   get done(): readonly string[] {
     return this.#done;
   }
@@ -42,7 +42,7 @@ export class ActionRunner {
     return this.#passedBy.has(failure);
   }
 
-  /** What can still be done in this pass. */
+  /** Returns the actions that this pass hasn't tried yet and that no failure blocks. */
   open(actions: readonly Action[]): readonly Action[] {
     if (this.#held === "everything") return [];
     return actions.filter(
@@ -52,7 +52,7 @@ export class ActionRunner {
     );
   }
 
-  /** In order, until one fails that the others need. */
+  /** Executes actions in order, and skips those that an earlier failure blocks. */
   async execute(actions: readonly Action[], access: StoreAccess | null): Promise<void> {
     for (const action of actions) {
       if (this.open([action]).length === 0) continue;
@@ -64,7 +64,7 @@ export class ActionRunner {
         continue;
       }
       this.#done.push(what);
-      // Until the next pass has made it again, no pod comes back.
+      // No pod is recreated until the next pass has recreated the StatefulSet.
       if (action.type === "orphanStatefulSet") return;
     }
   }
@@ -84,16 +84,16 @@ export class ActionRunner {
 
   async #askStore(action: StoreAction, access: StoreAccess): Promise<void> {
     const { members, decision, writer } = this.#parts;
-    // Written before it is done: killed in between, one replacement too many is counted, and none
-    // is forgotten. It ends the pass if the resource is lost: its members are not ours then.
+    // Record the replacement first, so a crash can count one too many but never miss one. The write
+    // ends the pass if the KVCluster is gone, because its members are then no longer ours.
     if (action.type === "removeMember" && action.isReplacement) await writer.publish();
     this.#hasChangedMuch = true;
     const result = await members.execute(decision.cluster, action, access);
-    // It was the last action, so the status with the new id is written next.
+    // A bootstrap is the last action, so the status with the new cluster ID is written next.
     if (result.type === "bootstrapped") writer.noteNewStore(result.clusterId);
   }
 
-  /** @throws when the member is one, or when the store cannot prove that it is none */
+  /** Confirms that a node isn't a member. @throws if it is, or if the store can't confirm it */
   async #proveNoMember(member: string, access: StoreAccess): Promise<void> {
     const { members, decision } = this.#parts;
     if ((await members.confirmMembers(decision.cluster, access)).has(member)) {

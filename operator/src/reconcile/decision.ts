@@ -21,12 +21,12 @@ export class Decision {
     return this.#cluster;
   }
 
-  /** Null: nothing could be decided, so what the status says still holds. */
+  /** The current plan. Null if planning wasn't possible, so the existing status stays valid. */
   get plan(): Plan | null {
     return this.#plan;
   }
 
-  /** Of the last decision alone: an earlier one of the same pass knew less. */
+  /** The Events of the latest plan only. Earlier plans of the pass had less information. */
   get events(): readonly EventIntent[] {
     return this.#events;
   }
@@ -38,7 +38,7 @@ export class Decision {
     return plan;
   }
 
-  /** Without responses, a planner takes every node for lost. */
+  /** Discards the plan. Without node responses, the planner would treat every node as lost. */
   drop(): void {
     this.#observed = null;
     this.#plan = null;

@@ -10,17 +10,17 @@ export interface Failure {
   readonly attempted: string;
   /** The error's stable code: a `KubeError`'s, a `MembersError`'s or a node's problem code. */
   readonly code: string;
-  /** For people. Holds no secret: ports keep them out of their messages. */
+  /** A human-readable message. It contains no secrets, because the ports omit them. */
   readonly message: string;
-  /** Kept for the log. */
+  /** The original error, which is kept for the log. */
   readonly cause: unknown;
 }
 
-/** What an error without a code of its own is called: a bug of the operator. */
+/** The code for an error that has none of its own, which indicates a bug in the operator. */
 const INTERNAL_CODE = "internal";
-/** An eviction that a PodDisruptionBudget rejects: others' nodes have to come back first. */
+/** The code of an eviction that a PodDisruptionBudget rejects until other pods are back. */
 export const REJECTED_EVICTION_CODE = "disruptionBudget";
-/** A write that was worked out from an old object; the next pass sees the new one. */
+/** The code of a write that was based on a stale object. The next pass sees the new one. */
 export const CONFLICT_CODE = "conflict";
 
 /** The `code` of an error, or `internal` if it has none. */
@@ -41,7 +41,7 @@ const rejections: ReadonlySet<string> = new Set([
   "SHARD_UNAVAILABLE",
 ]);
 
-/** It passes by itself, but not within milliseconds; if it lasts, it needs an intervention. */
+/** Reports whether a failure is a rejection, which usually clears by itself, but not at once. */
 export function isRejection({ code }: Failure): boolean {
   return rejections.has(code);
 }
@@ -113,7 +113,7 @@ export class ClusterLost extends Error {
 export class Attempts {
   readonly failures: Failure[] = [];
 
-  /** @returns null when it was done */
+  /** Runs a task and records its failure. @returns null if it succeeded */
   async make(what: string, task: () => Promise<void>): Promise<Failure | null> {
     try {
       await task();

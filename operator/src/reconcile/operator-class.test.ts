@@ -13,7 +13,7 @@ import {
 import type { KVCluster } from "../model/index.ts";
 import { reconcile } from "./reconcile.ts";
 
-test("of two operators the first to record its class manages a cluster", async () => {
+test("if there are two operators, the first to record its class manages the cluster", async () => {
   const ports = new Ports();
   ports.cached = clusterWith({ operatorClass: undefined } as object);
   ports.fresh = ports.cached;
@@ -29,7 +29,7 @@ test("of two operators the first to record its class manages a cluster", async (
   assert.deepEqual(late.calls, ["status", "status", "read cluster"]);
 });
 
-test("a cluster of another operator is left alone, and an Event says how to get it", async () => {
+test("a cluster of another operator isn't changed, and an Event explains how to take it over", async () => {
   const ports = new Ports();
   ports.cached = clusterWith({ operatorClass: "other/operator" });
   const parts = partsOf(ports, always(apply("Service")));

@@ -13,12 +13,12 @@ function classOf({ spec, status }: KVCluster): string | undefined {
   return spec.operatorClass ?? status?.operatorClass;
 }
 
-/** Also true if no operator manages it yet. The class is then recorded before any change. */
+/** Reports whether this operator manages a cluster, or may claim it because none does yet. */
 export function isManagedBy(own: string, cluster: KVCluster): boolean {
   return (classOf(cluster) ?? own) === own;
 }
 
-/** Null when the spec names the other operator: that is how it is wanted. */
+/** Returns the Event for a cluster that another operator manages. Null if the spec chose it. */
 export function otherOperatorEvent(own: string, cluster: KVCluster): EventIntent | null {
   if (cluster.spec.operatorClass !== undefined) return null;
   const reason: EventReason = "ManagedByOther";

@@ -18,31 +18,31 @@ import type {
  */
 export type ReadMode = "cached" | "fresh";
 
-/** Why the API server did not do what was asked; `code` of every error that `KubePort` throws. */
+/** Why an API server request failed. It's the `code` of every error that `KubePort` throws. */
 export type KubeErrorCode =
   | "notFound"
-  /** The resourceVersion or uid sent along is not the present one. */
+  /** The request's resourceVersion or UID isn't the current one. */
   | "conflict"
   | "alreadyExists"
-  /** A version, or the continuation of a list, that has been compacted away. */
+  /** The resourceVersion or the list's continue token has been compacted. */
   | "gone"
   | "forbidden"
   | "unauthorized"
-  /** The API server understood and rejected: a retry of the same will fail again. */
+  /** The API server rejected the request as invalid, so a retry would fail again. */
   | "invalid"
   | "tooManyRequests"
   /** A PodDisruptionBudget rejects an eviction now. */
   | "disruptionBudget"
-  /** No connection, or a 5xx. */
+  /** The connection failed, or the API server returned a 5xx status. */
   | "unavailable"
-  /** No response within the time limit; a write may have happened. */
+  /** The request timed out. A write may still have taken effect. */
   | "timeout"
-  /** We gave up ourselves: the process stops, or lost the Lease. */
+  /** The operator canceled the request because it is stopping or has lost the Lease. */
   | "aborted"
-  /** The response is not what the API promises. */
+  /** The response doesn't have the format that the API specifies. */
   | "malformed";
 
-/** Everything of `Observed` but the nodes. */
+/** The Kubernetes part of an observation: `Observed` without the nodes and the time. */
 export type KubeView = Omit<Observed, "nodes" | "now">;
 
 /** The API server as one KVCluster sees it. Errors are `KubeError`s with a stable code. */
@@ -58,9 +58,9 @@ export interface KubePort {
   /** Executes an action. Repeating it is safe. @throws KubeError */
   execute(cluster: KVCluster, action: KubeAction): Promise<void>;
   /**
-   * Writes the complete status, with the resourceVersion of `cluster` as a precondition: a status
-   * that was worked out from an old resource must not undo a newer one (it could forget the
-   * cluster's id). @throws KubeError of code `conflict` when `cluster` is not the newest
+   * Writes the complete status, with the resourceVersion of `cluster` as a precondition. A status
+   * computed from a stale resource must not overwrite a newer one, or the cluster ID could be lost.
+   * @throws KubeError of code `conflict` if `cluster` is stale
    */
   writeStatus(cluster: KVCluster, status: KVClusterStatus): Promise<void>;
   /** Records an Event on the KVCluster. Repeats are merged into a series. @throws KubeError */
@@ -69,7 +69,7 @@ export interface KubePort {
   adminSecret(cluster: KVCluster): Promise<Uint8Array | null>;
 }
 
-/** The nodes of one store. */
+/** The port through which a pass calls the nodes of one store. */
 export interface MembersPort {
   /** Queries all pods that have an IP, in parallel. One that times out is `unreachable`. */
   queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]>;
@@ -81,14 +81,14 @@ export interface MembersPort {
    * @throws MembersError if the store can't confirm them
    */
   confirmMembers(cluster: KVCluster, view: StoreAccess): Promise<ReadonlySet<string>>;
-  /** The cluster is gone: closes its connections. */
+  /** Closes the connections of a cluster that no longer exists. */
   forget(key: ClusterKey): void;
 }
 
-/** What it takes to talk to nodes. */
+/** The information that the operator needs to call the nodes. */
 export interface NodeAccess {
   readonly pods: readonly ObservedPod[];
-  /** For tokens of the operator's. */
+  /** The secret that signs the operator's tokens. */
   readonly secret: Uint8Array;
   /** The CAs of the nodes' certificates, in PEM. Empty if none is known. */
   readonly caCerts: string;
@@ -99,7 +99,7 @@ export interface StoreAccess extends NodeAccess {
   readonly nodes: readonly NodeView[];
 }
 
-/** `clusterId` after a bootstrap, to be recorded at once. */
+/** The result of a store request. A bootstrap returns `clusterId`, which is recorded at once. */
 export type StoreResult =
   | { readonly type: "done" }
   | { readonly type: "bootstrapped"; readonly clusterId: string };
@@ -111,11 +111,11 @@ export interface ClusterKey {
 }
 
 export interface Clock {
-  /** ms since the epoch. */
+  /** Returns the current time in ms since the epoch. */
   now(): number;
 }
 
-/** `plan` of the model. Pure. */
+/** The signature of the model's pure `plan` function. */
 export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
 
 /** The ports and settings that `reconcile` needs. */

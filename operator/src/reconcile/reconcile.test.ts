@@ -20,7 +20,7 @@ import {
 import type { Action, NodeView, ObservedStatefulSet, Plan } from "../model/index.ts";
 import { reconcile } from "./reconcile.ts";
 
-test("objects are repaired before the store is asked, also when the store is silent", async () => {
+test("Kubernetes objects are repaired before the store is queried, even if it doesn't respond", async () => {
   const ports = new Ports();
   const silent = Promise.withResolvers<readonly NodeView[]>();
   ports.queryNodes = () => {
@@ -48,7 +48,7 @@ test("a settled cluster causes neither a write nor a fresh read", async () => {
   assert.equal(result.requeueAfterMs, 30_000);
 });
 
-test("what cannot be taken back is planned again on a fresh read", async () => {
+test("irreversible actions are planned again on a fresh read", async () => {
   const ports = new Ports();
   const seen: string[] = [];
   const result = await run(ports, ({ pods, nodes }) => {
@@ -71,7 +71,7 @@ test("the response of a pod counts for that pod only, not for its successor", as
   assert.deepEqual(seen, [0, 1, 0]);
 });
 
-test("the StatefulSet waits for the fresh read: caches may not know of a member", async () => {
+test("the StatefulSet is applied only after a fresh read, since caches may miss a member", async () => {
   for (const replicas of [2, 4]) {
     const ports = new Ports();
     ports.statefulSet = { replicas: 3 } as ObservedStatefulSet;
@@ -81,7 +81,7 @@ test("the StatefulSet waits for the fresh read: caches may not know of a member"
   }
 });
 
-test("a pod template that the API server never takes leaves the store looked after", async () => {
+test("members are still managed when the API server keeps rejecting the pod template", async () => {
   const ports = new Ports();
   ports.failing.set("apply StatefulSet", codeError("invalid"));
   const { failures } = await run(ports, always(apply("StatefulSet", "apps/v1"), addMember));
@@ -92,7 +92,7 @@ test("a pod template that the API server never takes leaves the store looked aft
   );
 });
 
-test("without what a pod needs to start nothing more is changed, which is reported", async () => {
+test("failing to apply an object that pods need to start stops the pass, and is reported", async () => {
   const ports = new Ports();
   ports.failing.set("apply ServiceAccount", codeError("forbidden", "not allowed"));
   const account = { ...apply("ServiceAccount"), isNew: true };
@@ -108,7 +108,7 @@ test("without what a pod needs to start nothing more is changed, which is report
   assert.match(degraded?.message ?? "", /apply ServiceAccount demo \(forbidden\): not allowed/);
 });
 
-test("a forbidden object that no pod needs holds nothing up", async () => {
+test("a forbidden object that no pod needs doesn't block other actions", async () => {
   for (const code of ["invalid", "forbidden", "unavailable"]) {
     const ports = new Ports();
     ports.failing.set("apply Service", codeError(code, "exceeded quota"));
@@ -128,14 +128,14 @@ test("a pod template is not applied without the configuration that it names", as
   assert.deepEqual(done, ["add member demo-1"]);
 });
 
-test("when the API server doesn't respond, nothing else is asked of it", async () => {
+test("when the API server doesn't respond, the pass sends it no further actions", async () => {
   const ports = new Ports();
   ports.failing.set("apply Service", codeError("timeout"));
   const { done } = await run(ports, always(apply("Service"), apply("PodDisruptionBudget")));
   assert.deepEqual(done, []);
 });
 
-test("beside a forbidden object the work goes on soon, not with the backoff", async () => {
+test("a forbidden object doesn't slow a running scale-up down to the retry backoff", async () => {
   const retryOf = async (reason: string): Promise<number | undefined> => {
     const ports = new Ports();
     ports.failing.set("apply Service", codeError("forbidden"));
@@ -148,7 +148,7 @@ test("beside a forbidden object the work goes on soon, not with the backoff", as
   assert.equal(await retryOf("Repairing"), undefined);
 });
 
-test("an eviction that a budget rejects restarts nothing, and the Event says so", async () => {
+test("an eviction that a disruption budget rejects restarts nothing, and the Event reports that", async () => {
   const ports = new Ports();
   ports.failing.set("evictPod", codeError("disruptionBudget", "needs 2 healthy pods and has 2"));
   const restarting = { type: "Normal", reason: "RestartingPod", note: "restarts demo-1" } as const;
@@ -171,7 +171,7 @@ test("an eviction that a budget rejects restarts nothing, and the Event says so"
   assert.equal((await run(other, () => planned)).retryAfterMs, undefined);
 });
 
-test("what the cluster can do without holds nothing up", async () => {
+test("failures of nonessential actions don't block the other actions", async () => {
   const ports = new Ports();
   ports.failing.set("apply ServiceMonitor", codeError("invalid"));
   ports.failing.set("resizeClaim", codeError("forbidden"));
@@ -189,7 +189,7 @@ test("what the cluster can do without holds nothing up", async () => {
   assert.equal(failures.length, 2, "each is tried once in a pass");
 });
 
-test("a store that cannot be asked changes nothing but is reported", async () => {
+test("if the nodes can't be queried, the pass changes nothing and reports the failure", async () => {
   const ports = new Ports();
   ports.failing.set("secret", codeError("timeout"));
   const { failures, done } = await run(ports, always(apply("Service"), addMember));
@@ -200,7 +200,7 @@ test("a store that cannot be asked changes nothing but is reported", async () =>
   );
 });
 
-test("a store that cannot be asked is not said to be away: what was reported stands", async () => {
+test("if the nodes can't be queried, the status is kept instead of reporting a lost quorum", async () => {
   const ports = new Ports();
   const reported = { ready: "3/3", observedGeneration: 1, conditions: [] };
   ports.cached = clusterWith(reported);
@@ -213,7 +213,7 @@ test("a store that cannot be asked is not said to be away: what was reported sta
   assert.deepEqual([ports.statuses, ports.events], [[], []]);
 });
 
-test("a change that only the current resource shows is reported before its status", async () => {
+test("when a status is replanned for a newer resource, its new Events are recorded first", async () => {
   const ports = new Ports();
   const before = clusterWith();
   ports.fresh = { ...before, metadata: { ...before.metadata, generation: 2 } };
@@ -231,7 +231,7 @@ test("a change that only the current resource shows is reported before its statu
   assert.deepEqual(ports.calls.slice(-3), ["read cluster", "event ScalingUp", "status"]);
 });
 
-test("a claim is deleted only when the store proves that its member is none", async () => {
+test("a claim is deleted only after the store confirms that its node isn't a member", async () => {
   const ports = new Ports();
   await run(ports, always(deleteClaim));
   assert.deepEqual(ports.calls.slice(-2), ["confirm", "deleteClaim"]);
@@ -248,7 +248,7 @@ test("a claim is deleted only when the store proves that its member is none", as
   assert.ok(!unproven.calls.includes("deleteClaim"));
 });
 
-test("the id of a new cluster is written at once and never taken back", async () => {
+test("the ID of a new cluster is written to the status at once and never removed", async () => {
   const ports = new Ports();
   ports.result = { type: "bootstrapped", clusterId: "c1" };
   await run(ports, always({ type: "bootstrap", pod: "demo-0" }));
@@ -264,7 +264,7 @@ test("the id of a new cluster is written at once and never taken back", async ()
   ]);
 });
 
-test("a replacement is in the status before it is made", async () => {
+test("a member replacement is recorded in the status before it is executed", async () => {
   const ports = new Ports();
   const removal: Action = {
     type: "removeMember",
@@ -283,7 +283,7 @@ test("a replacement is in the status before it is made", async () => {
   assert.ok(!rejected.calls.includes("store removeMember"));
 });
 
-test("a status that was worked out from an old resource is worked out again", async () => {
+test("a status that was computed from a stale resource is computed again", async () => {
   const ports = new Ports();
   ports.fresh = clusterWith({ clusterId: "c9" });
   await run(ports, ({ cluster }) => ({
@@ -324,7 +324,7 @@ test("events are recorded before the status, so that a crash loses none", async 
   assert.deepEqual(ports.calls.slice(-2), ["event ScalingDone", "status"]);
 });
 
-test("a plan may ask the store for one thing only, and last", async () => {
+test("a plan may contain only one request to the store, as its last action", async () => {
   for (const actions of [
     [addMember, apply("Service")],
     [addMember, addMember],
@@ -336,7 +336,7 @@ test("a plan may ask the store for one thing only, and last", async () => {
   }
 });
 
-test("a resource that is gone, going or made again meanwhile is left alone", async () => {
+test("a KVCluster that is deleted, terminating or recreated during a pass isn't changed", async () => {
   const parts = (ports: Ports, ...actions: readonly Action[]) => ({
     kube: ports,
     members: ports,
@@ -357,7 +357,7 @@ test("a resource that is gone, going or made again meanwhile is left alone", asy
   assert.ok(!successor.calls.some((call) => call.startsWith("store") || call === "status"));
 });
 
-test("a member of a cluster that was made again just before is not removed", async () => {
+test("a member isn't removed if its KVCluster was recreated just before", async () => {
   const ports = new Ports();
   const reads = [ports.cached, null];
   Object.defineProperty(ports, "fresh", { get: () => reads[0] ?? null });

@@ -26,25 +26,25 @@ import { StatusWriter } from "./status-writer.ts";
 /** The outcome of a pass, from which the controller schedules the next one. */
 export type ReconcileResult =
   /**
-   * The resource is gone or going; its children go with it (owner references). Or it is managed by
-   * another operator.
+   * The KVCluster is deleted or terminating, and the garbage collector deletes its children. Or
+   * another operator manages it.
    */
   | { readonly type: "gone" }
   | {
       readonly type: "reconciled";
       readonly cluster: KVCluster;
-      /** As it should be now, whether or not it could be written. */
+      /** The computed status, whether or not it could be written. */
       readonly status: KVClusterStatus;
       /** The executed actions, described briefly, in order. */
       readonly done: readonly string[];
-      /** Not empty: try again with backoff, not after `requeueAfterMs`. */
+      /** The failures. If there are any, the pass is retried with backoff, not `requeueAfterMs`. */
       readonly failures: readonly Failure[];
       readonly requeueAfterMs: number;
       /** Replaces the backoff if all failures are transient but unlikely to clear at once. */
       readonly retryAfterMs?: number;
     };
 
-/** Never throws: what goes wrong is a failure in the result. */
+/** Runs one reconcile pass. It never throws: errors are returned as failures in the result. */
 export async function reconcile(parts: ReconcileParts, key: ClusterKey): Promise<ReconcileResult> {
   const cluster = await parts.kube.cluster(key);
   if (cluster === null || cluster.metadata.deletionTimestamp !== undefined) {
@@ -119,8 +119,8 @@ export class Pass {
   }
 
   /**
-   * Without a secret there is no store to ask: it is made before the first pod starts.
-   * @returns null when asking failed as a whole; a node that does not respond is a response
+   * Queries the nodes. There are none without the admin secret, which is created before any pod.
+   * @returns null if the whole query failed. An unreachable node is a normal result.
    */
   async #askNodes(view: KubeView): Promise<StoreAccess | null> {
     const { kube, members } = this.#parts;
@@ -154,8 +154,8 @@ export class Pass {
   }
 
   /**
-   * Whether work goes on beside this failure. It must not wait for the backoff of an object that
-   * may be forbidden forever.
+   * Reports whether the pass can make progress despite a failure. Progress must not wait for the
+   * backoff of an object that may be forbidden forever.
    */
   #isHarmless(failure: Failure): boolean {
     if (isRejection(failure)) return true;

@@ -35,7 +35,7 @@ test("a transient failure is added to Progressing, but only while that is True",
   assert.deepEqual(reportFailures(calm, [failure("timeout")], context), calm);
 });
 
-test("what lasts makes the cluster Degraded, since now, and since then the next time", () => {
+test("a permanent failure makes the cluster Degraded, and a repeat keeps the transition time", () => {
   const planned = { conditions: [condition("Degraded", "False")] };
   const once = reportFailures(planned, [failure("timeout"), failure("forbidden")], context);
   const [degraded] = once.conditions ?? [];
@@ -74,7 +74,7 @@ test("an eviction that a budget rejects is an error only after five minutes", ()
   assert.deepEqual(last, late, "it stays so, in the same words");
 });
 
-test("so is a leader that was asked to hand over and still leads", () => {
+test("a leader that doesn't transfer its leadership is an error only after five minutes", () => {
   const planned = {
     conditions: [condition("Progressing", "True"), condition("Degraded", "False")],
   };
@@ -91,7 +91,7 @@ test("so is a leader that was asked to hand over and still leads", () => {
   assert.equal(late.conditions?.[1]?.reason, "ActionFailed");
 });
 
-test("a cluster that is Degraded for a reason of its own keeps it", () => {
+test("a failed action doesn't replace the reason of a cluster that is already Degraded", () => {
   const planned = { conditions: [condition("Degraded", "True")] };
   const [degraded] = reportFailures(planned, [failure("forbidden")], context).conditions ?? [];
   assert.equal(degraded?.reason, "Planned");
@@ -113,7 +113,7 @@ test("a status that could not be planned reports a failure once", () => {
   assert.match(other.conditions?.[0]?.message ?? "", /^Could not grow [^.]*\(b\): \S+ \S+$/);
 });
 
-test("messages are cut short", () => {
+test("long failure messages are truncated", () => {
   const long = toFailure("x", Object.assign(new Error("y".repeat(5_000)), { code: "invalid" }));
   const [degraded] = reportFailures({}, [long], context).conditions ?? [];
   assert.ok((degraded?.message.length ?? 0) <= 400);

@@ -34,9 +34,9 @@ export interface StatusWriterParts extends Pick<ReconcileParts, "kube" | "clock"
 
 export class StatusWriter {
   readonly #parts: StatusWriterParts;
-  /** Of the store that this pass has made. */
+  /** The cluster ID of the store that this pass has bootstrapped. */
   #newClusterId: string | undefined;
-  /** What this pass has written last, and for which version of the resource. */
+  /** The status that this pass wrote last, and the version of the resource that it was for. */
   #written: { readonly cluster: KVCluster; readonly status: KVClusterStatus } | null = null;
   /** Events that this pass has recorded. It may write the status more than once. */
   readonly #recorded = new Set<string>();
@@ -45,7 +45,7 @@ export class StatusWriter {
     this.#parts = parts;
   }
 
-  /** Before anything is changed: of two operators that see a new cluster, one has a conflict. */
+  /** Records this operator's class before any change. If two operators race, one has a conflict. */
   async claim(): Promise<void> {
     const { decision, operatorClass } = this.#parts;
     const { spec, status = {} } = decision.cluster;
@@ -57,13 +57,13 @@ export class StatusWriter {
     this.#newClusterId = clusterId;
   }
 
-  /** As it should be now, whether or not it can be written. */
+  /** Returns the computed status, whether or not it can be written. */
   status(): KVClusterStatus {
     const { decision, attempts, clock, operatorClass } = this.#parts;
     const { metadata, status: live = {} } = decision.cluster;
     const planned = decision.plan?.status;
-    // Once known it is never forgotten: it is the proof that the store must not be made again.
-    // Only a recovery from that very ID replaces it.
+    // The cluster ID is never dropped, because it prevents a second bootstrap. Only a recovery from
+    // that same ID replaces it.
     const kept = live.clusterId === planned?.recoveredFrom ? undefined : live.clusterId;
     const clusterId = kept ?? this.#newClusterId ?? planned?.clusterId;
     const status = {
@@ -90,7 +90,7 @@ export class StatusWriter {
     if (!(await this.#write())) throw new Error("the resource changed twice during the write");
   }
 
-  /** False when the resource has changed since it was read. */
+  /** Writes the status. Returns false if the resource has changed since it was read. */
   async #write(): Promise<boolean> {
     const { cluster } = this.#parts.decision;
     const written = this.#written?.cluster === cluster ? this.#written.status : cluster.status;
@@ -125,10 +125,10 @@ export class StatusWriter {
   }
 }
 
-/** Reason of a Degraded condition that this file makes; `docs/operations/conditions.md`. */
+/** The Degraded reason for a failed action. See `docs/operations/conditions.md`. */
 const ACTION_FAILED_REASON = "ActionFailed";
 
-/** An Event's or condition's message is for people: enough to act on, not a page. */
+/** Maximum length of the message of an Event or a condition, so that it stays readable. */
 const MESSAGE_CHARACTERS_MAX = 400;
 
 /** A transient rejection that lasts this long makes the cluster Degraded. */
@@ -143,12 +143,14 @@ const passingCodes: ReadonlySet<string> = new Set([
 ]);
 
 export interface ReportContext {
-  /** As the resource has it: a condition that was True before keeps its time. */
+  /**
+   * The status that the resource has now. A condition that stays True keeps its transition time.
+   */
   readonly live: KVClusterStatus;
   readonly generation: number;
-  /** ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   readonly now: number;
-  /** False: the status is the live one, whose messages include earlier failures. */
+  /** False if the status is the stored one, whose messages already include earlier failures. */
   readonly isPlanned: boolean;
 }
 
@@ -208,7 +210,7 @@ function isLasting(
   return now - (parseTime(rejection.since) ?? now) > REJECTED_FOR_MS;
 }
 
-/** An eviction that was rejected restarts nothing: the Event says that instead. */
+/** Rewrites the Event of a rejected eviction, so that it doesn't report a restart. */
 function withRejections(
   events: readonly EventIntent[],
   failures: readonly Failure[],

@@ -1,4 +1,4 @@
-/** Objects as the API server hands them out, for tests of this directory. */
+/** Test objects in the form in which the API server returns them. */
 
 import { decodeObject, type LiveObject } from "../../src/kube/client/decode-json.ts";
 import type { Resource } from "../../src/kube/client/resources.ts";
@@ -6,7 +6,7 @@ import { decodeKVCluster, type KVCluster } from "../../src/model/index.ts";
 
 export const CLUSTER_UID = "uid-store";
 
-/** `KVCluster shop/store` on the wire. */
+/** Returns the KVCluster `shop/store` as the API server sends it. */
 export function wireCluster(version = "100", spec: object = {}): object {
   return {
     apiVersion: "kvcluster.io/v1alpha1",
@@ -26,7 +26,7 @@ export function clusterWith(spec: object = {}): KVCluster {
   return decoded.cluster;
 }
 
-/** `shop/NAME` with uid `uid-NAME` at version 1; `metadata` is laid over. */
+/** Builds the object `shop/NAME` with UID `uid-NAME` at version 1. `metadata` overrides these. */
 export function live(
   resource: Resource,
   name: string,

@@ -12,7 +12,7 @@ import { KubeConnection } from "../../src/kube/client/connection.ts";
 import { at, isRecord } from "../../src/kube/client/decode-json.ts";
 import type { KubeClock } from "../../src/kube/clock.ts";
 
-/** A test that would wait for ever says for what. */
+/** Awaits a promise with a timeout, so that a hanging test reports what it was waiting for. */
 async function soon<T>(promise: Promise<T>, what: () => string): Promise<T> {
   const { promise: late, reject } = Promise.withResolvers<never>();
   const timer = setTimeout(() => reject(new Error(what())), 30_000);
@@ -40,12 +40,12 @@ export class ManualClock implements KubeClock {
     return () => this.#timers.delete(timer);
   };
 
-  /** ms of every timer that is set, as it was asked for. */
+  /** The requested delay of every pending timer, in ms. */
   get waiting(): readonly number[] {
     return [...this.#timers].map(({ ms }) => ms);
   }
 
-  /** Runs what is due on the way, in order. */
+  /** Advances the clock and runs the timers that become due, in order. */
   advance(ms: number): void {
     const end = this.#time + ms;
     for (;;) {
@@ -58,12 +58,12 @@ export class ManualClock implements KubeClock {
     this.#time = end;
   }
 
-  /** Time passes, and the process doesn't run: no timer does. */
+  /** Advances the clock without running timers, as if the process were frozen. */
   stall(ms: number): void {
     this.#time += ms;
   }
 
-  /** Resolves as soon as somebody waits for so many ms. */
+  /** Resolves as soon as a timer with the given delay is set. */
   async timer(ms: number): Promise<void> {
     while (!this.waiting.includes(ms)) {
       const set = new Promise<void>((resolve) => this.#watchers.push(resolve));
@@ -105,7 +105,7 @@ export class Exchange {
     this.#response.end(typeof body === "string" ? body : JSON.stringify(body));
   }
 
-  /** A metav1.Status that says no. */
+  /** Responds with a metav1.Status error. */
   reject(status: number, reason: string, headers: Record<string, string> = {}): void {
     this.reply(
       status,
@@ -132,12 +132,12 @@ export class Exchange {
     this.#response.end();
   }
 
-  /** As when a load balancer dies: RST. */
+  /** Resets the TCP connection, as when a load balancer dies. */
   reset(): void {
     this.#response.socket?.resetAndDestroy();
   }
 
-  /** Resolves when the client has gone away. */
+  /** Resolves when the client has disconnected. */
   async closed(): Promise<void> {
     if (this.#response.destroyed) return;
     const gone = new Promise<void>((resolve) => this.#response.once("close", resolve));
@@ -157,7 +157,7 @@ export class ScriptedApiServer {
   readonly #takers: Taker[] = [];
   /** `METHOD path` of every request so far. */
   readonly requests: string[] = [];
-  /** TCP connections so far. */
+  /** The number of TCP connections accepted so far. */
   connections = 0;
 
   static async start(t: TestContext): Promise<ScriptedApiServer> {
@@ -190,7 +190,7 @@ export class ScriptedApiServer {
     return this.requests.length;
   }
 
-  /** Handles every wanted request from now on. A later handler takes precedence. */
+  /** Handles all future requests that match `isWanted`. A later handler takes precedence. */
   serve(isWanted: (exchange: Exchange) => boolean, take: (exchange: Exchange) => void): void {
     this.#handlers.unshift({ isWanted, take });
   }
@@ -209,7 +209,7 @@ export class ScriptedApiServer {
     return objects;
   }
 
-  /** The next request that is wanted, when it is there, in the order in which they arrive. */
+  /** Waits for the next request that matches `isWanted`, in order of arrival. */
   async next(isWanted: (exchange: Exchange) => boolean = () => true): Promise<Exchange> {
     const index = this.#arrived.findIndex(isWanted);
     const [arrived] = index === -1 ? [] : this.#arrived.splice(index, 1);
@@ -251,7 +251,7 @@ export interface WireObject {
   metadata: Record<string, unknown>;
 }
 
-/** @param name from the path; a POST has it in the body */
+/** Serves a request for one object. @param name from the path; a POST has it in the body */
 function serveObject(exchange: Exchange, objects: Map<string, WireObject>, name?: string): void {
   const { method } = exchange;
   const sent = method === "GET" ? {} : exchange.json();
@@ -284,7 +284,7 @@ function mergePatch(target: unknown, patch: unknown): unknown {
   return merged;
 }
 
-/** A ConfigMap as the wire has it. */
+/** Builds a ConfigMap as the API server sends it. */
 export function wireObject(name: string, version: string, more: object = {}): object {
   return {
     metadata: { namespace: "shop", name, uid: `uid-${name}`, resourceVersion: version },

@@ -52,7 +52,7 @@ export function inputsWith(spec: object = {}, others: Partial<DesiredInputs> = {
   };
 }
 
-/** The child of that key among all that are desired. */
+/** Returns the desired child object with the given key. */
 export function childOf(inputs: DesiredInputs, key: string): KubeObject {
   const found = desiredChildren(inputs).find((child) => childKey(child) === key);
   assert.ok(found !== undefined, `no ${key}`);
@@ -77,7 +77,7 @@ export function copyOf<T>(value: T): T {
   return JSON.parse(JSON.stringify(value)) as T;
 }
 
-/** Everything is there as desired, all Secrets too. */
+/** Builds an observation in which all desired objects and Secrets exist and are up to date. */
 export function settled(inputs: DesiredInputs, others: Partial<Observed> = {}): Observed {
   const children = desiredChildren(inputs).map((child) => {
     const live = copyOf(child) as KubeObject;

@@ -1,4 +1,4 @@
-/** One observation, described by what is special about it. Everything else is well. */
+/** Builds a test observation from the ways in which it differs from a healthy cluster. */
 import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
 import type { KVCluster, KVClusterSpec, KVClusterStatus } from "../../src/model/api/types.ts";
 import type {
@@ -15,7 +15,7 @@ import { neededSecrets } from "../../src/model/plan/secrets/secrets.ts";
 import { makeCluster } from "./plan.ts";
 
 export const NOW: number = Date.UTC(2026, 0, 2);
-/** Long enough for every brake of age. */
+/** A time far enough in the past that every grace period has ended. */
 export const LONG_AGO: number = NOW - 86_400_000 * 3;
 export const CLUSTER_ID: string = "a".repeat(32);
 
@@ -32,29 +32,33 @@ type SpecialNode =
 export interface Scene {
   readonly spec?: Partial<KVClusterSpec>;
   readonly status?: KVClusterStatus;
-  /** Pods 0 … n-1. Default: as many as the spec's replicas. */
+  /** The number of pods. Defaults to the spec's replicas. */
   readonly pods?: number;
-  /** Ordinals. Default: every pod's. The id of member i is 10 + i. */
+  /** The ordinals of the voters. Defaults to all pods. The ID of member i is 10 + i. */
   readonly voters?: readonly number[];
   readonly learners?: readonly number[];
-  /** Ordinal; null: there is no leader. Default 0. */
+  /** The ordinal of the leader, or null if there is none. Defaults to 0. */
   readonly leader?: number | null;
   readonly nodes?: Readonly<Record<number, SpecialNode>>;
-  /** Ids of nodes that are not 10 + i. */
+  /** Node IDs by ordinal, for nodes whose ID isn't the default of 10 + ordinal. */
   readonly ids?: Readonly<Record<number, number>>;
   readonly clusterIds?: Readonly<Record<number, string>>;
-  /** Ordinals that the leader hears though they do not respond. */
+  /**
+   * The ordinals of nodes that are in contact with the leader but don't respond to the operator.
+   */
   readonly heard?: readonly number[];
   readonly lag?: Readonly<Record<number, number>>;
   readonly alarms?: Readonly<Record<number, Alarm["code"]>>;
   readonly podChanges?: Readonly<Record<number, Partial<ObservedPod>>>;
   readonly claimChanges?: Readonly<Record<number, Partial<ObservedClaim>>>;
-  /** Claims 0 … n-1. Default: as many as pods. */
+  /** The number of claims. Defaults to the number of pods. */
   readonly claims?: number;
-  /** null: there is none. */
+  /** Overrides for the StatefulSet, or null if it doesn't exist. */
   readonly statefulSet?: Partial<NonNullable<Observed["statefulSet"]>> | null;
   readonly restorePod?: ObservedRestorePod;
-  /** Of Secrets by name; null: there is none. Default: all that are needed are well. */
+  /**
+   * Overrides for Secrets by name; null means missing. By default, all needed Secrets are valid.
+   */
   readonly secretChanges?: Readonly<Record<string, Partial<ObservedSecret> | null>>;
 }
 

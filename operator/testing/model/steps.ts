@@ -1,9 +1,9 @@
-/** Short forms of what a step responds, for comparison. */
+/** Summarizes the results of planner steps as short strings that tests can compare. */
 import type { Action } from "../../src/model/plan/action.ts";
 import type { Step } from "../../src/model/plan/steps/step.ts";
 import { factsIn, type Scene } from "./scene.ts";
 
-/** `deletePod demo-1`, `removeMember demo-2`, …; null: nothing; `wait: …` or `blocked: …`. */
+/** Runs a step and returns its actions (`deletePod demo-1`), `wait …`, `blocked …` or null. */
 export function respond(step: Step, scene: Scene): readonly string[] | string | null {
   const result = step(factsIn(scene));
   if (result === null) return null;

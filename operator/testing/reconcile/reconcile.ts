@@ -28,7 +28,7 @@ export type Reconciled = Extract<ReconcileResult, { readonly type: "reconciled" 
 export const key = { namespace: "test", name: "demo" };
 export const OPERATOR_CLASS = "system/operator";
 
-/** One that the operator manages already. */
+/** Builds a KVCluster that the operator already manages. */
 export function clusterWith(status: KVClusterStatus = {}): KVCluster {
   return makeCluster({}, { operatorClass: OPERATOR_CLASS, ...status });
 }
@@ -101,7 +101,7 @@ export function codeError(code: string, message = "no"): Error {
   return Object.assign(new Error(message), { code });
 }
 
-/** Ports that note what they are asked, and fail where a test wants it. */
+/** Fake ports that record their calls, and fail where a test configures it. */
 export class Ports implements KubePort, MembersPort {
   readonly calls: string[] = [];
   readonly statuses: KVClusterStatus[] = [];

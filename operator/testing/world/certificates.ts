@@ -47,7 +47,7 @@ export class SimCertificates {
     }
   }
 
-  /** The KVCluster was deleted. */
+  /** Deletes the Secrets that the KVCluster owns, as happens when it is deleted. */
   deleteOwned(): void {
     for (const [name, isOwned] of this.secrets) if (isOwned) this.secrets.delete(name);
     if (!this.secrets.has(caSecret)) this.#caCerts = [];

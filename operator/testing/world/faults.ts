@@ -1,4 +1,4 @@
-/** What users, machines and disks do to a simulated world. */
+/** The faults that users, machines and disks inject into a simulated world. */
 
 import type { BadImage, SimPod } from "./kubernetes.ts";
 import { canLoseData } from "./rules.ts";
@@ -43,7 +43,7 @@ const changesOfUsers: ReadonlySet<string> = new Set([
   ...["scale the StatefulSet", "delete the StatefulSet, orphaned"],
 ]);
 
-/** What happens to a cluster without a change of its KVCluster or its StatefulSet. */
+/** The faults that don't involve a user changing the KVCluster or its StatefulSet. */
 export const accidents: Chances = faults.filter(([, name]) => !changesOfUsers.has(name));
 
 /** All faults, and frequent changes of the storage class. `missing` provisions no volumes. */
@@ -85,17 +85,17 @@ function onPod(fault: (world: World, pod: SimPod) => void): Fault {
   };
 }
 
-/** An image that doesn't start, or a pod that fits nowhere, until the next edit corrects it. */
+/** Edits the spec so that new pods don't start or can't be scheduled, until the next edit. */
 function badEdit(world: World): void {
   const { random } = world;
   const what = random.pick<BadImage>(["broken", "huge", "mute"]);
   world.editSpec({ image: `${what}:${random.below(3)}` });
 }
 
-/** `kubectl delete pvc`, of one or all: each stays for as long as a pod uses it. */
+/** Simulates `kubectl delete pvc` for one or all claims. Each stays while a pod uses it. */
 export function deleteClaims(world: World): void {
   const { kubernetes, random } = world;
-  // Before the store is recorded there is nothing in it.
+  // Skip this fault until the cluster ID is recorded, because the store has no data yet.
   if (world.cluster.status?.clusterId === undefined) return;
   const isOfAll = random.chance(0.3);
   for (const claim of isOfAll ? kubernetes.claims : [random.pick(kubernetes.claims)]) {
@@ -113,12 +113,14 @@ function setClock(world: World): void {
   for (const shard of world.shards) shard.clockErrorMs = errorMs;
 }
 
-/** It is restarted, and its successor comes late. */
+/** Advances the world without operator passes, as if the operator were slow to restart. */
 function leaveAlone(world: World): void {
   for (let ticks = world.random.below(60); ticks > 0; ticks--) world.tick();
 }
 
-/** Whether the pod can go without taking too much data along: its claim may wait for that. */
+/**
+ * Reports whether deleting a pod is safe, given that its claim's deletion may be waiting for it.
+ */
 function isFree(world: World, pod: SimPod): boolean {
   return world.kubernetes.claimAt(pod.ordinal)?.isDeleting !== true || isExpendable(world, pod);
 }
@@ -145,7 +147,7 @@ function startNode({ kubernetes, random }: World): void {
   kubernetes.nodes.set(random.pick([...kubernetes.nodes.keys()]), null);
 }
 
-/** Of one voter in a minority only: what is lost for a majority is lost. */
+/** Reports whether a pod's data may be lost. Faults must never destroy a majority's data. */
 function isExpendable(world: World, pod: SimPod): boolean {
   const id = world.nodes.diskOf(pod)?.nodeId;
   const isVoter = world.store.voters().some((voter) => voter.id === id);
@@ -199,7 +201,7 @@ export function correctKeptPods({ kubernetes }: World): void {
   }
 }
 
-/** Accidents stop, and machines are back. */
+/** Stops injecting failures, and brings all machines back up. */
 export function repairMachines(world: World): void {
   const { kubernetes } = world;
   correctKeptPods(world);
@@ -209,7 +211,7 @@ export function repairMachines(world: World): void {
   world.clockErrorMs = 0;
 }
 
-/** Faults stop: the image works, and nothing is paused. */
+/** Ends all faults, sets a working image, and unpauses the cluster. */
 export function heal(world: World, replicas: number): void {
   const { kubernetes } = world;
   repairMachines(world);
@@ -218,7 +220,7 @@ export function heal(world: World, replicas: number): void {
     others.length === 0 &&
     kubernetes.claims.some(({ disk, isDeleting }) => isDeleting && disk?.nodeId === only?.id);
   world.editSpec({
-    // As the operator advises when the volume of the only voter would go with its pod.
+    // Scale up, as the operator advises when the only voter's claim is being deleted.
     replicas: isLastCopy ? 3 : replicas,
     image: "kv:9",
     paused: false,

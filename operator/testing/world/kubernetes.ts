@@ -1,6 +1,6 @@
 /**
- * The Kubernetes of a simulated world: a StatefulSet (Parallel, OnDelete) with its controller,
- * claims that keep to a node, a scheduler, kubelets that die and come back.
+ * Simulates Kubernetes: a StatefulSet (Parallel, OnDelete) with its controller, claims that are
+ * bound to a node, a scheduler, and kubelets that die and come back.
  */
 
 import type { KVCluster } from "../../src/model/index.ts";
@@ -20,32 +20,32 @@ export interface SimPod {
   readonly name: string;
   readonly ordinal: number;
   readonly uid: string;
-  /** That it was made with: a template's revision. */
+  /** The revision of the pod template that the pod was created from. */
   readonly revision: string;
   image: string;
   nodeName: string | null;
-  /** Ticks until the process is up; null: it is not being started. */
+  /** The number of ticks until the process is up. Null if it isn't starting. */
   startsIn: number | null;
   isUp: boolean;
-  /** Its container runs, or did when the kubelet last reported. */
+  /** Whether the pod's container was running when the kubelet last reported. */
   isRunning: boolean;
-  /** Its startup probe succeeded, or had when the kubelet last reported. */
+  /** Whether the pod's startup probe had succeeded when the kubelet last reported. */
   isStarted: boolean;
   isReady: boolean;
   /** Readiness as the kubelet last reported it. */
   wasReady: boolean;
   readySince: number;
-  /** The Service sends clients here: it learns of readiness a tick later. */
+  /** Whether the Service sends clients to the pod. It follows readiness one tick later. */
   isInService: boolean;
-  /** ms since the epoch; 0: its node was not asked to drain. */
+  /** When the node's drain ends, in ms since the epoch. 0 if no drain was requested. */
   drainingUntil: number;
   deletingUntil: number | null;
   problem: string | null;
-  /** What broke after the pod had started. */
+  /** A failure that was injected after the pod had started. */
   defect?: BadImage;
 }
 
-/** What a claim has of a storage class, and inherits from its template. */
+/** The storage class of a claim, which it inherits from its claim template. */
 
 export interface SimStatefulSet {
   uid: string;
@@ -60,13 +60,13 @@ export interface SimStatefulSet {
   observedGeneration: number;
 }
 
-/** What is wrong with an image, or with the edit that brought it: the first part of its name. */
+/** The ways in which an image or a template edit can fail. The image's name starts with one. */
 export type BadImage =
-  /** Crashes again and again. */
+  /** The container is in a crash loop. */
   | "broken"
-  /** Asks for more memory than any Kubernetes node has. */
+  /** The pod requests more memory than any Kubernetes node has. */
   | "huge"
-  /** Runs and never responds. */
+  /** The container runs but never responds. */
   | "mute"
   /** The node works, and a sidecar crashes. */
   | "sidecar"
@@ -84,33 +84,33 @@ export function isBad(pod: SimPod, what: BadImage): boolean {
 }
 
 const GRACE_MS = 30_000;
-/** A node that is down is noticed, then its pods are evicted. */
+/** How long it takes Kubernetes to notice that a node is down. Its pods are evicted later. */
 const NOTICED_AFTER_MS = 20_000;
 const EVICTED_AFTER_MS = 60_000;
 
 export class SimKubernetes {
   statefulSet: SimStatefulSet | null = null;
   pods: SimPod[] = [];
-  /** Those that the StatefulSet's pods mount. */
+  /** The claims that the StatefulSet's pods mount. */
   claims: SimClaim[] = [];
-  /** Of other volume generations. */
+  /** The claims of other volume generations, which the StatefulSet doesn't use. */
   inactiveClaims: SimClaim[] = [];
-  /** Of the last StatefulSet's claim template. */
+  /** The volume generation of the latest StatefulSet's claim template. */
   volumeGeneration = 1;
-  /** Kubernetes node → when it went down; null: it is up. */
+  /** When each Kubernetes node went down, by name. Null if it is up. */
   readonly nodes: Map<string, number | null>;
-  /** Of the StatefulSet. */
+  /** The name of the StatefulSet. */
   readonly name: string;
-  /** Pods from this ordinal on find no Kubernetes node. */
+  /** Pods with this ordinal or a higher one can't be scheduled. */
   unschedulableFrom = 100;
-  /** False: new claims stay unbound. */
+  /** Whether volumes are provisioned. If false, new claims stay unbound. */
   isProvisioning = true;
   now: number = Date.UTC(2026, 0, 1);
   /** Storage classes that provision no volumes. */
   readonly brokenClasses: Set<string> = new Set(["missing"]);
-  /** A quota: no pod is created beyond so many. */
+  /** Simulates a quota: the maximum number of pods that can be created. */
   podsMax: number = Number.POSITIVE_INFINITY;
-  /** The StatefulSet has had too many: none reports why a pod is rejected. */
+  /** Simulates rate-limited Events, so that none reports why a pod was rejected. */
   areEventsDropped = false;
   readonly #rejectedSince = new Map<number, number>();
   readonly #random: Random;
@@ -140,7 +140,7 @@ export class SimKubernetes {
     return name !== null && this.nodes.get(name) === null;
   }
 
-  /** Processes that are up, with their disks. */
+  /** Returns the running node processes, with their disks. */
   live(): readonly Live[] {
     return this.pods
       .filter(({ isUp, nodeName }) => isUp && this.isNodeUp(nodeName))
@@ -148,7 +148,7 @@ export class SimKubernetes {
       .map((pod) => ({ pod: pod.name, disk: this.claimAt(pod.ordinal)?.disk ?? null }));
   }
 
-  /** @param isReady what a node's readiness probe responses */
+  /** Advances the simulation by `ms`. @param isReady the result of a node's readiness probe */
   tick(ms: number, isReady: (pod: SimPod) => boolean): void {
     this.now += ms;
     this.#control();
@@ -175,7 +175,7 @@ export class SimKubernetes {
         }
         continue;
       }
-      // The StatefulSet controller does not use a claim that is going.
+      // The StatefulSet controller doesn't use a claim that is being deleted.
       if (this.claimAt(ordinal)?.isDeleting === true) continue;
       if (this.claimAt(ordinal) === undefined) this.#createClaim(ordinal, set);
       if (this.pods.length >= this.podsMax) {
@@ -309,7 +309,7 @@ export class SimKubernetes {
     pod.startsIn = 1 + this.#random.below(3);
   }
 
-  /** Pods are spread. */
+  /** Returns the Kubernetes node with the fewest pods, to spread the pods. */
   #emptiest(nodes: readonly string[]): string {
     const podsOn = (name: string): number =>
       this.pods.filter(({ nodeName }) => nodeName === name).length;

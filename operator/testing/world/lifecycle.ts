@@ -1,4 +1,4 @@
-/** The life of a cluster in a world without random faults. */
+/** Helpers for tests of a cluster's lifecycle in a simulated world without random faults. */
 import type { Condition, KVClusterSpec } from "../../src/model/api/types.ts";
 import { createPlanner } from "../../src/model/plan/plan.ts";
 import { makeCluster, planStatefulSetOnly } from "../model/plan.ts";
@@ -41,7 +41,7 @@ export function condition({ world }: Life, type: Condition["type"]): string {
   return `${found?.status} ${found?.reason}`;
 }
 
-/** Events since the last call. */
+/** Returns the Events that were recorded since the last call. */
 export function reported({ operator }: Life): readonly string[] {
   return operator.events.splice(0).map(({ reason, note }) => `${reason}: ${note}`);
 }

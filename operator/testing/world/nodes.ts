@@ -35,7 +35,7 @@ interface World {
 }
 
 export class SimNodes {
-  /** They don't accept its token, so it learns nothing but their readiness. */
+  /** If true, the nodes reject the operator's token, so it sees only their readiness. */
   rejectsOperator = false;
   readonly #world: World;
 
@@ -47,7 +47,7 @@ export class SimNodes {
     return this.#world.kubernetes.claimAt(pod.ordinal)?.disk ?? null;
   }
 
-  /** Its readiness probe: it serves linearizable reads. */
+  /** Simulates a node's readiness probe: whether it serves linearizable reads. */
   isServing(pod: SimPod): boolean {
     const disk = this.diskOf(pod);
     const { store } = this.#world;
@@ -57,7 +57,7 @@ export class SimNodes {
     return isMember && store.leader !== null && store.commitIndex - disk.matchIndex <= CAUGHT_UP;
   }
 
-  /** @param mute how likely a node's response is lost */
+  /** Queries the nodes. @param unreachable the probability that a response is lost */
   queryNodes(pods: readonly ObservedPod[], unreachable: number): readonly NodeView[] {
     return pods
       .filter(({ ip }) => ip !== null)
@@ -92,8 +92,8 @@ export class SimNodes {
   }
 
   /**
-   * Never two voters down by our hand: every other voter must be up, staying and caught up. For a
-   * pod that clients can't use anyway, a majority of such voters is enough.
+   * Checks that the operator never takes two voters down: every other voter must be up, caught up
+   * and not terminating. For a pod that clients can't use anyway, a majority is enough.
    */
   checkRestart(pod: SimPod): void {
     const live = this.#world.kubernetes.live();
@@ -182,7 +182,7 @@ export class SimNodes {
     assert.ok(pod?.isUp && claim && claim.disk === null, "the node is not blank");
     this.#checkClaim(claim);
     const id = store.addLearner(name);
-    // Stopped in between: a learner without a node.
+    // Sometimes the request stops halfway, which leaves a learner without a node.
     if (this.#world.random.chance(0.1)) throw new Error("the join was lost");
     claim.disk = store.newDisk(id);
   }
@@ -216,7 +216,7 @@ export class SimNodes {
     store.remove(id, isReplacement);
     if (!isReplacement || isMisplaced) return;
     store.replacements.push(this.#world.now);
-    // By the operator's clock, which may have been wrong by an hour either way.
+    // Replacements are timed by the operator's clock, which may be off by an hour either way.
     const recent = store.replacements.filter(
       (at) => this.#world.now - at < DAY_MS - 2 * HOUR_MS,
     ).length;

@@ -1,7 +1,7 @@
 /**
- * The operator of a simulated world: passes as `reconcile/reconcile.ts` makes them. Repairs on what
- * a late cache shows, everything else on a fresh read, the status with its version as a
- * precondition; it may die after any write.
+ * A simulated operator, whose passes mirror `reconcile/reconcile.ts`. It repairs from a stale
+ * cache, plans everything else on a fresh read, and writes the status with its version as a
+ * precondition. It may die after any write.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { NodeView, Observed, OperatorDefaults } from "../../src/model/observed.ts";
@@ -14,13 +14,13 @@ import type { World } from "./world.ts";
 export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
 
 export interface PassOptions {
-  /** Views that the caches are behind. */
+  /** How many changes the operator's caches lag behind. */
   readonly lateBy?: number;
-  /** How likely a node's response is lost. */
+  /** The probability that a node's response is lost. */
   readonly unreachable?: number;
-  /** How likely the operator dies after a write. */
+  /** The probability that the operator dies after a write. */
   readonly death?: number;
-  /** Mutant of the reconciler: what cannot be taken back is decided on the cache. */
+  /** Injects a reconciler bug: irreversible actions are planned from the cache. */
   readonly neverFresh?: boolean;
 }
 
@@ -79,7 +79,7 @@ export class SimOperator {
     this.#publish(view, nodes, last);
   }
 
-  /** What its clock shows. */
+  /** Returns the time on the operator's clock, which may be wrong. */
   #now(): number {
     return this.#world.now + this.#world.clockErrorMs;
   }
@@ -102,7 +102,7 @@ export class SimOperator {
     return plan;
   }
 
-  /** @param publish writes the status: a replacement is known to come before it is made */
+  /** Executes actions. @param publish writes the status, before a member is replaced */
   #execute(actions: readonly Action[], publish: () => void = () => {}): boolean {
     for (const action of actions) {
       const key = JSON.stringify(action);
@@ -143,8 +143,8 @@ export class SimOperator {
 }
 
 /**
- * As `reconcile/action-kinds.ts` has it. A StatefulSet applied from a late view could shrink below
- * a member; here it is the only child.
+ * Mirrors `isRepair` in `reconcile/action-kinds.ts`. A StatefulSet applied from a stale cache could
+ * shrink below a member, and it's the only child in this simulation.
  */
 function isRepair(action: Action): boolean {
   return action.type === "apply" && action.object.kind !== "StatefulSet";

@@ -1,4 +1,4 @@
-/** Failures that Raft doesn't notice, and clients that do: they write through the Service. */
+/** Simulates outages that Raft doesn't notice, and clients whose writes to the Service fail. */
 import { at, listOf, recordOf } from "../../src/kube/client/decode-json.ts";
 import { childLabels, type KubeObject } from "../../src/model/index.ts";
 import { STORE_LABEL } from "../../src/model/names.ts";
@@ -13,7 +13,7 @@ export const badImages: readonly BadImage[] = [
   ...(["sidecar", "gated", "keyless", "isolated", "hidden"] as const),
 ];
 
-/** Those that can also hit pods that are already running. */
+/** The image failures that can also affect pods that are already running. */
 export const defects: readonly BadImage[] = ["sidecar", "gated", "keyless", "isolated", "hidden"];
 
 /**
@@ -50,7 +50,7 @@ function somePods({ kubernetes, random }: World): readonly SimPod[] {
   return random.chance(0.5) ? kubernetes.pods : kubernetes.pods.filter(() => random.chance(0.4));
 }
 
-/** The pods keep the defect until they are replaced. */
+/** Injects a failure into running pods. It lasts until they are replaced. */
 export function breakPods(world: World, pods: readonly SimPod[], defect: BadImage): void {
   world.log.push(`  ${defect}: ${pods.map(({ name }) => name).join(", ")}`);
   for (const pod of pods) pod.defect = defect;
@@ -88,7 +88,7 @@ function failResize(world: World): void {
   world.editSpec({ storage: { ...world.cluster.spec.storage, size: "2Gi" } });
 }
 
-/** None of them ends by itself. */
+/** The simulated outages, by name. None of them ends without an intervention. */
 export const outages: Readonly<Record<string, (world: World) => void>> = {
   "pods break": (world) => breakPods(world, somePods(world), world.random.pick(defects)),
   "a bad edit": (world) => world.editSpec({ image: `${world.random.pick(badImages)}:1` }),

@@ -1,8 +1,8 @@
-/** Numbers from a seed, so that a failing world can be lived through again. */
+/** Seeded random numbers, so that a failing simulation can be reproduced. */
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 
 export interface Random {
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   next(): number;
   below(limit: number): number;
   chance(probability: number): boolean;

@@ -25,7 +25,7 @@ type RecoveryAction = Extract<
 >;
 
 interface SimRecoveryPod extends ObservedRecoveryPod {
-  /** Names of the claims that it mounts. Without a target, it only inspects. */
+  /** The names of the claims that the pod mounts. A pod without a target only inspects. */
   readonly source: string;
   readonly target: string | null;
   readonly readsArchive: boolean;
@@ -49,7 +49,7 @@ export class SimRecovery {
   commits = 0;
   /** Names of claims whose logs are damaged in a way that only a replay finds. */
   readonly unreplayable: Set<string> = new Set();
-  /** How the archive compares with any member. */
+  /** Whether the archive is behind or ahead of every member's data, or can't be read. */
   archive: "behind" | "ahead" | "unreadable" = "behind";
   readonly #world: World;
   #versions = 0;
@@ -83,7 +83,7 @@ export class SimRecovery {
     this.#save({ ...restore, spec: { ...spec, salvage } });
   }
 
-  /** The user deletes the KVRestores, and the garbage collector what they own. */
+  /** Deletes the KVRestores and, as the garbage collector does, the objects that they own. */
   cancel(): void {
     const { kubernetes } = this.#world;
     this.restores = [];
@@ -100,7 +100,7 @@ export class SimRecovery {
     this.restores = index < 0 ? [...this.restores, saved] : this.restores.with(index, saved);
   }
 
-  /** @returns false if the object isn't a recovery's */
+  /** Applies an object of a recovery. @returns false if it doesn't belong to one */
   apply(object: KubeObject): boolean {
     const { kind, metadata, spec } = object;
     const { name, annotations = {} } = metadata;
@@ -134,14 +134,14 @@ export class SimRecovery {
     return true;
   }
 
-  /** @returns false if the pod isn't a recovery's */
+  /** Deletes a pod of a recovery. @returns false if it doesn't belong to one */
   deletePod(uid: string, force: boolean): boolean {
     const pod = this.pods.find((one) => one.uid === uid);
     if (force || pod?.isLeaving === false) this.pods = this.pods.filter((one) => one !== pod);
     return pod !== undefined;
   }
 
-  /** The machines of its pods die. The pods are evicted, and no kubelet confirms it. */
+  /** Kills the machines of the recovery's pods. They are evicted, but no kubelet confirms it. */
   loseMachines(): void {
     const deletingUntil = this.#world.now + RUNS_MS;
     this.pods = this.pods.map((pod) => ({ ...pod, isLeaving: true, deletingUntil }));
@@ -167,7 +167,7 @@ export class SimRecovery {
     this.commits += 1;
   }
 
-  /** No node runs, and no volume that could be read has a longer log than the new one. */
+  /** Checks that no node runs, and that no readable volume has a longer log than the new one. */
   #checkCommit({ disk }: SimClaim): void {
     const { kubernetes, store } = this.#world;
     if (kubernetes.pods.length > 0) throw new Violation("a recovery commits while nodes run");
@@ -202,7 +202,7 @@ export class SimRecovery {
     }
   }
 
-  /** As the program with `--if-blank`: data that is there stays. */
+  /** Simulates the salvage tool with `--if-blank`, which keeps existing data. */
   #salvage({ name, disk }: SimClaim, pod: SimRecoveryPod): RecoveryOutcome {
     const target = this.#claim(pod.target);
     if (target === undefined || disk === null) return { type: "failed", why: "it has no volume" };

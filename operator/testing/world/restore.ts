@@ -23,10 +23,10 @@ interface ToolPod<Outcome> {
 }
 
 interface SimArchive {
-  /** 0: it is empty. */
+  /** The number of shards in the archive. 0 if the archive is empty. */
   shards: number;
   isDemoted: boolean;
-  /** Why it can't be read. */
+  /** Why the archive can't be read. Null if it can. */
   error: string | null;
 }
 
@@ -59,7 +59,7 @@ export class SimRestore {
     else this.#planPod = pod;
   }
 
-  /** @returns false when the pod is another */
+  /** Deletes a pod of the restore. @returns false if the UID belongs to another pod */
   deletePod(uid: string): boolean {
     if (this.#pod?.fixed.uid === uid) this.#pod = null;
     else if (this.#planPod?.fixed.uid === uid) this.#planPod = null;
@@ -97,7 +97,7 @@ export class SimRestore {
     return this.#planPod && { ...this.#planPod.fixed, outcome: this.#planPod.outcome };
   }
 
-  /** No two plans are the same. */
+  /** Simulates planning a restore. Every call returns a different plan. */
   #plan(args: readonly string[]): PlanOutcome {
     const { shards, isDemoted, error } = this.archive;
     if (error !== null) return { type: "retrying", why: error };
@@ -110,7 +110,7 @@ export class SimRestore {
     return { type: "planned", result: { plan, timeline: "old", shards, ...loss } };
   }
 
-  /** As the program with `--if-blank`: data that is there stays. */
+  /** Simulates the restore tool with `--if-blank`, which keeps existing data. */
   #end(plan: string | undefined): RestoreOutcome {
     const { kubernetes, store } = this.#world;
     const claim = kubernetes.claimAt(0);

@@ -1,12 +1,12 @@
 /**
- * What an operator must never do to the data of a simulated world, whatever people and machines do:
- * remove the last majority of it, or replace a member for what a new volume can't fix.
+ * Safety rules that the simulated operator must obey under any fault: never destroy the last
+ * majority of the data, and never replace a member for a problem that a new volume can't fix.
  */
 import type { KVClusterSpec } from "../../src/model/index.ts";
 import type { SimKubernetes, SimPod } from "./kubernetes.ts";
 import { type Disk, quorumOf, type SimMember, type SimStore } from "./store.ts";
 
-/** A rule of the planner was broken: never caught by the simulated operator. */
+/** Thrown when the planner breaks a safety rule. The simulated operator never catches it. */
 export class Violation extends Error {}
 
 export interface Scene {
@@ -18,12 +18,14 @@ function diskOf({ kubernetes }: Scene, { id }: SimMember): Disk | null {
   return kubernetes.claims.find(({ disk }) => disk?.nodeId === id)?.disk ?? null;
 }
 
-/** Its data exists. A claim that is being deleted still has it, for as long as a pod uses it. */
+/** Reports whether a member's data exists. A deleted claim keeps it while a pod uses it. */
 function isIntact(scene: Scene, member: SimMember): boolean {
   return diskOf(scene, member)?.isCorrupt === false;
 }
 
-/** Faults never take a majority of the data, so the operator must have. */
+/**
+ * Checks that a majority still has its data. Faults never destroy that, so only the operator can.
+ */
 export function checkData(scene: Scene): void {
   const voters = scene.store.voters();
   const intact = voters.filter((voter) => isIntact(scene, voter));
@@ -32,7 +34,7 @@ export function checkData(scene: Scene): void {
   throw new Violation(`${intact.length} of ${voters.length} voters (${names}) have their data`);
 }
 
-/** Its data exists, whatever becomes of its pod. */
+/** Reports whether a member's data would survive the deletion of its pod. */
 function isLasting({ kubernetes }: Scene, { id }: SimMember): boolean {
   return kubernetes.claims.some(
     ({ disk, isDeleting }) => !isDeleting && disk?.nodeId === id && !disk.isCorrupt,
@@ -96,7 +98,7 @@ export function checkMove(scene: Scene, member: SimMember, spec: KVClusterSpec):
 
 function isOnLostMachine(kubernetes: SimKubernetes, pod: SimPod | undefined): boolean {
   if (pod === undefined || pod.isUp) return false;
-  // Back a moment ago, and its kubelet has neither reported nor removed the pod yet.
+  // The machine just came back, and its kubelet hasn't reported or removed the pod yet.
   const isHanging = pod.deletingUntil !== null && kubernetes.now > pod.deletingUntil;
   const isSilent = pod.wasReady && !pod.isReady;
   return isHanging || isSilent || !kubernetes.isNodeUp(pod.nodeName);

@@ -8,7 +8,7 @@ import type { World } from "./world.ts";
 
 interface Entry extends ShardAddress {
   readonly phase: "filling" | "active" | "draining";
-  /** Since when it has had no keys. Null: it has some. */
+  /** The time since which the shard has had no keys. Null if it has keys. */
   readonly emptySince: number | null;
 }
 
@@ -40,7 +40,7 @@ export class SimShardMap {
   salvaged: MapState | null = null;
   /** How likely a response is outdated, and how likely a request takes effect after its timeout. */
   unreliability = 0;
-  /** No shard has space for a move. */
+  /** If true, no shard has enough space to receive a move. */
   isFull = false;
   #previous: MapState = NO_MAP;
   #delayed: { readonly request: ShardingRequest; readonly at: number }[] = [];
@@ -72,13 +72,13 @@ export class SimShardMap {
     this.#home.log.push(`map ${this.current.version}: ${phases.join(" ")}`);
   }
 
-  /** The map in a backup, which names the clusters that the restore will create. */
+  /** Sets the map as a restore from a backup does. It names the clusters that will be created. */
   restore(count: number): void {
     const shards = this.#home.shards.slice(0, count).map(({ store }) => activeEntry(store.nextId));
     this.#change({ shards, prefixes: ["users/"] });
   }
 
-  /** `GET /v1/shards` on the leader of shard 0. @param isSetUp it has `sharding.shard` */
+  /** Simulates `GET /v1/shards` on shard 0's leader. @param isSetUp it has `sharding.shard` */
   respond(isSetUp: boolean): ShardsResponse {
     const { random, store } = this.#home;
     const isStale = random.chance(this.unreliability);
@@ -101,7 +101,7 @@ export class SimShardMap {
     };
   }
 
-  /** `PUT /v1/shards` */
+  /** Simulates `PUT /v1/shards`. */
   request(request: ShardingRequest): void {
     const { random, now, shards } = this.#home;
     for (const shard of shards.slice(1, request.shards.length + 1)) {
@@ -120,7 +120,7 @@ export class SimShardMap {
     if (rejection !== null) throw conflict(rejection);
   }
 
-  /** @returns why it is rejected */
+  /** Applies a sharding request. @returns why it is rejected, or null */
   #configure(request: ShardingRequest): string | null {
     const { now, store, shards: worlds } = this.#home;
     if (!this.#isUp(0) || this.salvaged !== null) return "shard 0 is down";
@@ -141,7 +141,7 @@ export class SimShardMap {
     return null;
   }
 
-  /** `POST /v1/shards/recover` */
+  /** Simulates `POST /v1/shards/recover`. */
   recover(addresses: readonly ShardAddress[]): void {
     if (addresses.length < 2) throw new Violation("a recovery names fewer than two shards");
     if (this.salvaged?.version === 0) throw conflict("it wasn't salvaged from shard 0");

@@ -25,7 +25,7 @@ export class ShardedWorld implements Sharding {
   readonly parent: World;
   readonly shards: readonly [World, World, World];
   readonly map: SimShardMap;
-  /** Shards that have lost objects since they left the map. */
+  /** Shards whose Kubernetes objects the operator began to delete after they left the map. */
   readonly #dismantled = new Set<World>();
 
   constructor(seed: number) {
@@ -45,7 +45,7 @@ export class ShardedWorld implements Sharding {
     for (const shard of this.#dismantled) {
       if (this.map.names(shard)) throw new Violation(`${shard.name} joins while it is deleted`);
       if (shard.kubernetes.claims.some(({ disk, isSuperseded }) => disk && !isSuperseded)) continue;
-      // The next shard of this number is another cluster.
+      // A later shard with the same number is a new cluster.
       shard.store = new SimStore(shard.name, `${shard.name}-${shard.kubernetes.newUid()}`);
       shard.mayLoseData = false;
       this.#dismantled.delete(shard);

@@ -9,10 +9,10 @@ export interface Disk {
   nodeId: number;
   matchIndex: number;
   isCorrupt: boolean;
-  /** The configuration as this node last heard of it. */
+  /** The cluster membership that the node last learned of. */
   members: readonly SimMember[];
   isRemoved: boolean;
-  /** Why its node rejects writes. */
+  /** The alarm that makes the node reject writes, if any. */
   alarm?: Alarm["code"] | null;
 }
 
@@ -22,7 +22,7 @@ export interface SimMember {
   readonly role: "voter" | "learner";
 }
 
-/** A process that is up, with what it holds. */
+/** A running node process, with its disk. */
 export interface Live {
   readonly pod: string;
   readonly disk: Disk | null;
@@ -42,9 +42,9 @@ export class SimStore {
   term = 0;
   commitIndex = 0;
   bootstraps = 0;
-  /** Voters removed by the operator as replacements: times. */
+  /** The times at which the operator removed a voter to replace it. */
   readonly replacements: number[] = [];
-  /** Voters that it had before members were replaced. */
+  /** The number of voters that the store had before members were replaced. */
   #size = 0;
   readonly #caughtUpTicks = new Map<number, number>();
   readonly #name: string;
@@ -55,7 +55,7 @@ export class SimStore {
     this.#idPrefix = idPrefix;
   }
 
-  /** The ID that the next bootstrap or restore gives it. */
+  /** The cluster ID that the next bootstrap or restore gives the store. */
   get nextId(): string {
     return this.#idPrefix.padEnd(31, "c") + (this.bootstraps + 1);
   }
@@ -76,7 +76,7 @@ export class SimStore {
     return { ...disk, clusterId: clusterId ?? "", members };
   }
 
-  /** A new cluster of one member with the log of `source`. It isn't the store yet. */
+  /** Creates a cluster of one member from the log of `source`. It isn't the store yet. */
   salvage(source: Disk, suffix: string): Disk {
     const nodeId = this.commitIndex + 1;
     const members = [{ id: nodeId, name: `${this.#name}-0`, role: "voter" } as const];
@@ -101,7 +101,7 @@ export class SimStore {
     return this.commitIndex;
   }
 
-  /** @param isReplacement its node is to come back as another member */
+  /** Removes a member. @param isReplacement its node will rejoin as a new member */
   remove(id: number, isReplacement = false): void {
     this.commitIndex += 1;
     this.members = this.members.filter((member) => member.id !== id);
@@ -113,13 +113,13 @@ export class SimStore {
     return this.members.filter(({ role }) => role === "voter");
   }
 
-  /** The user wants so many nodes: replaced members above that aren't to come back. */
+  /** Limits the store's size to `replicas`. Replaced members above that won't rejoin. */
   limitSize(replicas: number): void {
     this.#size = Math.min(this.#size, replicas);
   }
 
   /**
-   * Voters that have to stay when one of them restarts or is given up: a majority of the store.
+   * Returns how many other voters must stay up when one restarts or is removed: a majority.
    * @param replicas From the current spec. Replaced members above it don't count.
    */
   othersNeeded(replicas: number): number {
@@ -137,7 +137,9 @@ export class SimStore {
     return voters.length > 0 && up >= quorumOf(voters.length);
   }
 
-  /** @param writes entries that clients write if there is a leader */
+  /**
+   * Advances the store by one tick. @param writes entries that clients write if there is a leader
+   */
   tick(live: readonly Live[], writes: number): void {
     if (this.clusterId === null) return;
     this.#elect(live);
@@ -168,7 +170,7 @@ export class SimStore {
   #replicate(disk: Disk): void {
     if (disk.clusterId !== this.clusterId || disk.isCorrupt || disk.isRemoved) return;
     const member = this.members.find(({ id }) => id === disk.nodeId);
-    // A node that was down while it was removed is never reported.
+    // A node that was down while it was removed never learns of its removal.
     const knewItself = disk.members.some(({ id }) => id === disk.nodeId);
     if (member === undefined) {
       disk.isRemoved = knewItself && disk.nodeId % 2 === 0;
@@ -192,7 +194,7 @@ export class SimStore {
       this.commitIndex += 1;
       const before = this.members;
       this.members = next;
-      // It is committed, so it outlives the leader.
+      // The promotion is committed, so it survives the loss of the leader.
       for (const { disk: other } of live) {
         if (other?.members === before) other.members = next;
       }
@@ -201,7 +203,7 @@ export class SimStore {
     }
   }
 
-  /** `GET /v1/cluster` of the node with this disk. */
+  /** Simulates `GET /v1/cluster` on the node with the given disk. */
   statusOf(pod: string, disk: Disk, live: readonly Live[]): ClusterStatus {
     const isLeader = this.leader === disk.nodeId;
     const leader = this.members.find(({ id }) => id === this.leader);

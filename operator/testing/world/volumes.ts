@@ -19,37 +19,37 @@ export interface SimClaim {
   readonly name: string;
   readonly ordinal: number;
   readonly uid: string;
-  /** A local volume is on this Kubernetes node; null: it follows its pod. */
+  /** The Kubernetes node of a local volume. Null if the volume can follow its pod. */
   nodeName: string | null;
   readonly isLocal: boolean;
   requested: string;
-  /** null: it isn't bound to a volume yet. */
+  /** The size of the claim's volume. Null if the claim isn't bound yet. */
   capacity: string | null;
-  /** The KVCluster owns it, so it's deleted with the KVCluster. */
+  /** Whether the KVCluster owns the claim, so that both are deleted together. */
   isOwned: boolean;
-  /** The current KVCluster, or the current parent, has created it for a restore. */
+  /** Whether the current KVCluster, or its current parent, created the claim for a restore. */
   isForRestore: boolean;
   readonly generation: number;
   isSuperseded?: boolean;
   salvage?: NonNullable<ObservedClaim["salvage"]>;
   readonly storageClass?: SimStorageClass;
-  /** Only those that the operator patches in. */
+  /** The annotations that the operator has patched into the claim. */
   annotations?: Readonly<Record<string, string>>;
-  /** Its PersistentVolume was deleted. The pod that uses it keeps its mount. */
+  /** Whether the claim's PersistentVolume was deleted. A pod that uses it keeps its mount. */
   isLost?: boolean;
   disk: Disk | null;
   isDeleting: boolean;
   readonly createdAt: number;
 }
 
-/** What the storage class does with a larger request. `pending`: it never finishes. */
+/** How the storage class handles a volume expansion. `pending` means that it never finishes. */
 export type VolumeGrowth = "done" | "pending" | "rejected";
 
 function isLess(a: string, b: string): boolean {
   return (compareQuantities(a, b) ?? 0) < 0;
 }
 
-/** Validates and applies a new request as Kubernetes does since 1.32. */
+/** Validates and applies a claim's new size, as Kubernetes does since 1.32. */
 export function resizeClaim(claim: SimClaim, size: string, growth: VolumeGrowth): void {
   if (growth === "rejected") {
     throw new SimKubeError("forbidden", "the storageclass must support resize");
@@ -61,7 +61,7 @@ export function resizeClaim(claim: SimClaim, size: string, growth: VolumeGrowth)
   if (growth === "done" && claim.capacity !== null) claim.capacity = size;
 }
 
-/** The object as the API server keeps it: no amount is finer than thousandths. */
+/** Rounds an object's storage size up to thousandths, as the API server stores it. */
 export function storedQuantity(object: KubeObject): KubeObject {
   const text = JSON.stringify(object).replace(/"storage":"([^"]+)"/, (_, size: string) => {
     const amount = parseQuantity(size) ?? 0n;
@@ -83,7 +83,7 @@ export function storageClassOf(object: KubeObject): SimStorageClass {
 
 type Observation = ReturnType<typeof observeSavedStatus>;
 
-/** Worlds are observed far more often than a KVCluster changes. */
+/** Caches parsed annotations, because a world is observed far more often than it changes. */
 const observations = new WeakMap<KVCluster, Map<string, Observation>>();
 
 /** What the operator reads from a claim's annotations. */

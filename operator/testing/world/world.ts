@@ -50,21 +50,21 @@ function sizeOf(claim: unknown): string {
   return String(at(claim, "spec", "resources", "requests", "storage") ?? "1Gi");
 }
 
-/** What connects the worlds of a sharded store. */
+/** Connects the simulated worlds of a sharded store, one for each shard. */
 export interface Sharding {
   readonly shards: readonly World[];
   tick(): void;
-  /** What a shard's KVCluster sees of the others. */
+  /** Returns what a shard's KVCluster observes of its parent and of the other shards. */
   relativesOf(shard: World): Pick<KubeView, "children" | "shards" | "parent">;
   isDetached(shard: World): boolean;
   report(shard: World, pod: SimPod): ShardsReport;
-  /** @returns false if the action concerns only that shard */
+  /** Executes an action that spans shards. @returns false if it concerns only `shard` */
   execute(shard: World, action: Action): boolean;
 }
 
 export class World {
   readonly name: string;
-  /** Of a further shard. It shares the parent's machines, Secrets and log. */
+  /** The world of shard 0, if this is another shard. They share machines, Secrets and the log. */
   readonly parent: World | null;
   sharding: Sharding | null = null;
   /** Revisions of the pod template whose nodes have the setting `sharding.shard`. */
@@ -78,17 +78,17 @@ export class World {
   /** Objects that the operator applied, by `KIND/NAME`. */
   readonly children: Map<string, KubeObject> = new Map();
   readonly secrets: Map<string, ObservedSecret>;
-  /** Secrets and claims of others that have the name of one of ours, as `KIND/NAME`. */
+  /** Secrets and claims that the operator didn't create but whose names it needs (`KIND/NAME`). */
   readonly unmanaged: Set<string> = new Set();
   readonly log: string[];
   /** Every rule that was broken, even if the operator caught the error. */
   readonly violations: Violation[];
-  /** Entries that clients write per tick. */
+  /** The number of log entries that clients write per tick. */
   writes = 5;
   restartsByUs = 0;
   /** How far the operator's clock is ahead. */
   clockErrorMs = 0;
-  /** The user deleted the data on purpose, or everything is lost. */
+  /** Whether data loss is expected, because the user deleted the data or everything is lost. */
   mayLoseData = false;
   volumeGrowth: VolumeGrowth = "done";
   /** Why the user's pod template makes every StatefulSet invalid. */
@@ -99,7 +99,7 @@ export class World {
   beforeEviction: (() => void) | null = null;
   /** A quota or a policy. Returns why an object may not be applied, or null if it may. */
   forbid: (object: KubeObject) => string | null = () => null;
-  /** A mutating webhook. */
+  /** Simulates a mutating admission webhook. */
   webhook: (object: KubeObject) => KubeObject = (object) => object;
   readonly restore: SimRestore = new SimRestore(this);
   readonly #history: KubeView[] = [];
@@ -182,7 +182,7 @@ export class World {
     this.replaceSpec({ ...this.cluster.spec, ...changes });
   }
 
-  /** The user deletes the line `image: …`. */
+  /** Removes `image` from the spec, as a user would. */
   dropImage(): void {
     const { image: _, ...spec } = this.cluster.spec;
     this.replaceSpec(spec);
@@ -206,7 +206,7 @@ export class World {
     for (const shard of this.shards) shard.#deleteOwned();
   }
 
-  /** Deletes only the KVCluster. That of a further shard owns nothing. */
+  /** Deletes only the KVCluster. The KVCluster of a shard other than 0 owns no objects. */
   deleteResource(): void {
     this.#cluster = null;
   }
@@ -227,7 +227,7 @@ export class World {
     }
   }
 
-  /** `kubectl delete --cascade=orphan`: everything stays, and loses its owner. */
+  /** Simulates `kubectl delete --cascade=orphan`: all objects stay but lose their owner. */
   orphan(): void {
     this.#cluster = null;
     for (const shard of this.shards) shard.#disown();
@@ -244,7 +244,7 @@ export class World {
     for (const claim of this.kubernetes.claims) claim.isOwned = false;
   }
 
-  /** `kubectl rollout restart statefulset/demo` */
+  /** Simulates `kubectl rollout restart statefulset/demo`. */
   restartPods(): void {
     const set = structuredClone(this.children.get(this.statefulSetKey));
     if (set === undefined) return;
@@ -253,7 +253,7 @@ export class World {
     this.#applyChild(set);
   }
 
-  /** `kubectl scale statefulset`. The rules that bind the operator don't apply to a user. */
+  /** Simulates `kubectl scale statefulset`. The operator's safety rules don't apply to a user. */
   scaleStatefulSet(replicas: number): void {
     const object = this.children.get(this.statefulSetKey);
     const set = this.kubernetes.statefulSet;
@@ -270,7 +270,7 @@ export class World {
     if (key === this.statefulSetKey) this.kubernetes.statefulSet = null;
   }
 
-  /** @returns false if `seen` isn't the latest version */
+  /** Writes the status. @returns false if `seen` isn't the KVCluster's latest version */
   writeStatus(seen: KVCluster, status: KVClusterStatus): boolean {
     if (seen.metadata.resourceVersion !== this.#cluster?.metadata.resourceVersion) return false;
     const { clusterId } = this.cluster.status ?? {};
@@ -300,7 +300,7 @@ export class World {
     const { kubernetes } = this;
     return {
       children: new Map(this.children),
-      // An operator adds what it remembers of its own applies.
+      // The operator fills this in with the webhook changes that it saw in its own applies.
       mutations: new Map(),
       secrets: new Map(this.secrets),
       unmanaged: new Set(this.unmanaged),
@@ -333,7 +333,7 @@ export class World {
     if (this.#history.length > LATE_VIEWS_MAX) this.#history.shift();
   }
 
-  /** The state `by` changes ago. */
+  /** Returns the state as it was `by` changes ago, as a stale cache would. */
   observeLate(by: number): KubeView {
     return this.#history.at(-1 - by) ?? this.#history[0] ?? this.observe();
   }
@@ -427,7 +427,7 @@ export class World {
     const uid = this.children.get(keyOf(object))?.metadata.uid ?? this.kubernetes.newUid();
     if (object.kind === "StatefulSet") this.#applyStatefulSet(object, uid);
     const metadata = { ...object.metadata, uid, resourceVersion: this.#nextResourceVersion() };
-    // Like a real server, it adds fields that a comparison with the intent has to ignore.
+    // Like a real API server, add fields that the comparison with the desired object must ignore.
     this.children.set(keyOf(object), { ...object, metadata, status: { filledIn: true } });
   }
 
@@ -556,7 +556,7 @@ export class World {
     const isMember = this.store.members.some(
       ({ id, name }) => name === member || id === claim.disk?.nodeId,
     );
-    // The reconciler checks this too, but a plan that asks for it is already wrong.
+    // The reconciler checks this too, but a plan that deletes a member's claim is already a bug.
     if (isMember) throw new Violation(`the claim of member ${member} would be deleted`);
     claim.isDeleting = true;
   }

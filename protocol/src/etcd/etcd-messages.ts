@@ -52,7 +52,7 @@ export type Event_EventType = (typeof Event_EventType)[keyof typeof Event_EventT
 /** One change of one key (`mvccpb.Event`). */
 export const Event = message({
   type: choice(1, Event_EventType),
-  /** A deleted key has only its name and the revision that deleted it. */
+  /** The changed key. A deleted key has only its name and the revision that deleted it. */
   kv: nested(2, () => KeyValue),
   prevKv: nested(3, () => KeyValue),
 });
@@ -69,11 +69,11 @@ export type RangeRequest_SortTarget =
 /** Request of `KV/Range`. */
 export const RangeRequest = message({
   key: bytes(1),
-  /** Exclusive. Empty: one key. One zero byte: to the last key. */
+  /** The end of the range, exclusive. Empty means one key, and a zero byte means no end. */
   rangeEnd: bytes(2),
-  /** 0: none. */
+  /** Maximum number of keys to return. 0 means no limit. */
   limit: int64(3),
-  /** 0: the newest. */
+  /** The revision to read at. 0 means the latest. */
   revision: int64(4),
   sortOrder: choice(5, RangeRequest_SortOrder),
   sortTarget: choice(6, RangeRequest_SortTarget),
@@ -228,15 +228,15 @@ export type WatchCreateRequest_FilterType =
 export const WatchCreateRequest = message({
   key: bytes(1),
   rangeEnd: bytes(2),
-  /** 0: the next one. */
+  /** The revision at which the watch starts. 0 means the next revision. */
   startRevision: int64(3),
   /** Sends periodic progress notifications while there are no events. */
   progressNotify: bool(4),
   filters: repeated(choice(5, WatchCreateRequest_FilterType)),
   prevKv: bool(6),
-  /** 0: the server chooses one. */
+  /** The ID of the new watch. If it's 0, the server chooses one. */
   watchId: int64(7),
-  /** A revision may come in several responses. */
+  /** Allows the server to split one revision across several responses. */
   fragment: bool(8),
 });
 export type WatchCreateRequest = MessageOf<typeof WatchCreateRequest>;
@@ -250,14 +250,14 @@ export const WatchProgressRequest = message({});
 /** Response of `Watch/Watch`. */
 export const WatchResponse = message({
   header,
-  /** -1: all watches of the stream. */
+  /** The ID of the watch. -1 means all watches of the stream. */
   watchId: int64(2),
   created: bool(3),
   canceled: bool(4),
-  /** Set if the watch ends because it began before this revision. */
+  /** The compaction revision. Set if the watch is canceled because it starts before that. */
   compactRevision: int64(5),
   cancelReason: text(6),
-  /** More of the same revision follows. */
+  /** Set if the next response has more events of the same revision. */
   fragment: bool(7),
   events: repeated(nested(11, () => Event)),
 });
@@ -265,9 +265,9 @@ export type WatchResponse = MessageOf<typeof WatchResponse>;
 
 /** Request of `Lease/LeaseGrant`. */
 export const LeaseGrantRequest = message({
-  /** Seconds. */
+  /** The lease's time to live, in seconds. */
   TTL: int64(1),
-  /** 0: the server chooses one. */
+  /** The ID of the new lease. If it's 0, the server chooses one. */
   ID: int64(2),
 });
 export type LeaseGrantRequest = MessageOf<typeof LeaseGrantRequest>;
@@ -297,7 +297,7 @@ export type LeaseKeepAliveRequest = MessageOf<typeof LeaseKeepAliveRequest>;
 export const LeaseKeepAliveResponse = message({
   header,
   ID: int64(2),
-  /** 0: there is no such lease. */
+  /** The lease's new time to live in seconds, or 0 if the lease doesn't exist. */
   TTL: int64(3),
 });
 export type LeaseKeepAliveResponse = MessageOf<typeof LeaseKeepAliveResponse>;
@@ -310,7 +310,7 @@ export type LeaseTimeToLiveRequest = MessageOf<typeof LeaseTimeToLiveRequest>;
 export const LeaseTimeToLiveResponse = message({
   header,
   ID: int64(2),
-  /** -1: there is no such lease. */
+  /** The lease's remaining time in seconds, or -1 if the lease doesn't exist. */
   TTL: int64(3),
   grantedTTL: int64(4),
   keys: repeated(bytes(5)),
@@ -374,7 +374,7 @@ export type StatusRequest = MessageOf<typeof StatusRequest>;
 /** Response of `Maintenance/Status`. */
 export const StatusResponse = message({
   header,
-  /** The version of etcd whose API this is: clients choose by it what they may use. */
+  /** The etcd version whose API is served. Clients use it to decide which features to use. */
   version: text(2),
   dbSize: int64(3),
   leader: uint64(4),
@@ -431,7 +431,7 @@ export const AuthStatusResponse = message({ header, enabled: bool(2), authRevisi
 /** Request of `Auth/Authenticate`. */
 export const AuthenticateRequest = message({
   name: text(1),
-  /** A JSON Web Token. */
+  /** The password, or a JSON Web Token in its place. */
   password: text(2),
 });
 export type AuthenticateRequest = MessageOf<typeof AuthenticateRequest>;

@@ -18,13 +18,13 @@ export const Empty = message({});
 /** A lease with its times in seconds, as etcd stores it (`leasepb.Lease`). */
 export const LeaseRecord = message({
   ID: int64(1),
-  /** 0: the lease has ended. */
+  /** The lease's time to live in seconds. 0 means that the lease has ended. */
   TTL: int64(2),
   remainingTTL: int64(3),
 });
 export type LeaseRecord = MessageOf<typeof LeaseRecord>;
 
-/** A version of 0 deletes the key, as in etcd's events. */
+/** The keys to import. A version of 0 deletes the key, as in etcd's events. */
 const kvs = repeated(nested(1, () => KeyValue));
 const Load = message({ kvs });
 const Replay = message({ kvs, revision: int64(2) });
@@ -34,7 +34,7 @@ const Leases = message({ leases: repeated(nested(1, () => LeaseRecord)) });
 export const ImportRequest = message({
   /** A random ID of the sending process. */
   run: text(1),
-  /** One more than that of the previous step. */
+  /** The step's sequence number, which is one more than that of the previous step. */
   sequence: int64(2),
   step: oneof({
     begin: text(3),
@@ -50,7 +50,7 @@ export type ImportRequest = MessageOf<typeof ImportRequest>;
 /** Response of `Import/Progress`: the store's revision, and its latest import. */
 export const ImportProgress = message({
   storeRevision: int64(1),
-  /** Empty if there was no import. */
+  /** The source of the latest import. Empty if there was none. */
   source: text(2),
   sequence: int64(3),
   isActive: bool(4),

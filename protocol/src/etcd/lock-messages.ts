@@ -5,7 +5,7 @@ import { bytes, int64, type MessageOf, message, nested } from "./message-codec.t
 /** Request of `v3lockpb.Lock/Lock`. */
 export const LockRequest = message({
   name: bytes(1),
-  /** The holder of the lock must keep this lease alive. */
+  /** The lock's lease, which the holder must keep alive. */
   lease: int64(2),
 });
 export type LockRequest = MessageOf<typeof LockRequest>;
@@ -13,7 +13,7 @@ export type LockRequest = MessageOf<typeof LockRequest>;
 /** Response of `v3lockpb.Lock/Lock`. */
 export const LockResponse = message({
   header,
-  /** Exists for as long as the lock is held. */
+  /** The key that exists for as long as the lock is held. */
   key: bytes(2),
 });
 export type LockResponse = MessageOf<typeof LockResponse>;

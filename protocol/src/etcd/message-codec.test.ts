@@ -8,8 +8,8 @@ function bytes(hex: string): Buffer {
 
 const none = new Uint8Array(0);
 
-test("messages are read and written byte by byte as etcd's are", () => {
-  // result 3, key "a", target_union.mod_revision 300, range_end "b" in field 64
+test("messages are encoded and decoded byte for byte as etcd does it", () => {
+  // Encodes result = 3, key = "a", mod_revision = 300, and range_end = "b" (field 64).
   const wire = bytes("08 03  1a 01 61  30 ac 02  82 04 01 62");
   const compare = Compare.decode(wire);
   assert.deepEqual(
@@ -23,7 +23,7 @@ test("messages are read and written byte by byte as etcd's are", () => {
   assert.deepEqual(Buffer.from(RangeRequest.encode(RangeRequest.decode(none))), bytes(""));
 });
 
-test("numbers may be packed, and fields of newer versions are left out", () => {
+test("the decoder accepts packed numbers and skips unknown fields", () => {
   for (const filters of ["28 00 28 01", "2a 02 00 01"]) {
     const request = WatchCreateRequest.decode(bytes(`${filters}  f8 3f 01  20 01`));
     assert.deepEqual([request.filters, request.progressNotify], [[0, 1], true]);
@@ -31,7 +31,7 @@ test("numbers may be packed, and fields of newer versions are left out", () => {
   assert.deepEqual(WatchCreateRequest.decode(none).filters, []);
 });
 
-test("what is cut off, damaged or nested too deep is no message", () => {
+test("a message that is truncated, corrupt or nested too deeply is rejected", () => {
   assert.throws(() => Compare.decode(bytes("1a 05 61")));
   assert.throws(() => Compare.decode(bytes("0f")));
   assert.throws(() => TxnRequest.decode(bytes("0a 01 1a 01 61")), /longer than its message/);

@@ -5,7 +5,7 @@
  */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-/** Bounds the stack. etcd nests transactions 129 deep, with two messages for each level. */
+/** Maximum nesting depth. etcd nests transactions 129 deep, with two messages for each level. */
 const DEPTH_MAX = 264;
 const VARINT = 0;
 const LENGTH_DELIMITED = 2;
@@ -17,7 +17,7 @@ export interface FieldSchema {
   readonly name: string;
   readonly number: number;
   readonly type: "int64" | "uint64" | "uint32" | "bool" | "string" | "bytes" | "enum" | "message";
-  /** Returns its enumeration or message. */
+  /** Returns the definition of the field's enum or message type. */
   readonly definition?: () => object;
   readonly isRepeated?: boolean;
   readonly oneof?: string;
@@ -26,11 +26,11 @@ export interface FieldSchema {
 /** The codec of one field of a message. */
 export interface Field<T> {
   readonly describe: (name: string) => readonly FieldSchema[];
-  /** Its value in a message that was sent without it. */
+  /** The field's default value, for a message that omits the field. */
   readonly absent: T;
   readonly isAbsent: (value: T) => boolean;
   readonly write: (writer: BinaryWriter, value: T) => void;
-  /** By tag: number and wire type. */
+  /** The field's decoders, by Protocol Buffers tag (field number and wire type). */
   readonly reads: ReadonlyMap<number, Read<T>>;
 }
 
@@ -39,7 +39,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /** The codec of a message, in the Protocol Buffers binary format. */
 export interface Message<T> {
   encode(message: T): Uint8Array;
-  /** @param partsMax messages and items of lists, which take much more memory than their bytes */
+  /** Decodes a message. @param partsMax limits nested messages and list items, to bound memory */
   decode(input: Uint8Array, partsMax?: number): T;
   /** `write` and `read` are for a message inside another one. */
   write(writer: BinaryWriter, message: T): BinaryWriter;
@@ -144,7 +144,7 @@ export function choice<T extends number>(
   })(number);
 }
 
-/** A message in a message. @param inner a function, since definitions can refer to each other */
+/** A nested message field. @param inner a function, since definitions can refer to each other */
 export function nested<T>(number: number, inner: () => Message<T>): Field<T | undefined> {
   return scalar<T | undefined>({
     type: "message",
@@ -156,7 +156,7 @@ export function nested<T>(number: number, inner: () => Message<T>): Field<T | un
   })(number);
 }
 
-/** Of the message that is being decoded. */
+/** The nesting depth and the remaining allowance of parts of the message being decoded. */
 let [depth, partsLeft] = [0, 0];
 
 function countPart(): void {
@@ -166,11 +166,11 @@ function countPart(): void {
 
 type Items<T> = readonly NonNullable<T>[];
 
-/** Numbers may come one by one, or packed into one value. */
+/** A repeated field. Numbers may arrive one by one, or packed into one value. */
 export function repeated<T>({ describe, absent, write, reads }: Field<T>): Field<Items<T>> {
   const none: Items<T> = [];
   const add = (before: Items<T>, item: T): Items<T> => {
-    // A message has counted itself.
+    // A nested message was already counted when it was decoded.
     if (typeof item !== "object" || item instanceof Uint8Array) countPart();
     const items = before === none ? [] : (before as NonNullable<T>[]);
     items.push(item as NonNullable<T>);
@@ -208,7 +208,7 @@ type Case<F> = {
     : never;
 }[keyof F];
 
-/** At most one of several fields. */
+/** A `oneof` field, which holds at most one of several fields. */
 export function oneof<F extends Fields>(cases: F): Field<Case<F> | undefined> {
   const fields = cases as Readonly<Record<string, Field<unknown>>>;
   const reads = Object.entries(fields).flatMap(([$case, field]) =>

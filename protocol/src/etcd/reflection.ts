@@ -17,7 +17,7 @@ import {
 } from "./message-codec.ts";
 
 const name = text(1);
-/** A number that is sent even if it's 0. */
+/** A numeric field that is encoded even if it's 0. */
 function explicit(number: number) {
   return oneof({ set: uint32(number) });
 }
@@ -141,7 +141,9 @@ const typeNumbers = {
 };
 const labels = { optional: 1, repeated: 3 };
 
-/** etcd uses snake case, except in three messages and in names such as `memberID`. */
+/**
+ * Returns a field's name in etcd's .proto files: snake case, with exceptions such as `memberID`.
+ */
 function spell(type: string, field: string): string {
   return /^(Member|(Auth)?StatusResponse)$/.test(type) || /[A-Z]{2}/.test(field)
     ? field
@@ -174,7 +176,7 @@ function describeType(scope: string, name: string, all: readonly FieldSchema[]) 
   return { name, fields, enums, oneofs: oneofs.map((one) => ({ name: spell(name, one) })) };
 }
 
-/** By path, `/package.Service/Method`. */
+/** The signatures of gRPC methods, by path (`/package.Service/Method`). */
 type Signatures = Readonly<Record<string, Signature>>;
 
 function servicesIn(scope: string, signatures: Signatures): FileDescriptor["services"] {
@@ -189,7 +191,7 @@ function servicesIn(scope: string, signatures: Signatures): FileDescriptor["serv
   return [...services].map(([name, methods]) => ({ name, methods }));
 }
 
-/** Returns one file for each package. */
+/** Returns one Protocol Buffers file descriptor for each package of the API. */
 export function describeApi(signatures: Signatures): readonly FileDescriptor[] {
   return Object.entries(importsByPackage).map(([wanted, imports]) => ({
     name: `${wanted}.proto`,

@@ -1,4 +1,4 @@
-/** One wrong history for each way in which a store can be wrong, beside its correct counterpart. */
+/** Tests the linearizability checker with a wrong and a correct history for each kind of bug. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { check } from "./checker.test-kit.ts";
@@ -38,7 +38,7 @@ const first = recordOf(twoWrites, 1, "a");
 const second = recordOf(twoWrites, 2, "a");
 const bothWrites = [during([1, 2], a1, written(1)), during([3, 4], a2, written(2))] as const;
 
-test("a stale read is found, with and without the store's revision in the response", () => {
+test("the checker detects a stale read, with or without a revision in the response", () => {
   for (const revision of [1, null]) {
     const read = (calledAt: number): History =>
       history(twoWrites, ...bothWrites, during([calledAt, 6], get("a"), found(revision, first)));
@@ -47,7 +47,7 @@ test("a stale read is found, with and without the store's revision in the respon
   }
 });
 
-test("reads that go back in time are found, even if newer than every acknowledged write", () => {
+test("the checker detects reads that go back in time, even if no acknowledged write is newer", () => {
   const read = (when: readonly [number, number], record: KeyRecord): ReturnType<typeof during> =>
     during(when, get("a"), found(null, record));
   const slow = [during([1, 2], a1, written(1)), during([3, 9], a2, written(2))];
@@ -56,43 +56,43 @@ test("reads that go back in time are found, even if newer than every acknowledge
   assertWrong(back, "reads are not stale");
 });
 
-test("a lost write is found", () => {
+test("the checker detects a lost write", () => {
   assertWrong(history(accountOf(a1), ...bothWrites), "a write does what was asked");
   const other = accountOf(a1, put("b", "3"));
   const unasked = history(other, ...bothWrites, during([1, 9], put("b", "3"), unknown));
   assertWrong(unasked, "a write does what was asked");
 });
 
-test("a write that takes effect twice is found", () => {
+test("the checker detects a write that takes effect twice", () => {
   assertWrong(history(accountOf(a1, a2, a1), ...bothWrites), "nothing happens unasked");
 });
 
-test("revisions against real time are found", () => {
+test("the checker detects revisions that contradict the real-time order of writes", () => {
   const late = [during([1, 2], a2, written(2)), during([3, 4], a1, written(1))];
   assertWrong(history(twoWrites, ...late), "revisions follow real time");
   const overlapping = [during([1, 4], a2, written(2)), during([3, 4], a1, written(1))];
   assertRight(history(twoWrites, ...overlapping));
 });
 
-test("a revision given to two writes is found", () => {
+test("the checker detects two writes with the same revision", () => {
   const twice = [during([1, 2], a1, written(1)), during([1, 4], put("a", "x"), written(1))];
   const rules = rulesOf(history(accountOf(a1), ...twice));
   assert.ok(rules.includes("one write per revision"));
 });
 
-test("a revision that is not the same when it is read again is found", () => {
+test("the checker detects a past revision whose data changes between reads", () => {
   const again = (record: KeyRecord): History =>
     history(twoWrites, ...bothWrites, during([5, 6], get("a", 1), found(1, record)));
   assertRight(again(first));
   assertWrong(again(second), "reads show one revision");
 });
 
-test("a revision that is missing is found", () => {
+test("the checker detects a missing revision", () => {
   const holed = twoWrites.filter(({ revision }) => revision !== 1);
   assertWrong(history(holed, ...bothWrites), "revisions are without gaps");
 });
 
-test("a torn batch is found, whether its outcome was reported or not", () => {
+test("the checker detects a partly applied batch, whether or not it was acknowledged", () => {
   const batch = {
     type: "batch",
     items: [
@@ -107,7 +107,7 @@ test("a torn batch is found, whether its outcome was reported or not", () => {
   }
 });
 
-test("a phantom in a range and a key that is missing from it are found", () => {
+test("the checker detects an extra key and a missing key in a range read", () => {
   const account = accountOf(a1, put("b", "2"));
   const writes = [during([1, 2], a1, written(1)), during([3, 4], put("b", "2"), written(2))];
   const a = { key: "a", ...recordOf(account, 1, "a") };
@@ -121,7 +121,7 @@ test("a phantom in a range and a key that is missing from it are found", () => {
   assertWrong(page(2, [b, a]), "reads show one revision");
 });
 
-test("a compare-and-set that should have failed is found, reported or not", () => {
+test("the checker detects a wrongly applied compare-and-set, acknowledged or not", () => {
   const expecting = (revision: number): ReturnType<typeof put> =>
     put("a", "3", { type: "modRevision", revision });
   const account = accountOf(a1, a2, put("a", "3"));
@@ -132,7 +132,7 @@ test("a compare-and-set that should have failed is found, reported or not", () =
   }
 });
 
-test("a compare-and-set that should have succeeded, or saw the past, is found", () => {
+test("the checker detects a compare-and-set that wrongly failed or saw stale data", () => {
   const attempt = (expected: number, modRevision: number): History => {
     const request = put("a", "3", { type: "modRevision", revision: expected });
     const outcome = ok({ type: "conditionFailed", modRevision });
@@ -143,7 +143,7 @@ test("a compare-and-set that should have succeeded, or saw the past, is found", 
   assertWrong(attempt(2, 1), "reads are not stale");
 });
 
-test("a rejected write that has an effect is found", () => {
+test("the checker detects a rejected write that took effect", () => {
   const effective = history(twoWrites, bothWrites[0], during([3, 4], a2, failed));
   assertWrong(effective, "nothing happens unasked");
   assertRight(history(accountOf(a1), bothWrites[0], during([3, 4], a2, failed)));
@@ -152,7 +152,7 @@ test("a rejected write that has an effect is found", () => {
   assertWrong(deleted, "nothing happens unasked");
 });
 
-test("a read from the future is found", () => {
+test("the checker detects a read that returns a future write", () => {
   const early = during([1, 2], get("a"), found(null, second));
   const late = [during([1, 2], a1, written(1)), during([3, 4], a2, written(2))];
   assertWrong(history(twoWrites, ...late, early), "revisions follow real time");
@@ -160,7 +160,7 @@ test("a read from the future is found", () => {
   assertWrong(history(twoWrites, ...bothWrites, never), "reads show one revision");
 });
 
-test("an unknown write may take effect at once, late or never, but not twice", () => {
+test("a write of unknown outcome may take effect at once, late or never, but not twice", () => {
   const lost = during([1, 2], put("a", "x"), unknown);
   const account = (...writes: readonly ReturnType<typeof put>[]): History =>
     history(accountOf(...writes), lost, ...bothWritesAt(writes));
@@ -170,7 +170,7 @@ test("an unknown write may take effect at once, late or never, but not twice", (
   assertWrong(account(put("a", "x"), a1, a2, put("a", "x")), "nothing happens unasked");
 });
 
-/** Both writes, completed with the revisions that they have in an account. */
+/** Returns the two test writes, each acknowledged with its position in `writes` as revision. */
 function bothWritesAt(writes: readonly ReturnType<typeof put>[]): History["operations"] {
   return [
     during([1, 2], a1, written(writes.indexOf(a1) + 1)),
@@ -178,7 +178,7 @@ function bothWritesAt(writes: readonly ReturnType<typeof put>[]): History["opera
   ];
 }
 
-test("an unknown write that took effect before it was called is found", () => {
+test("the checker detects a write of unknown outcome that took effect before it was sent", () => {
   const account = accountOf(put("a", "x"), a1);
   const write = during([1, 2], a1, written(2));
   assertRight(history(account, write, during([1, 9], put("a", "x"), unknown)));
@@ -186,7 +186,7 @@ test("an unknown write that took effect before it was called is found", () => {
   assertWrong(history(account, write, late), "revisions follow real time");
 });
 
-test("unknown deletions are found by what they did, each at most once", () => {
+test("the checker matches each delete of unknown outcome to at most one revision", () => {
   const b = put("b", "3");
   const again = put("a", "4");
   const account = accountOf(a1, b, remove("a"), again, remove("a"));
@@ -207,7 +207,7 @@ test("unknown deletions are found by what they did, each at most once", () => {
   assertWrong(history(account, ...writes, lost, wider), "nothing happens unasked");
 });
 
-test("unknown deletions are distinguished by where they could have been", () => {
+test("the checker matches deletes of unknown outcome to the revisions they could have made", () => {
   const account = accountOf(a1, remove("a"), put("ab", "3"), put("a", "4"), remove("a"));
   const writes = [
     during([1, 2], a1, written(1)),
@@ -216,18 +216,18 @@ test("unknown deletions are distinguished by where they could have been", () => 
   ];
   const one = during([1, 9], remove("a"), unknown);
   const ofPrefix = during([1, 9], { type: "deletePrefix", prefix: "a" }, unknown);
-  // Only the deletion of one key can have made revision 5, so the other made revision 2.
+  // Only the single-key delete can have made revision 5, so the prefix delete made revision 2.
   assertRight(history(account, ...writes, one, ofPrefix));
   assertRight(history(account, ...writes, ofPrefix, one));
   assertWrong(history(account, ...writes, ofPrefix, ofPrefix), "nothing happens unasked");
 });
 
-test("a response that is as old as a call is concurrent with it", () => {
+test("operations are concurrent if one returns at the same instant as the other starts", () => {
   const late = [during([1, 3], a2, written(2)), during([3, 4], a1, written(1))];
   assertRight(history(twoWrites, ...late));
 });
 
-test("a batch that miscounts is found", () => {
+test("the checker detects a batch that reports wrong counts of puts or deletes", () => {
   const batch = { type: "batch", items: [{ key: "a", value: "1" }] } as const;
   const counted = (puts: number, deletes: number): History => {
     const outcome = ok({ type: "written", revision: 1, puts, deletes });
@@ -238,7 +238,7 @@ test("a batch that miscounts is found", () => {
   assertWrong(counted(1, 1), "a write does what was asked");
 });
 
-test("a wrong version, create revision or count is found", () => {
+test("the checker detects a wrong version, create revision or count", () => {
   const reread = (record: KeyRecord): History =>
     history(twoWrites, ...bothWrites, during([5, 6], get("a"), found(2, record)));
   assertWrong(reread({ ...second, version: 3 }), "reads show one revision");
@@ -256,7 +256,7 @@ test("a wrong version, create revision or count is found", () => {
   assertWrong(created, "a write does what was asked");
 });
 
-test("a deletion that found nothing is a read", () => {
+test("the checker treats a delete that found no key as a read", () => {
   const nothing = (revision: number | null): History => {
     const outcome = ok({ type: "nothing", revision });
     return history(twoWrites, ...bothWrites, during([5, 6], remove("a"), outcome));

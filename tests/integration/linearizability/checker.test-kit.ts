@@ -1,9 +1,9 @@
 /**
- * Is a history linearizable, with the store's revisions as the order of its writes? Exact for that
- * order, in O(n log n): every write has its place, its revision, and a read may stand anywhere
- * between the revisions at which its response was right. Reads take the earliest place that what
- * returned before them leaves; if that does not work, nothing does, for a later place of one
- * operation only pushes the others on. Pure: no clock, no I/O.
+ * Checks whether a history is linearizable, taking the store's revisions as the order of the
+ * writes. The check is exact for that order and takes O(n log n). Each write is placed at its
+ * revision. Each read is placed at the earliest revision at which its response was correct and that
+ * real-time order allows. A later position can't help, because it only delays other operations. The
+ * code is pure: it uses no clock and no I/O.
  */
 import { type Authors, attributeAcknowledged } from "./authors.test-kit.ts";
 import {
@@ -27,7 +27,7 @@ export interface Verdict {
 export function check(history: History): Verdict {
   const faults: Violation[] = [];
   const timeline = new Timeline(history, faults);
-  // With a hole in the account nothing can be said of the rest.
+  // If the revision history has a gap, the other rules can't be checked.
   if (faults.some(({ rule }) => rule === "revisions are without gaps")) {
     return { violations: faults, resolved: new Set() };
   }
@@ -50,8 +50,8 @@ interface Linearization {
 }
 
 /**
- * Gives every acknowledged operation its revision, in the order of the calls, and checks it against
- * what had returned before. @returns what had been seen when operations of unknown outcome began
+ * Assigns each acknowledged operation a revision, in call order, and checks real-time order.
+ * @returns for each operation of unknown outcome, the newest revision seen before its call
  */
 function linearizeAll(placing: Linearization, faults: Violation[]): ReadonlyMap<Operation, number> {
   const { timeline, operations, acknowledged } = placing;
@@ -104,7 +104,7 @@ interface Reading {
   readonly floor: number;
 }
 
-/** A response that shows a state and changed nothing. */
+/** Finds the revision of an operation that observed the state without changing it. */
 function linearizeRead(timeline: Timeline, reading: Reading): Position {
   const { response, floor } = reading;
   const reported = "revision" in response ? response.revision : null;
@@ -149,7 +149,7 @@ function findPastFault(
   return ["reads show one revision", `that is not the state of revision ${at}`];
 }
 
-/** Would the store at this revision have responded so? */
+/** Reports whether a correct store would have given this response at this revision. */
 function isRightAt(timeline: Timeline, reading: Reading, revision: number): boolean {
   const { request, response } = reading;
   if (revision < timeline.baseRevision || revision > timeline.lastRevision) return false;
@@ -180,11 +180,11 @@ function isRightAt(timeline: Timeline, reading: Reading, revision: number): bool
   }
 }
 
-/** The first revision from the floor on at which the response about one key was right. */
+/** Returns the first revision, not before `floor`, at which a read's response was correct. */
 function firstRightFrom(timeline: Timeline, reading: Reading): number | null {
   const { request, floor } = reading;
   if (!("key" in request)) {
-    // What names no key reports its revision; where it does not, only a search would show it.
+    // Range reads normally report their revision. If one doesn't, try every revision.
     for (let revision = floor; revision <= timeline.lastRevision; revision += 1) {
       if (isRightAt(timeline, reading, revision)) return revision;
     }

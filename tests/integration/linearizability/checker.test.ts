@@ -1,4 +1,4 @@
-/** The checker against histories that are wrong in each way, right ones, and brute force. */
+/** Tests the linearizability checker on correct and wrong histories, and against brute force. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Random } from "../../simulation/random.test-kit.ts";
@@ -9,7 +9,7 @@ import { distort, drawHistory } from "./random-history.test-kit.ts";
 
 const SEEDS = 4_000;
 
-test("right histories, with rejected and unknown writes among them, pass", () => {
+test("the checker accepts correct histories, including rejected and unknown writes", () => {
   let resolved = 0;
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const history = drawHistory(new Random(seed), { operations: 40, clients: 5, keys: 3 });
@@ -35,7 +35,7 @@ test("the checker agrees with brute force on tiny histories, right and wrong", (
   assert.ok(counts.right > SEEDS && counts.wrong > SEEDS / 2, JSON.stringify(counts));
 });
 
-test("half a million operations are checked in seconds of processor time", (t) => {
+test("the checker verifies half a million operations in seconds of CPU time", (t) => {
   const history = drawLongHistory(500_000);
   const before = process.cpuUsage();
   const { violations, resolved } = check(history);

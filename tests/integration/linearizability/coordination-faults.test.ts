@@ -1,4 +1,4 @@
-/** Watches and locks that are wrong in one way each, beside their correct counterparts. */
+/** Tests the watch and lock checkers with a wrong and a correct history for each kind of bug. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Entry, type KeyChange, type WatchOptions } from "@kvcluster/client";
@@ -15,7 +15,7 @@ function recordAt(revision: number) {
   return { value: `v${revision}`, modRevision: revision, createRevision: 1, version: revision };
 }
 
-/** Puts at revisions 1 to 3, something elsewhere, and a delete. */
+/** A revision history: puts at revisions 1 to 3, a change to other keys, and a delete. */
 const account: readonly RevisionChanges[] = [
   ...[1, 2, 3].map((revision) => ({
     revision,
@@ -40,7 +40,7 @@ const deletion: KeyChange = {
   previous: null,
 };
 
-/** What the checker says when a watch reports these revisions. */
+/** Returns the rules that a watch violates if it reports these revisions. */
 async function rulesOf(...revisions: readonly number[]): Promise<readonly Rule[]> {
   async function* watch({ signal }: WatchOptions = {}) {
     for (const revision of revisions) {
@@ -52,7 +52,7 @@ async function rulesOf(...revisions: readonly number[]): Promise<readonly Rule[]
   return violations.map(({ rule }) => rule);
 }
 
-test("a watch that misses, repeats, swaps or invents changes is found", async () => {
+test("the checker detects a watch that misses, repeats, reorders or invents changes", async () => {
   const rule = "a watch reports each change once";
   assert.deepEqual(await rulesOf(1, 2, 3, 5), []);
   assert.deepEqual(await rulesOf(1, 3, 5), [rule]);
@@ -62,7 +62,7 @@ test("a watch that misses, repeats, swaps or invents changes is found", async ()
   assert.deepEqual(await rulesOf(2, 3, 5), [rule]);
 });
 
-test("two holders at a time, and a token that is not larger, are found", () => {
+test("the checker detects two simultaneous lock holders and a fencing token that doesn't grow", () => {
   const held = (token: number, fromMs: number, untilMs: number) => ({ token, fromMs, untilMs });
   const rules = (...all: Parameters<typeof findLockFaults>[0]) =>
     findLockFaults(all).map(({ rule }) => rule);

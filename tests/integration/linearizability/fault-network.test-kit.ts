@@ -1,8 +1,8 @@
 /**
- * The network between the nodes' peer ports, in this process: each node advertises an address here,
- * and what others send to it passes through. Each node dials from an address of its own, so
- * that a link has a direction: a node's messages leave over connections that it dialled itself,
- * hence holding the connections of A to B loses nothing of what B sends to A.
+ * An in-process proxy between the nodes' peer ports that injects network faults. Each node
+ * advertises a proxy address and dials from its own source address, so each link has a direction. A
+ * node sends only over connections that it dialed itself, so blocking the link from A to B doesn't
+ * affect what B sends to A.
  */
 import { once } from "node:events";
 import { connect, createServer, type Server, type Socket } from "node:net";
@@ -14,12 +14,12 @@ import { SOURCE_VARIABLE } from "./source-address.test-kit.ts";
 
 export type LinkState =
   | { readonly type: "open" }
-  /** Nothing passes: what is sent waits, as packets of a partition do that are sent again. */
+  /** The link is blocked. Data waits until it heals, like TCP packets during a partition. */
   | { readonly type: "held" }
   | { readonly type: "delayed"; readonly delayMs: number }
   | { readonly type: "slow"; readonly delayMs: number; readonly line: Line };
 
-/** So many bits a second for all connections that share it, first come, first served. */
+/** A bandwidth limit, in bits per second, that connections share in arrival order. */
 export class Line {
   readonly #bitsPerMs: number;
   #freeAtMs = 0;
@@ -29,12 +29,12 @@ export class Line {
     this.#bitsPerMs = megabitsPerSecond * 1000;
   }
 
-  /** How long what has been taken keeps it busy. */
+  /** The time until the link has sent all queued bytes. */
   get queueMs(): number {
     return Math.max(0, this.#freeAtMs - performance.now());
   }
 
-  /** @returns when the last of these bytes leaves */
+  /** Queues bytes on the link. @returns the time at which the last of them is sent */
   take(bytes: number): number {
     this.takenBytes += bytes;
     this.#freeAtMs = Math.max(this.#freeAtMs, performance.now()) + (bytes * 8) / this.#bitsPerMs;
@@ -42,9 +42,9 @@ export class Line {
   }
 }
 
-/** A target that does not read must be felt by the sender, as without a proxy. */
+/** Buffer limit, so that a sender feels backpressure as it would without the proxy. */
 const WAITING_BYTES_MAX = 262_144;
-/** a slow link has short queues: its connections take turns. */
+/** A slow link buffers less, so that its connections take turns. */
 const SLOW_WAITING_BYTES_MAX = 32_768;
 const OPEN: LinkState = { type: "open" };
 
@@ -52,10 +52,10 @@ export class FaultNetwork implements PeerNetwork {
   readonly #servers: Server[] = [];
   readonly #connections = new Set<ProxiedConnection>();
   readonly #states = new Map<string, LinkState>();
-  /** Where each node dials from. */
+  /** The source address from which each node dials. */
   readonly #sources = new Map<string, string>();
 
-  /** Has a node dial from its own address. */
+  /** Returns the environment variables that make a node dial from its own source address. */
   environmentOf(name: string): Readonly<Record<string, string>> {
     const kit = join(import.meta.dirname, "source-address.test-kit.ts");
     return { NODE_OPTIONS: `--import=${kit}`, [SOURCE_VARIABLE]: this.sourceOf(name) };
@@ -67,7 +67,7 @@ export class FaultNetwork implements PeerNetwork {
     return known;
   }
 
-  /** @returns where others reach `name`, whose peer port is at `target` */
+  /** Starts a proxy for the node's peer port `target`. @returns the address for its peers */
   async lay(name: string, target: string): Promise<string> {
     const [host = "", port = ""] = target.split(":");
     const server = createServer({ noDelay: true }, (near) => {
@@ -86,25 +86,25 @@ export class FaultNetwork implements PeerNetwork {
     return `127.0.0.1:${own}`;
   }
 
-  /** From now on; the other direction is a link of its own. */
+  /** Sets the state of the link from one node to another. The reverse link isn't affected. */
   set(from: string, to: string, state: LinkState): void {
     this.#states.set(`${from} ${to}`, state);
     for (const connection of this.#between(from, to)) connection.changed();
   }
 
-  /** Ends the connections of one direction with a reset; they are dialled again. */
+  /** Resets the TCP connections from one node to another. The node then reconnects. */
   reset(from: string, to: string): void {
     for (const connection of this.#between(from, to)) connection.destroy();
   }
 
-  /** The next bytes of each connection are passed by half, then it ends. @returns how many */
+  /** Cuts each connection of a link halfway through its next chunk. @returns their number */
   cutInFrame(from: string, to: string): number {
     const cut = this.#between(from, to);
     for (const connection of cut) connection.cutAtNextBytes();
     return cut.length;
   }
 
-  /** Everything is open; what waited is delivered now, however old. */
+  /** Opens all links, and delivers the data that was held back, however old it is. */
   heal(): void {
     this.#states.clear();
     for (const connection of this.#connections) connection.changed();
@@ -135,13 +135,13 @@ interface ConnectionOptions {
 
 class ProxiedConnection {
   readonly to: string;
-  /** The dialler's address. */
+  /** The source address of the node that opened the connection. */
   readonly from: string;
   readonly #near: Socket;
   readonly #far: Socket;
   readonly #options: ConnectionOptions;
   readonly #pipes: readonly Pipe[];
-  /** One side is gone, which the other learns when the link lets it. */
+  /** Whether one end has closed. The other end notices only when the link passes data. */
   #isHalfGone = false;
 
   constructor(near: Socket, options: ConnectionOptions) {
@@ -191,7 +191,7 @@ class ProxiedConnection {
 
 /** One direction of a connection. */
 class Pipe {
-  /** Half of the next bytes are passed, then it is over. */
+  /** If set, the pipe forwards half of the next chunk and then closes the connection. */
   cutsNext = false;
   readonly #from: Socket;
   readonly #to: Socket;
@@ -215,7 +215,7 @@ class Pipe {
     this.pump();
   }
 
-  /** Passes on what is due, and reads on while not too much waits. */
+  /** Forwards the data that is due, and keeps reading unless the buffer is full. */
   pump(): void {
     clearTimeout(this.#timer);
     const { type } = this.#state();

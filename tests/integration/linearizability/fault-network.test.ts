@@ -1,4 +1,4 @@
-/** The network between peers does to a link what it is asked, in one direction, and heals. */
+/** Tests that the fault-injecting network disturbs one direction of a link, and then heals it. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
@@ -38,7 +38,7 @@ async function startNode(t: TestContext): Promise<Node> {
   return node;
 }
 
-/** A connection from a node's own address. */
+/** Opens a connection from a node's own source address. */
 async function dial(t: TestContext, address: string, localAddress: string): Promise<Socket> {
   const [host, port] = address.split(":");
   const socket = connect({ host: host ?? "", port: Number(port), localAddress });
@@ -57,7 +57,7 @@ async function layNetwork(t: TestContext): Promise<{ network: FaultNetwork; b: N
   return { network, b, at };
 }
 
-test("what is held arrives when the link heals, other links go on", async (t) => {
+test("a blocked link delivers its data when it heals, and doesn't affect other links", async (t) => {
   const { network, b, at } = await layNetwork(t);
   const fromA = await dial(t, at, network.sourceOf("a"));
   fromA.write("1");
@@ -75,7 +75,7 @@ test("what is held arrives when the link heals, other links go on", async (t) =>
   await eventually("all arrives", () => [...b.received].sort().join("") === "1234");
 });
 
-test("a side that goes while its link is held is noticed when it heals", async (t) => {
+test("a connection that closes while its link is blocked is seen as closed after healing", async (t) => {
   const { network, b, at } = await layNetwork(t);
   const fromA = await dial(t, at, network.sourceOf("a"));
   fromA.write("1");
@@ -88,7 +88,7 @@ test("a side that goes while its link is held is noticed when it heals", async (
   await eventually("the close arrives", () => b.ended === 1);
 });
 
-test("a delayed link keeps the order and takes its time", async (t) => {
+test("a delayed link delivers data late and in order", async (t) => {
   const { network, b, at } = await layNetwork(t);
   network.set("a", "b", { type: "delayed", delayMs: 100 });
   const startedMs = performance.now();
@@ -106,7 +106,7 @@ test("connections on a slow link share its speed and take turns", async (t) => {
     await dial(t, at, network.sourceOf("a")),
   ];
   const startedMs = performance.now();
-  // 500,000 bytes need 400 ms.
+  // At the link's speed, 500,000 bytes take 400 ms.
   large.write("x".repeat(500_000));
   small.write("1");
   await eventually("the small one is not behind the large one", () => b.received.includes("1"));
@@ -115,7 +115,7 @@ test("connections on a slow link share its speed and take turns", async (t) => {
   assert.ok(performance.now() - startedMs >= 400);
 });
 
-test("a cut passes half of the next bytes, then ends both sides", async (t) => {
+test("a cut link forwards half of the next chunk, then closes both ends", async (t) => {
   const { network, b, at } = await layNetwork(t);
   const fromA = await dial(t, at, network.sourceOf("a"));
   fromA.write("1");

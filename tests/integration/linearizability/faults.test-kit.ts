@@ -1,6 +1,6 @@
 /**
- * What goes wrong, one kind each. A fault begins, lasts and ends by itself, with every node running
- * afterwards; whether they have recovered when the next one begins is left to chance.
+ * The faults that the robustness tests inject. Each fault ends by itself and leaves every node
+ * running, but the cluster may not have recovered when the next fault begins.
  */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
@@ -12,7 +12,7 @@ import { eventually, pause } from "../harness/polling.test-kit.ts";
 import type { LinkState } from "./fault-network.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
 
-/** All that a fault needs unless it's about disks. It can also be one shard of a store. */
+/** The test setup that faults need, except disk faults. It can be one shard of a store. */
 export type PlainSite = Pick<Site, "cluster" | "network" | "productClient">;
 
 export interface Scene<Where = PlainSite> {
@@ -20,13 +20,13 @@ export interface Scene<Where = PlainSite> {
   readonly random: Random;
   /** Writes completed so far. */
   readonly written: () => number;
-  /** History before it is no longer needed. */
+  /** The revision before which the history may be compacted. */
   readonly baseRevision: number;
 }
 
 export type Fault<Where = Site> = (scene: Scene<Where>) => Promise<void>;
 
-/** Kept by the leader for followers that lag (site.test-kit.ts), and a margin. */
+/** The entries that the leader keeps for lagging followers (site.test-kit.ts), plus a margin. */
 const ENTRIES_FOR_A_SNAPSHOT = 800;
 const LOG_KEPT_MS_MAX = 90_000;
 const HELD: LinkState = { type: "held" };
@@ -39,7 +39,7 @@ function leaderOf({ site }: Scene): Promise<TestNode> {
   return site.cluster.leader();
 }
 
-/** Long enough for an election most of the time. */
+/** Waits for a random time that is usually long enough for an election. */
 function lasts({ random }: Scene): Promise<void> {
   return pause(random.between(600, 2_200));
 }
@@ -57,8 +57,8 @@ async function paused(scene: Scene, node: TestNode): Promise<void> {
 }
 
 /**
- * A leader that is stopped while it is cut off, and runs again before it hears of anybody: for its
- * own clock no time has passed, so that only a majority can tell it that it leads no more.
+ * Isolates and pauses the leader, then resumes it while it's still isolated. By its own clock no
+ * time has passed, so only a quorum check can show that it's no longer the leader.
  */
 async function stoppedWhileCutOff(scene: Scene): Promise<void> {
   const { site, written } = scene;
@@ -74,7 +74,7 @@ async function stoppedWhileCutOff(scene: Scene): Promise<void> {
   site.network.heal();
 }
 
-/** Holds links from some nodes to others for a while; some connections are reset afterwards. */
+/** Blocks links between some nodes for a while, and then resets some of the connections. */
 async function held(
   scene: Scene,
   links: readonly (readonly [TestNode, TestNode])[],
@@ -104,7 +104,7 @@ async function isolated(scene: Scene, node: TestNode): Promise<void> {
   await held(scene, [...linksFrom(scene.site, node), ...linksTo(scene.site, node)]);
 }
 
-/** The node keeps responding. Its watchers and waiters must move on without missing a change. */
+/** Isolates a node until it is stale. Its watchers and waiters must fail over and miss nothing. */
 async function isolatedUntilStale(scene: Scene): Promise<void> {
   const { site } = scene;
   const node = some(scene);
@@ -147,7 +147,7 @@ async function isLive(node: TestNode): Promise<boolean> {
 
 async function restarted(scene: Scene): Promise<void> {
   const node = some(scene);
-  // A process that the fault before has just started may not listen to signals yet.
+  // A process that the previous fault has just started may not handle signals yet.
   await eventually(`${node.name} serves its probes`, () => isLive(node));
   const { code } = await node.terminate();
   assert.equal(code, 0, `${node.name} ended with ${code} when it was asked to`);
@@ -158,7 +158,7 @@ async function transferred({ site }: Scene): Promise<void> {
   await tolerate(() => site.cluster.client().admin.transferLeader(null, { timeoutMs: 3_000 }));
 }
 
-/** A member is removed, loses its disk, and is admitted again as another. */
+/** Removes a member, wipes its disk, and adds the node again as a new member. */
 async function replaced(scene: Scene, choose: (scene: Scene) => Promise<TestNode>): Promise<void> {
   const { cluster } = scene.site;
   await cluster.isComplete();
@@ -182,8 +182,8 @@ async function replaced(scene: Scene, choose: (scene: Scene) => Promise<TestNode
   await cluster.isComplete();
 }
 
-/** A node is away for longer than the log is kept. */
-async function outrun(scene: Scene): Promise<void> {
+/** Keeps a node down until the log is trimmed past it, so that it needs a snapshot. */
+async function lagBehindLog(scene: Scene): Promise<void> {
   const { cluster } = scene.site;
   await cluster.isComplete();
   const node = some(scene);
@@ -191,7 +191,7 @@ async function outrun(scene: Scene): Promise<void> {
   await node.kill();
   const until = scene.written() + ENTRIES_FOR_A_SNAPSHOT;
   await eventually("the others write on", () => scene.written() >= until);
-  // The log stays for a minute if the node had a snapshot before and hadn't caught up.
+  // Trimming waits a minute if the node got a snapshot earlier and hadn't caught up.
   await eventually(
     "the others' logs begin later",
     async () => {
@@ -206,7 +206,7 @@ async function outrun(scene: Scene): Promise<void> {
   assert.ok(installed >= 1, `${node.name} caught up without a snapshot`);
 }
 
-/** History is forgotten while a node dies. */
+/** Compacts the history while a node is killed. */
 async function compacted(scene: Scene): Promise<void> {
   const { site, baseRevision } = scene;
   const node = some(scene);
@@ -233,7 +233,7 @@ async function slowed(scene: Scene<Site>): Promise<void> {
   }
 }
 
-/** A rejection or an unknown outcome of an administrator's request is part of the game. */
+/** Runs an admin request, and ignores a rejection or an unknown outcome. */
 async function tolerate(task: () => Promise<unknown>): Promise<void> {
   try {
     await task();
@@ -242,7 +242,7 @@ async function tolerate(task: () => Promise<unknown>): Promise<void> {
   }
 }
 
-/** Faults that any machine can play. */
+/** The faults that can be injected on any machine. */
 export const plainFaults: Readonly<Record<string, Fault<PlainSite>>> = {
   "kill -9 of a node": (scene) => killed(scene, [some(scene)]),
   "kill -9 of the leader": async (scene) => killed(scene, [await leaderOf(scene)]),
@@ -263,11 +263,11 @@ export const plainFaults: Readonly<Record<string, Fault<PlainSite>>> = {
   "leadership transfer": transferred,
   "member replaced": (scene) => replaced(scene, async () => some(scene)),
   "leader replaced": (scene) => replaced(scene, leaderOf),
-  "catch-up by snapshot": outrun,
+  "catch-up by snapshot": lagBehindLog,
   "history compacted, node killed": compacted,
 };
 
-/** Faults of disks that are file systems of their own. */
+/** The faults that need each node's disk to be a separate file system. */
 export const diskFaults: Readonly<Record<string, Fault>> = {
   "power loss of a node": ({ site, random }) => site.losePower([random.pick(site.cluster.nodes)]),
   "power loss of the leader": async (scene) => scene.site.losePower([await leaderOf(scene)]),

@@ -1,7 +1,7 @@
 /** Checks the final state of a workload whose history was compacted and can't be read back. */
 import { isWrite, type NamedRecord, type Operation, type Request } from "./operation.test-kit.ts";
 
-/** What a request writes to a key: a value, null for a deletion, or undefined for nothing. */
+/** Returns what a request writes to a key: a value, null for a delete, or undefined. */
 function effectOn(key: string, request: Request): string | null | undefined {
   switch (request.type) {
     case "put":

@@ -12,7 +12,7 @@ function put(value: string): Request {
   };
 }
 
-/** Without a revision, the outcome is unknown. */
+/** Builds an operation for a request. Without a revision, its outcome is unknown. */
 function operation(request: Request, revision?: number): Operation {
   const outcome: Operation["outcome"] =
     revision === undefined

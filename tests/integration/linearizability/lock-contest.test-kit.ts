@@ -4,7 +4,7 @@ import { eventually, pause } from "../harness/polling.test-kit.ts";
 import type { Violation } from "./operation.test-kit.ts";
 
 export const LOCK = "lock";
-/** So short that elections and cut lines cost holders their lock. */
+/** A TTL so short that elections and partitions make holders lose the lock. */
 const TTL_MS = 2_000;
 const HOLD_MS = 300;
 const REJECTED_PAUSE_MS = 150;
@@ -12,7 +12,7 @@ const REJECTED_PAUSE_MS = 150;
 interface Held {
   readonly token: number;
   readonly fromMs: number;
-  /** When its holder gave it back or knew that it was lost. */
+  /** When the holder released the lock or learned that it had lost the lock. */
   untilMs: number;
 }
 
@@ -27,10 +27,10 @@ export class LockContest {
   readonly #stopping = new AbortController();
   readonly #running: Promise<unknown>;
 
-  /** Each client competes once. */
+  /** Starts one loop per client that competes for the lock. */
   constructor(clients: readonly TakeLock[]) {
     this.#running = Promise.all(clients.map((client) => this.#compete(client)));
-    // Reported when it ends.
+    // Errors are reported later, by `end`.
     this.#running.catch(() => undefined);
   }
 
@@ -39,7 +39,7 @@ export class LockContest {
     return this.#held.length;
   }
 
-  /** Waits until the lock is taken once more, and ends. @throws what no client may meet */
+  /** Stops after the lock's next acquisition, and returns violations. @throws on client errors */
   async end(): Promise<readonly Violation[]> {
     const before = this.taken;
     await Promise.race([this.#running, eventually("the lock is free", () => this.taken > before)]);
@@ -83,7 +83,7 @@ export class LockContest {
   }
 }
 
-/** @param held in the order in which the lock was taken */
+/** Checks mutual exclusion and fencing tokens. @param held in order of acquisition */
 export function findLockFaults(held: readonly Readonly<Held>[]): readonly Violation[] {
   return held.flatMap((one, at): readonly Violation[] => {
     const before = held[at - 1];

@@ -1,4 +1,4 @@
-/** A right history of any length, made in linear time: one store, many clients that overlap. */
+/** Generates a correct history of any length, with overlapping clients, in linear time. */
 import { Random } from "../../simulation/random.test-kit.ts";
 import type {
   History,
@@ -41,7 +41,7 @@ function drawRequest(random: Random, key: string, value: string): Request {
   if (kind < 0.45) return { type: "put", key, value, condition: { type: "none" } };
   if (kind < 0.5) return { type: "delete", key, condition: { type: "none" } };
   if (kind < 0.97) return { type: "get", key, at: null };
-  // Ten keys of the thousand.
+  // The prefix matches ten of the thousand keys.
   return { type: "list", prefix: key.slice(0, -1), at: null };
 }
 

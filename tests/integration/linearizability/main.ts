@@ -18,16 +18,16 @@ const { values } = parseArgs({
   options: {
     minutes: { type: "string", default: "30" },
     seed: { type: "string" },
-    /** Plays only the faults whose names begin with this. */
+    /** Injects only the faults whose names begin with this text. */
     only: { type: "string", default: "" },
-    /** Ends the run after so many power cuts, and fails it when the minutes end first. */
+    /** Ends the run after this many power cuts. The run fails if its time is up first. */
     cuts: { type: "string" },
-    /** Left out: no report is written. */
+    /** The path of the report. Without it, no report is written. */
     report: { type: "string" },
   },
 });
 
-/** A round holds what it records in memory until it has been checked. */
+/** Minimum faults per round. A round keeps its history in memory until it's checked. */
 const FAULTS_OF_ROUND_MIN = 12;
 
 const minutes = Number(values.minutes);
@@ -48,7 +48,7 @@ const stats = await runRobustness({
   seed,
   faults,
   site: { hasPowerLoss: noPowerLoss === null },
-  // Each kind at least once, in about a minute and a half.
+  // A round injects each kind of fault at least once, and takes about 90 seconds.
   faultsOfRound: Math.max(chosen.length, FAULTS_OF_ROUND_MIN),
   goesOn: ({ rounds, faultsPlayed, powerCuts }) => {
     const goesOn = performance.now() - startedMs < minutes * 60_000 && powerCuts < cuts;

@@ -1,27 +1,27 @@
-/** The store as one client alone would see it: what the checker's own tests are made with. */
+/** A sequential model of the store, which generates histories for the checker's own tests. */
 import type { Change, Condition, KeyRecord, Request, Response } from "./operation.test-kit.ts";
 
 type State = ReadonlyMap<string, KeyRecord>;
 
 export interface Applied {
   readonly response: Response;
-  /** Empty when nothing was changed. */
+  /** The changes that the request made. Empty if it changed nothing. */
   readonly changes: readonly Change[];
   readonly store: ModelStore;
 }
 
-/** Never changed: every write makes another. */
+/** An immutable model of the store. Each write returns a new instance. */
 export class ModelStore {
   readonly revision: number;
   readonly #states: readonly State[];
 
-  /** @param states one for each revision from 0 on */
+  /** @param states the store's contents at each revision, starting at 0 */
   constructor(states: readonly State[] = [new Map()]) {
     this.#states = states;
     this.revision = states.length - 1;
   }
 
-  /** null: such a read is rejected. */
+  /** Applies a request to the model. Returns null for a read that the store would reject. */
   apply(request: Request): Applied | null {
     switch (request.type) {
       case "get":

@@ -1,9 +1,9 @@
 /**
- * What the checker is given: operations of concurrent clients with their outcomes, and the store's
- * own account of every revision. Keys are ASCII, so that string order is byte order.
+ * The input of the linearizability checker: the clients' operations with their outcomes, and the
+ * store's revision history. Keys are ASCII, so that string order is byte order.
  */
 
-/** A key as the store gives it. */
+/** A key's value and metadata, as the store returns them. */
 export interface KeyRecord {
   readonly value: string;
   readonly modRevision: number;
@@ -21,13 +21,13 @@ export type Condition =
   | { readonly type: "exists" }
   | { readonly type: "modRevision"; readonly revision: number };
 
-/** `value` null: the key is deleted. */
+/** One write of a batch. A null `value` deletes the key. */
 export interface BatchItem {
   readonly key: string;
   readonly value: string | null;
 }
 
-/** Every value that is written occurs in one request only. */
+/** A write request. No two requests write the same value. */
 export type WriteRequest =
   | {
       readonly type: "put";
@@ -39,7 +39,7 @@ export type WriteRequest =
   | { readonly type: "deletePrefix"; readonly prefix: string }
   | { readonly type: "batch"; readonly items: readonly BatchItem[] };
 
-/** `at` null: linearizable; else the state as of that revision. */
+/** A read request at the revision `at`, or a linearizable one if `at` is null. */
 export type ReadRequest =
   | { readonly type: "get"; readonly key: string; readonly at: number | null }
   | { readonly type: "list"; readonly prefix: string; readonly at: number | null };
@@ -47,7 +47,7 @@ export type ReadRequest =
 export type Request = WriteRequest | ReadRequest;
 
 export type Response =
-  /** `created` only from a put, `puts` only from a batch. */
+  /** A successful write. Only a put sets `created`, and only a batch sets `puts`. */
   | {
       readonly type: "written";
       readonly revision: number;
@@ -55,11 +55,11 @@ export type Response =
       readonly puts?: number;
       readonly deletes?: number;
     }
-  /** A write that found nothing to do; `revision` is the store's when it was given. */
+  /** A write that changed nothing. `revision` is the store's revision, if it was reported. */
   | { readonly type: "nothing"; readonly revision: number | null }
-  /** The key's modRevision when the condition was judged, 0 when it did not exist. */
+  /** A failed condition, with the key's modRevision at that time (0 if it didn't exist). */
   | { readonly type: "conditionFailed"; readonly modRevision: number }
-  /** `revision`: the store's, when it was given. */
+  /** The result of reading one key. `revision` is the store's revision, if it was reported. */
   | {
       readonly type: "record";
       readonly revision: number | null;
@@ -73,32 +73,32 @@ export type Response =
 
 export type Outcome =
   | { readonly type: "ok"; readonly response: Response }
-  /** Rejected for good: it has no effect, ever. */
+  /** The request was definitely rejected, and never takes effect. */
   | { readonly type: "failed"; readonly code?: string; readonly isRetryable?: boolean }
-  /** It may have taken effect, or may still. */
+  /** The request may have taken effect, or may still take effect later. */
   | { readonly type: "unknown"; readonly code?: string };
 
 export interface Operation {
   readonly client: number;
   readonly request: Request;
-  /** When it was called and completed, on one clock; any unit. */
+  /** When the operation was called and when it returned, on one clock in any unit. */
   readonly calledAt: number;
   readonly returnedAt: number;
   readonly outcome: Outcome;
-  /** It was executed atomically. */
+  /** Whether the operation was executed atomically, as a transaction. */
   readonly isTransaction?: boolean;
 }
 
-/** `record` null: the key was deleted. */
+/** A change to one key. `record` is null if the key was deleted. */
 export interface Change {
   readonly key: string;
   readonly record: KeyRecord | null;
 }
 
-/** What one revision did, as the store's history reported it when all was over. */
+/** The changes of one revision, as read from the store's history after the workload. */
 export interface RevisionChanges {
   readonly revision: number;
-  /** Empty only when it changed keys that the checker isn't notified of. */
+  /** The changed keys. Empty only if the revision changed keys outside the checked workload. */
   readonly changes: readonly Change[];
   readonly isElsewhere?: true;
 }
@@ -112,19 +112,19 @@ export interface History {
 }
 
 export type Rule =
-  /** The store's own account of its revisions is no history. */
+  /** Rules for the consistency of the store's revision history itself. */
   | "revisions are without gaps"
   | "records count their changes"
-  /** Responses against that account. */
+  /** Rules that compare the responses with the store's revision history. */
   | "one write per revision"
   | "a write does what was asked"
   | "nothing happens unasked"
   | "a condition is judged at its revision"
-  /** Real time. */
+  /** Rules about the real-time order of operations. */
   | "revisions follow real time"
   | "reads are not stale"
   | "reads show one revision"
-  /** What else clients were given. */
+  /** Rules about watches and locks. */
   | "a watch reports each change once"
   | "one holder at a time"
   | "tokens grow";
@@ -138,7 +138,7 @@ export function isWrite(request: Request): request is WriteRequest {
   return request.type !== "get" && request.type !== "list";
 }
 
-/** For people: one operation in a line. */
+/** Describes an operation in one line, for failure messages. */
 export function describeOperation(operation: Operation): string {
   const { client, request, calledAt, returnedAt, outcome } = operation;
   const response = JSON.stringify(outcome.type === "ok" ? outcome.response : outcome);

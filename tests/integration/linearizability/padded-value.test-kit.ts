@@ -1,6 +1,6 @@
-/** Values are padded on the wire and short in a history. */
+/** Pads values to a realistic size in requests, and strips the padding for the history. */
 
-/** The size that the benchmark writes. */
+/** The default size of a padded value, which is the size that the benchmark writes. */
 const VALUE_BYTES = 256;
 const FILLER = ".";
 
@@ -13,7 +13,7 @@ export function packValue(value: string): string {
   return value.padEnd(Number(/^(\d{1,7})#/.exec(value)?.[1] ?? VALUE_BYTES), FILLER);
 }
 
-/** The value, or the whole text when it is not one that `packValue` made. */
+/** Strips the padding from a value. Returns the whole text if `packValue` didn't make it. */
 export function unpackValue(text: string): string {
   const end = text.indexOf(FILLER);
   const value = end === -1 ? text : text.slice(0, end);

@@ -1,6 +1,6 @@
 /**
- * The one client that never retries. It shares no code with the product's client, which is under
- * test too: a write that was sent counts as unknown unless the response says that it had no effect.
+ * A test client that never retries. It shares no code with the client library, which is also under
+ * test. A write that was sent has an unknown outcome unless the response rules out an effect.
  */
 import * as http from "node:http";
 import * as https from "node:https";
@@ -19,7 +19,7 @@ import { packValue, unpackValue } from "./padded-value.test-kit.ts";
 
 export interface PerformOptions {
   readonly timeoutMs: number;
-  /** A read of the past from what the node has, without asking the leader. */
+  /** Reads a past revision from the node's local data, without contacting the leader. */
   readonly isStale?: boolean;
 }
 
@@ -44,18 +44,18 @@ type Exchanged =
   | { readonly type: "response"; readonly response: HttpResponse }
   | { readonly type: "broken"; readonly wasSent: boolean; readonly error: Error };
 
-/** What a problem document says, as far as it matters here. */
+/** The fields of an HTTP error response (problem document) that this client uses. */
 interface ProblemFields {
   readonly code: string;
   readonly outcome?: string;
   readonly revision?: number;
 }
 
-/** Pages so small that a list of everything takes several. */
+/** A page size so small that listing all keys takes several pages. */
 const PAGE_ITEMS = 50;
 const encoder = new TextEncoder();
 const STALE = "&consistency=stale";
-/** Nobody was reached: no listener, or no address for the name. */
+/** Errors that mean that the request was never sent: a closed port or a failed DNS lookup. */
 const NEVER_SENT: ReadonlySet<string> = new Set(["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"]);
 const FAILED: Outcome = { type: "failed" };
 const UNKNOWN: Outcome = { type: "unknown" };
@@ -67,9 +67,9 @@ export class PlainClient implements Performer {
   readonly #agent: http.Agent;
 
   /**
-   * @param base a node's or a balancer's URL
-   * @param token asked for each request: one from a file is renewed
-   * @param agent how connections are made and kept
+   * @param base the URL of a node or a load balancer
+   * @param token called for each request, because a token file can be renewed
+   * @param agent options for opening and reusing connections
    */
   constructor(base: string, token: () => string, agent: https.AgentOptions = {}) {
     this.#transport = base.startsWith("https:") ? https : http;
@@ -149,7 +149,7 @@ export class PlainClient implements Performer {
       const exchanged = await this.#exchange(call, timeoutMs);
       if (exchanged.type === "broken" || exchanged.response.status !== 200) return FAILED;
       const page = JSON.parse(exchanged.response.text) as Page;
-      // A page of another revision than the first is not of one list.
+      // All pages of one list must have the same revision.
       if (revision !== null && page.revision !== revision) {
         throw new Error(`a page of ${prefix} is of ${page.revision}, the first was of ${revision}`);
       }

@@ -13,7 +13,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 const MIB = 1_048_576;
 /** The file is sparse: only what was written takes space. */
 const DISK_BYTES = 2_048 * MIB;
-/** Node has no ioctl. EXT4_GOING_FLAGS_NOLOGFLUSH: the journal isn't written either. */
+/** Node can't call ioctl. With EXT4_GOING_FLAGS_NOLOGFLUSH, the journal isn't flushed either. */
 const SHUTDOWN = `
   open(my $disk, "<", $ARGV[0]) or die "open: $!";
   my $flags = pack("L", 2);
@@ -28,7 +28,7 @@ export class PowerLossDisk {
   #isFrozen = false;
   readonly #removeAtExit = (): void => this.remove();
 
-  /** @param directory gets the image and the mount point */
+  /** @param directory where the disk image and the mount point are created */
   constructor(directory: string, bytes: number = DISK_BYTES) {
     this.#image = join(directory, "disk.ext4");
     this.#mount = join(directory, "disk");
@@ -50,12 +50,12 @@ export class PowerLossDisk {
     return this.#isFrozen;
   }
 
-  /** From here on nothing reaches the disk; every call on it fails. Then end the processes. */
+  /** Makes all further I/O on the disk fail. The caller must then kill the disk's users. */
   async cutPower(): Promise<void> {
     await run("perl", ["-e", SHUTDOWN, this.#mount]);
   }
 
-  /** After `cutPower`, when no process has a file open any more: what was synced is back. */
+  /** Remounts the disk after `cutPower`, with the synced data. No file on it may be open. */
   async comeBack(): Promise<void> {
     if (this.#isMounted) await run("umount", [this.#mount]);
     this.#isMounted = false;
@@ -65,15 +65,15 @@ export class PowerLossDisk {
   }
 
   /**
-   * Each container starts with a copy of all mounts and soon gives it up. Until then the file
-   * system lives on, and mounting the image would show the one without power.
+   * Reports whether the image is detached. A starting container briefly holds a copy of all mounts,
+   * and mounting the image during that time would return the failed file system.
    */
   async #isDetached(): Promise<boolean> {
     const { stdout } = await run("losetup", ["--associated", this.#image]);
     return stdout === "";
   }
 
-  /** Every write and sync waits until `thaw`. A process that waits cannot be killed. */
+  /** Blocks every write and sync until `thaw`. A blocked process can't be killed. */
   async freeze(): Promise<void> {
     await run("fsfreeze", ["--freeze", this.#mount]);
     this.#isFrozen = true;

@@ -1,4 +1,4 @@
-/** The product's client, with its retries and its own judgement of outcomes, as it is used. */
+/** Runs workload operations through the client library, with its retries and outcome reporting. */
 import {
   type Entry,
   KVClientError,

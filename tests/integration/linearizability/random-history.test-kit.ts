@@ -1,4 +1,4 @@
-/** Random histories: right ones, as a linearizable store would have made them, and broken ones. */
+/** Generates random histories for testing the checker, both linearizable and broken ones. */
 import type { Random } from "../../simulation/random.test-kit.ts";
 import { ModelStore } from "./model-store.test-kit.ts";
 import type {
@@ -19,7 +19,7 @@ export interface Shape {
   readonly keys: number;
 }
 
-/** When an operation is called, takes effect and returns; two clients overlap as chance has it. */
+/** The times at which an operation is called, takes effect and returns. */
 interface Span {
   readonly client: number;
   readonly calledAt: number;
@@ -40,7 +40,7 @@ function drawSpans(random: Random, { operations, clients }: Shape): readonly Spa
   return spans.sort((a, b) => a.effectAt - b.effectAt);
 }
 
-/** A history of a store that did everything right, unknown and rejected writes among them. */
+/** Generates a correct random history that includes rejected writes and unknown outcomes. */
 export function drawHistory(random: Random, shape: Shape): History {
   let store = new ModelStore();
   const operations: Operation[] = [];
@@ -68,7 +68,7 @@ export function drawHistory(random: Random, shape: Shape): History {
   return { base: { revision: 0, records: [] }, operations, revisions };
 }
 
-/** Some responses do not report the store's revision. */
+/** Randomly removes the revision from a response, because not all real responses have one. */
 function forget(random: Random, response: Response): Response {
   const mayForget = response.type === "record" || response.type === "nothing";
   return mayForget && random.chance(0.5) ? { ...response, revision: null } : response;
@@ -110,7 +110,7 @@ function drawCondition(random: Random, revision: number): Condition {
   ]);
 }
 
-/** One small change to a history: it may still be right, mostly it is not. */
+/** Makes one small random change to a history, which usually makes it incorrect. */
 export function distort(random: Random, history: History): History {
   const { operations, revisions } = history;
   const at = random.integer(0, Math.max(0, operations.length - 1));
@@ -165,7 +165,7 @@ function swap(revisions: readonly RevisionChanges[], at: number): readonly Revis
   ];
 }
 
-/** The same values at other revisions, with the counts that belong to them. */
+/** Renumbers the revisions of a history and recomputes the keys' metadata to match. */
 function renumber(revisions: readonly RevisionChanges[]): readonly RevisionChanges[] {
   const records = new Map<string, KeyRecord>();
   return revisions.map(({ changes }, i) => {

@@ -1,7 +1,7 @@
 /**
- * Checks a workload against the store's own account of every revision, read back when all is calm.
- * What a known write should have changed is read at its revision. Any other revision is the
- * difference between two whole states.
+ * Checks a workload against the store's revision history, which is read back after the faults end.
+ * For an acknowledged write, only its keys are read at its revision. For any other revision, the
+ * changes are computed by comparing two full listings.
  */
 import type { KVStoreClient } from "@kvcluster/client";
 import { forEachAtMost } from "../harness/polling.test-kit.ts";
@@ -23,11 +23,11 @@ const READS_AT_ONCE = 24;
 const OPTIONS = { timeoutMs: CALM_TIMEOUT_MS, isStale: true } as const;
 
 export interface CheckOptions {
-  /** Each reports its final state, and a share of the history. */
+  /** The nodes to read from. Each provides its final state and a share of the history. */
   readonly nodes: readonly Performer[];
   /**
-   * Who else changed the store meanwhile. A prefix: only its keys may have changed as well.
-   * A client: any other key may have, and a watch finds the workload's revisions.
+   * Describes writes from outside the workload. A prefix means that only its keys were written. A
+   * client means that any key was, and is used to watch for the workload's revisions.
    */
   readonly others: string | KVStoreClient;
   /** More operations to check, such as earlier writes that may still take effect. */
@@ -62,7 +62,7 @@ export async function checkWorkload(workload: Workload, options: CheckOptions): 
   return { ...check(history), history, checkerMs: performance.now() - startedMs };
 }
 
-/** If no key is written twice, the final state is the whole account. */
+/** Derives the revision history from the final state, for workloads that write each key once. */
 function accountOfInserts(
   revisions: readonly number[],
   records: readonly NamedRecord[],
@@ -105,7 +105,7 @@ async function readBack(
   return found.sort((a, b) => a.revision - b.revision);
 }
 
-/** Returns a test for revisions that changed none of the workload's keys. */
+/** Returns a predicate that is true for revisions that changed none of the workload's keys. */
 async function watchForOthers(
   { base, options: { prefix } }: Workload,
   client: KVStoreClient,
@@ -164,7 +164,7 @@ class Reader {
     return changes.flat();
   }
 
-  /** What changed under a prefix from the revision before to this one. */
+  /** Returns the changes under a prefix between the previous revision and this one. */
   async #difference(prefix: string, revision: number): Promise<readonly Change[]> {
     const [before, after] = await Promise.all([
       this.list(prefix, revision - 1),

@@ -1,4 +1,4 @@
-/** The page of a long run: docs/reports/robustness.md or docs/reports/power-cuts.md. */
+/** Renders the report of a long run: docs/reports/robustness.md or docs/reports/power-cuts.md. */
 import { execFileSync } from "node:child_process";
 import { cpus, release } from "node:os";
 import { OPERATIONS_PER_FAULT_MIN, type Stats } from "./robustness-stats.test-kit.ts";
@@ -6,9 +6,9 @@ import { OPERATIONS_PER_FAULT_MIN, type Stats } from "./robustness-stats.test-ki
 export interface Reported {
   readonly stats: Stats;
   readonly seed: number;
-  /** What makes the report, without the seed. */
+  /** The command that regenerates the report, without the seed. */
   readonly command: string;
-  /** Why power loss could not be played; null when it was. */
+  /** The reason why power loss couldn't be injected, or null if it was injected. */
   readonly noPowerLoss: string | null;
 }
 

@@ -1,7 +1,7 @@
 /**
- * A run in rounds: load and faults, then calm, everything read back, the history checked. The state
- * in which a round ends is where the next begins, so that a run of any length needs the memory of
- * one round. What fails leaves its evidence in a directory.
+ * Runs the robustness test in rounds. Each round injects faults under load, then reads everything
+ * back and checks the history. It starts from the previous round's final state, so a run of any
+ * length needs the memory of one round. A failure saves its history and logs in a directory.
  */
 import assert from "node:assert/strict";
 import { cpSync, mkdirSync, writeFileSync } from "node:fs";
@@ -31,17 +31,17 @@ export interface RunOptions {
   readonly faults: Readonly<Record<string, Fault>>;
   readonly site: SiteOptions;
   readonly faultsOfRound: number;
-  /** Of each client between two operations; the nodes that start need the processors, too. */
+  /** Each client's pause between operations, which leaves CPU time for restarting nodes. */
   readonly pauseMs?: number;
-  /** Another round begins while this says so. */
+  /** Returns whether to start another round. */
   readonly goesOn: (stats: Stats) => boolean;
   readonly log: (line: string) => void;
 }
 
-/** Reads at past revisions of all keys after a round, beside those that clients made. */
+/** How many extra listings of all keys at past revisions are checked after a round. */
 const PAST_LISTS = 40;
 const SEED_WRITES = 120;
-/** Calm between two faults, at most, when the nodes are not waited for. */
+/** The longest pause between two faults, if the test doesn't wait for the nodes to recover. */
 const CALM_MS_MAX = 800;
 const evidenceDirectory: string = join(import.meta.dirname, "../../../.robustness");
 
@@ -55,7 +55,7 @@ export class ViolationError extends Error {
   }
 }
 
-/** @throws ViolationError, or whatever kept the run from its end */
+/** Runs all rounds. @throws ViolationError, or any other error that aborted the run */
 export async function runRobustness(options: RunOptions): Promise<Stats> {
   const run = new RobustnessRun(options);
   try {
@@ -70,12 +70,12 @@ class RobustnessRun {
   readonly #site: Site;
   readonly #random: Random;
   readonly #stats: Stats;
-  /** Fault kinds still to be played before any is played again. */
-  #deck: string[] = [];
+  /** The kinds of fault that remain to be injected before any kind is repeated. */
+  #remainingFaults: string[] = [];
   #round = 0;
-  /** Writes of unknown outcome without an effect so far: it may still come. */
+  /** Writes of unknown outcome that haven't taken effect yet, but still may. */
   #unresolved: readonly Operation[] = [];
-  /** Of this round. */
+  /** The watchers of the current round. */
   #watchers: readonly Watcher[] = [];
 
   constructor(options: RunOptions) {
@@ -140,7 +140,7 @@ class RobustnessRun {
       const faults = await contest.end();
       if (faults.length > 0) throw new ViolationError(faults, "the error");
     } finally {
-      // Clients that go on would keep a run that failed from ending.
+      // Clients that are still running would keep a failed run from exiting.
       await Promise.all([workload.stop(), contest.stop()]);
     }
     workload.throwIfFailed();
@@ -175,13 +175,13 @@ class RobustnessRun {
     await workload.progresses();
   }
 
-  /** Every kind once before any again. */
+  /** Picks a random kind of fault. Every kind is used once before any is repeated. */
   #drawFault(): string {
-    if (this.#deck.length === 0) {
+    if (this.#remainingFaults.length === 0) {
       const random = this.#random.fork(`deck ${this.#stats.faultsPlayed}`);
-      this.#deck = random.shuffle(Object.keys(this.#options.faults));
+      this.#remainingFaults = random.shuffle(Object.keys(this.#options.faults));
     }
-    return this.#deck.pop() ?? assert.fail("no faults");
+    return this.#remainingFaults.pop() ?? assert.fail("no faults");
   }
 
   async #verify(workload: Workload): Promise<void> {
@@ -223,7 +223,7 @@ class RobustnessRun {
     return this.#site.cluster.nodes.map((node) => this.#site.plainClient(node.clientAddress));
   }
 
-  /** @returns the directory with history and logs */
+  /** Saves the history and the nodes' logs of a failure. @returns their directory */
   #keep(what: string, operations: readonly Operation[], history?: History): string {
     const { seed, site } = this.#options;
     const kind = site.hasPowerLoss ? "disks" : "plain";

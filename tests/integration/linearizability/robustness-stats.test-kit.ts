@@ -1,4 +1,4 @@
-/** What a run did, in stats; and whether it did enough to say anything. */
+/** Statistics of a robustness run, and a check that the run did enough work to be meaningful. */
 import type { History, Operation } from "./operation.test-kit.ts";
 
 /** Successful operations per fault, below which a run proves too little. */
@@ -9,7 +9,7 @@ export type Counts = Record<string, { ok: number; failed: number; unknown: numbe
 export class Stats {
   readonly operations: Counts = {};
   readonly faults: Record<string, number> = {};
-  /** File systems that lost their power, each time. */
+  /** The number of power cuts, counted once for each affected disk. */
   powerCuts = 0;
   rounds = 0;
   revisions = 0;
@@ -74,7 +74,7 @@ export class Stats {
     return this.#lastRound;
   }
 
-  /** Why the run says too little; empty when it does not. */
+  /** Returns the reasons why the run did too little to be meaningful, if there are any. */
   shortcomings(): readonly string[] {
     const perFault = this.total("ok") / this.faultsPlayed;
     const few = perFault < OPERATIONS_PER_FAULT_MIN;

@@ -11,16 +11,20 @@ import { runRobustness } from "./robustness-run.test-kit.ts";
 
 const LIMIT = { timeout: 600_000 } as const;
 
-test("every kind of fault leaves a linearizable history and a whole cluster", LIMIT, async (t) => {
-  const stats = await runRobustness({
-    seed,
-    faults: plainFaults,
-    site: { hasPowerLoss: false },
-    faultsOfRound: Object.keys(plainFaults).length,
-    pauseMs: 20,
-    goesOn: () => false,
-    log: (line) => t.diagnostic(line),
-  });
-  for (const line of stats.lines()) t.diagnostic(line);
-  assert.deepEqual(stats.shortcomings(), []);
-});
+test(
+  "after every kind of fault, the history is linearizable and the cluster is healthy",
+  LIMIT,
+  async (t) => {
+    const stats = await runRobustness({
+      seed,
+      faults: plainFaults,
+      site: { hasPowerLoss: false },
+      faultsOfRound: Object.keys(plainFaults).length,
+      pauseMs: 20,
+      goesOn: () => false,
+      log: (line) => t.diagnostic(line),
+    });
+    for (const line of stats.lines()) t.diagnostic(line);
+    assert.deepEqual(stats.shortcomings(), []);
+  },
+);

@@ -1,6 +1,6 @@
 /**
- * Three real nodes with everything that can go wrong around them: a network between their peer
- * ports that can be cut, disks whose power can be cut, a balancer in front.
+ * The setup for fault injection: three real nodes behind a load balancer, with a peer network that
+ * can be partitioned and disks whose power can be cut.
  */
 import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -24,12 +24,12 @@ const NAMES: readonly string[] = ["node-1", "node-2", "node-3"];
 const DAY_SECONDS = 86_400;
 
 /**
- * The Raft log is so short that an absence of seconds needs a snapshot. The write buffers are so
- * small that RocksDB begins another log of its own every few hundred writes: a power cut may then
- * lose the end of one and not the next. What is durable when is as it ships.
+ * The nodes' settings. The Raft log is so short that a few seconds of downtime require a snapshot.
+ * The write buffers are so small that RocksDB starts a new WAL file every few hundred writes, so a
+ * power cut can lose the end of one file but not the next. Durability settings are the defaults.
  */
 export const settings: Settings = {
-  // The default. Most faults last long enough for an election, and extra elections do no harm.
+  // This is the default timeout. Most faults outlast it, and extra elections do no harm.
   raft: { electionTimeoutMs: 700 },
   storage: { writeBufferBytes: 1_048_576 },
   log: { snapshotCatchupEntries: 300, snapshotCatchupEntriesMax: 600, trimEntries: 150 },
@@ -38,9 +38,9 @@ export const settings: Settings = {
 };
 
 export interface SiteOptions {
-  /** Data on disks whose power can be cut: needs root. */
+  /** Whether the nodes' data is on disks whose power can be cut. Requires root. */
   readonly hasPowerLoss: boolean;
-  /** Another node than the one that ships. */
+  /** A node program to run instead of the shipped one. */
   readonly program?: string;
 }
 
@@ -53,18 +53,18 @@ export class Site {
   readonly #removeDirectory = (): void => rmSync(this.#directory, { recursive: true, force: true });
   #balancer: Balancer | null = null;
   #token = "";
-  /** Disks that lost their power so far. */
+  /** The number of power cuts so far, counted once for each affected disk. */
   powerCuts = 0;
 
   constructor({ hasPowerLoss, program }: SiteOptions) {
     this.#directory = mkdtempSync(join(tmpdir(), "kvcluster-site-"));
     const disks = hasPowerLoss ? NAMES.map((name) => [name, this.#makeDisk(name)] as const) : [];
     this.disks = new Map(disks);
-    // A run that is cut short: after the disks, which unmount themselves.
+    // Cleans up after an aborted run. This must follow the disks' own unmount handlers.
     process.once("exit", this.#removeDirectory);
     const dataDirs = Object.fromEntries(disks.map(([name, disk]) => [name, disk.data]));
     const environment = { NODE_COMPILE_CACHE: join(this.#directory, "compiled") };
-    // Nodes start often: half of a start is compiling, of which a killed process keeps nothing.
+    // Fills the compile cache: compiling takes half of a start, and a killed node saves no cache.
     const unusable = ["--config", join(this.#directory, "none")];
     spawnSync(process.execPath, [program ?? shippedProgram, ...unusable], { env: environment });
     this.cluster = new TestCluster({
@@ -92,7 +92,7 @@ export class Site {
     return this.#balancer?.address ?? "";
   }
 
-  /** Plain clients at each node and at the balancer, the product's over all nodes and at it. */
+  /** Returns non-retrying and library clients, both for the nodes and for the load balancer. */
   clients(): Clients {
     const nodes = this.cluster.nodes.map((node) => node.clientAddress);
     const [direct, balanced] = this.productClients();
@@ -107,13 +107,13 @@ export class Site {
     );
   }
 
-  /** One over all nodes, and one at the balancer. */
+  /** Returns two library clients: one for all nodes, and one for the load balancer. */
   productClients(): readonly [KVStoreClient, KVStoreClient] {
     const nodes = this.cluster.nodes.map((node) => node.clientAddress);
     return [this.productClient(nodes), this.productClient([this.balancerAddress])];
   }
 
-  /** The library's locks, and etcd's Election service at each node. */
+  /** Returns lock clients that use the library's locks, and etcd's Election API on each node. */
   lockClients(clients: readonly [KVStoreClient, KVStoreClient]): readonly TakeLock[] {
     const library = clients.map(
       (client): TakeLock =>
@@ -146,9 +146,9 @@ export class Site {
     return disk;
   }
 
-  /** The power of some nodes goes at one moment, and comes back at once. They start. */
+  /** Cuts the power of several nodes at once, restores it, and restarts them. */
   async losePower(nodes: readonly TestNode[]): Promise<void> {
-    // That a node sees its disk fail before it dies is part of it.
+    // A node may see its disk fail before it's killed, so an exit is expected.
     const ended = nodes.filter((node) => node.isRunning).map((node) => node.ends());
     await Promise.all(nodes.map((node) => this.diskOf(node).cutPower()));
     this.powerCuts += nodes.length;
@@ -164,7 +164,7 @@ export class Site {
     for (const node of nodes) node.start();
   }
 
-  /** Ends every fault; all nodes run. */
+  /** Ends every fault and makes sure that all nodes are running. */
   async heal(): Promise<void> {
     this.network.heal();
     for (const disk of this.disks.values()) await disk.thaw();

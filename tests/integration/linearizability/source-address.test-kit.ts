@@ -1,7 +1,7 @@
 /**
- * Loaded into a node before its program: its connections to this machine come from an address of
- * their own, by which the network between the nodes knows who dials. TLS hides everything else.
- * Linux has all of 127.0.0.0/8; elsewhere such an address must be added to the loopback device.
+ * Preloaded into a node so that its local connections use a source address of its own. The fault
+ * network identifies the sender by that address, because TLS hides everything else. Linux has all
+ * of 127.0.0.0/8. On other systems, the address must be added to the loopback device.
  */
 import { type NetConnectOpts, Socket } from "node:net";
 
@@ -10,7 +10,7 @@ export const SOURCE_VARIABLE = "TEST_SOURCE_ADDRESS";
 const localAddress = process.env[SOURCE_VARIABLE];
 const connect = Socket.prototype.connect as (...args: unknown[]) => Socket;
 
-/** What `connect` is called with: options, or a list that begins with them. */
+/** Extracts the options from `connect`'s argument, which may be an array that starts with them. */
 function optionsOf(first: unknown): NetConnectOpts {
   return (Array.isArray(first) ? first[0] : first) as NetConnectOpts;
 }

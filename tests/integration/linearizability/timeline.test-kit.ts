@@ -1,4 +1,4 @@
-/** Every version of every key, built from the store's account of its revisions. */
+/** An index of every version of every key, built from the store's revision history. */
 import type {
   Change,
   Condition,
@@ -9,7 +9,7 @@ import type {
   WriteRequest,
 } from "./operation.test-kit.ts";
 
-/** `record` null: the key does not exist from this revision on. */
+/** One version of a key. `record` is null if this revision deleted the key. */
 export interface Version {
   readonly revision: number;
   readonly record: KeyRecord | null;
@@ -25,7 +25,7 @@ export class Timeline {
   readonly #changes: readonly (readonly Change[])[];
   #sortedKeys: readonly string[] | null = null;
 
-  /** @param faults gets what is wrong with the account itself */
+  /** @param faults receives the violations that are found in the revision history itself */
   constructor(history: History, faults: Violation[]) {
     const { base, revisions } = history;
     this.baseRevision = base.revision;
@@ -49,7 +49,7 @@ export class Timeline {
     return this.#changes[revision - this.baseRevision - 1] ?? [];
   }
 
-  /** Oldest first. */
+  /** Returns all versions of a key, oldest first. */
   versionsOf(key: string): readonly Version[] {
     return this.#versions.get(key) ?? [];
   }
@@ -73,8 +73,8 @@ export class Timeline {
   }
 
   /**
-   * What a write would do to the state of a revision: null when its condition does not hold,
-   * empty when there is nothing to do. `value` null: deleted.
+   * Returns the changes that a write would make at a revision, with null values for deletes. The
+   * result is null if the write's condition fails, and empty if the write changes nothing.
    */
   effectOf(request: WriteRequest, revision: number): ReadonlyMap<string, string | null> | null {
     const exists = (key: string): boolean => this.recordAt(key, revision) !== null;
@@ -154,7 +154,7 @@ export function isMet(condition: Condition, record: KeyRecord | null): boolean {
   }
 }
 
-/** Index of the newest version that is not newer than a revision; -1 when there is none. */
+/** Returns the index of the newest version at or before a revision, or -1 if there is none. */
 export function lastAtOrBefore(versions: readonly Version[], revision: number): number {
   let low = 0;
   let high = versions.length;

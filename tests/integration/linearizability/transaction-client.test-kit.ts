@@ -1,4 +1,4 @@
-/** The product's client again, which wraps every operation in a transaction. */
+/** Runs workload operations through the client library, each wrapped in a transaction. */
 import type { KVStoreClient, TransactionCondition, TransactionResult } from "@kvcluster/client";
 import type { Condition, Request, Response } from "./operation.test-kit.ts";
 import { packValue } from "./padded-value.test-kit.ts";

@@ -1,7 +1,7 @@
 /**
- * Who wrote the revisions that nobody was notified of: writes of unknown outcome, found by their
- * values, which are unique. Deletions have none: revisions and deletions that could have made them
- * are matched, and one that finds no partner was made by nobody.
+ * Attributes unacknowledged revisions to writes of unknown outcome. Puts are identified by their
+ * unique values. Deletes have no value, so they are matched with the revisions that they could have
+ * made. A revision without a match is a violation.
  */
 import { isSameEffect } from "./authors.test-kit.ts";
 import {
@@ -16,9 +16,9 @@ import type { Timeline } from "./timeline.test-kit.ts";
 export interface Unattributed {
   readonly timeline: Timeline;
   readonly operations: readonly Operation[];
-  /** Revisions that no acknowledged write was given. */
+  /** The revisions that belong to no acknowledged write. */
   readonly revisions: readonly number[];
-  /** The newest revision that an operation must come after: it was seen before it was called. */
+  /** Returns the newest revision that any client had seen before the operation was called. */
   readonly floorOf: (operation: Operation) => number;
 }
 
@@ -27,7 +27,7 @@ interface Writer {
   readonly request: WriteRequest;
 }
 
-/** The writes of unknown outcome that took effect; `faults` gets what cannot have been. */
+/** Returns the writes of unknown outcome that took effect, and adds violations to `faults`. */
 export function attributeUnknown(
   search: Unattributed,
   faults: Violation[],
@@ -109,8 +109,8 @@ function findFault(
 }
 
 /**
- * The largest matching of revisions to deletions (augmenting paths, Kuhn 1955). A deletion may
- * have made any later revision that did just what it would have done there.
+ * Finds a maximum matching of revisions to deletes (augmenting paths, Kuhn 1955). A delete matches
+ * any later revision whose changes are exactly those that the delete would have made.
  */
 function matchDeletions(
   { timeline, floorOf }: Unattributed,

@@ -1,4 +1,4 @@
-/** Watches while nodes fail, and compares the events with the store's own account. */
+/** Runs a watch while nodes fail, and compares its events with the store's revision history. */
 import type { KVStoreClient } from "@kvcluster/client";
 import { eventually } from "../harness/polling.test-kit.ts";
 import type { Change, RevisionChanges, Violation } from "./operation.test-kit.ts";
@@ -13,7 +13,7 @@ export class Watcher {
   /** @param revision where the watch starts */
   constructor(client: Pick<KVStoreClient, "watch">, revision: number) {
     this.#running = this.#run(client, revision);
-    // Reported when it's compared.
+    // Errors are reported later, by `compare`.
     this.#running.catch(() => undefined);
   }
 
@@ -22,7 +22,7 @@ export class Watcher {
     await this.#running.catch(() => undefined);
   }
 
-  /** Waits until it was given the last change, ends, and says where it differs from the account. */
+  /** Waits for the last event, stops the watch, and returns its deviations from the history. */
   async compare(account: readonly RevisionChanges[]): Promise<readonly Violation[]> {
     const wanted = account.filter(({ changes }) => changes.length > 0);
     const last = wanted.at(-1)?.revision ?? 0;
@@ -57,7 +57,7 @@ export class Watcher {
   }
 }
 
-/** The same for the same changes, in whatever order and with whatever order of fields. */
+/** Serializes a revision's changes, independently of the order of changes and fields. */
 function textOf(one: RevisionChanges | undefined): string {
   if (one === undefined) return "nothing";
   const changes = one.changes.map(({ key, record }) =>

@@ -19,21 +19,21 @@ import type { Performer } from "./plain-client.test-kit.ts";
 import { TransactionClient } from "./transaction-client.test-kit.ts";
 
 export const PREFIX = "r/";
-/** Ten keys under each of twelve prefixes. */
+/** The number of key prefixes in the workload. Each has ten keys. */
 export const PREFIXES = 12;
 export const KEYS_OF_PREFIX = 10;
 /** For setup and verification, when nothing is wrong but the machine may be busy. */
 export const CALM_TIMEOUT_MS = 30_000;
 const REJECTED_PAUSE_MS = 150;
-/** Clients at each node; as many of each of the other kinds. */
+/** The number of clients at each node, and on each other route to the store. */
 const CLIENTS_OF_A_KIND = 4;
 /**
- * Clients at each node that only read: those that also write are soon all held up by a write at a
- * leader that has lost its majority, and would never see that it serves the past.
+ * The number of read-only clients at each node. Clients that also write soon block on a leader that
+ * has lost its quorum, so they would never notice that it serves stale reads.
  */
 const READERS_OF_A_NODE = 2;
 
-/** One client runs for each entry. The first writer also reads the initial state. */
+/** The workload's clients, one for each entry. The first writer also reads the initial state. */
 export interface Clients {
   readonly writers: readonly Performer[];
   readonly readers: readonly Performer[];
@@ -52,7 +52,7 @@ export function clientsEverywhere(
 
 export interface WorkloadOptions {
   readonly random: Random;
-  /** Nothing else may write under it while the workload runs. */
+  /** The prefix of the workload's keys. Nothing else may write under it during the run. */
   readonly prefix?: string;
   /**
    * "contended": every kind of read and write, on the same 120 keys. "inserts": every write puts a
@@ -64,7 +64,7 @@ export interface WorkloadOptions {
   readonly timeoutMs?: number;
   /** Pause between two operations of a client. */
   readonly pauseMs?: number;
-  /** The pause while a test waits in `progresses`. The default is `pauseMs`. */
+  /** The clients' pause while a test waits in `progresses`. The default is `pauseMs`. */
   readonly awaitedPauseMs?: number;
 }
 
@@ -182,7 +182,7 @@ export function failedWrites(operations: readonly Operation[]): readonly Operati
   return operations.filter(({ request, outcome }) => isWrite(request) && outcome.type !== "ok");
 }
 
-/** Lists a prefix, as an operation of one more client. @param at null: the newest revision */
+/** Lists a prefix and records that as an operation. @param at a revision, or null for the newest */
 export async function readState(
   performer: Performer,
   prefix: string,
@@ -203,12 +203,12 @@ type Draw = (random: Random, drawing: Drawing) => Request;
 interface Drawing {
   /** The workload's prefix. */
   readonly root: string;
-  /** Unique to this request, as is `value`. */
+  /** An ID that is unique to this request, as `value` is. */
   readonly id: string;
   readonly value: string;
-  /** modRevision by key as this client last saw it: what its conditions expect. */
+  /** Each key's modRevision as this client last saw it. Its conditional writes expect these. */
   readonly seen: ReadonlyMap<string, number>;
-  /** A revision of the past, or of the very near future. */
+  /** The revision for a historical read. It's in the past, or slightly in the future. */
   readonly at: number;
 }
 
@@ -233,7 +233,7 @@ function drawRequest(random: Random, { root, value, seen, at }: Drawing): Reques
   return { type: "list", prefix: root, at: random.chance(0.5) ? at : null };
 }
 
-/** Mostly what is newest, and much of it. */
+/** Picks a random read. Most are at the newest revision, and many cover a lot of keys. */
 function drawRead(random: Random, { root, at }: Drawing): Request {
   const prefix = `${root}${random.integer(0, PREFIXES - 1)}/`;
   const kind = random.next();
@@ -250,7 +250,7 @@ function drawCondition(random: Random, seen: number | undefined): Condition {
   return random.chance(0.9) ? { type: "modRevision", revision: seen } : { type: "exists" };
 }
 
-/** Two puts and a deletion, each key once. */
+/** Builds a random batch of two puts and a delete, on three different keys. */
 function drawBatch(random: Random, prefix: string, value: string): Request {
   const first = random.integer(0, KEYS_OF_PREFIX - 1);
   const key = (n: number): string => `${prefix}${(first + n) % KEYS_OF_PREFIX}`;

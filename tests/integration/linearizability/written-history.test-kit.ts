@@ -1,4 +1,4 @@
-/** Histories written by hand, short enough to be read: one line an operation. */
+/** Helpers for writing short histories by hand, with one operation per line. */
 import { ModelStore } from "./model-store.test-kit.ts";
 import type {
   Change,
@@ -54,7 +54,7 @@ export function found(revision: number | null, record: KeyRecord | null): Outcom
 export const failed: Outcome = { type: "failed" };
 export const unknown: Outcome = { type: "unknown" };
 
-/** Called and completed at whole numbers. */
+/** Builds an operation with the given call time and return time. */
 export function during(
   [calledAt, returnedAt]: readonly [number, number],
   request: Request,
@@ -63,7 +63,7 @@ export function during(
   return { client: 1, request, calledAt, returnedAt, outcome };
 }
 
-/** What a right store's history says after these writes, one revision each. */
+/** Returns the revision history that a correct store has after these writes, one revision each. */
 export function accountOf(...writes: readonly Request[]): readonly RevisionChanges[] {
   let store = new ModelStore();
   return writes.map((write) => {
@@ -81,7 +81,7 @@ export function history(
   return { base: { revision: 0, records: [] }, operations, revisions };
 }
 
-/** The record that a write of this revision made. */
+/** Builds the key record that a write at this revision creates. */
 export function recordOf(
   revisions: readonly RevisionChanges[],
   revision: number,

@@ -1,4 +1,4 @@
-/** Continuous backups as a user meets them: through `make run` and `kv`. */
+/** Tests continuous backups as a user runs them: through `make run` and `kv`. */
 import assert from "node:assert/strict";
 import { copyFileSync, existsSync, globSync, readFileSync, rmSync, truncateSync } from "node:fs";
 import { join } from "node:path";
@@ -48,7 +48,7 @@ async function startPrimary(SHARDS: string) {
   return { primary, client, ARCHIVE, RECOVERY_KEY: recoveryKeyOf(primary) };
 }
 
-/** Returns the present revision, once it's restorable. */
+/** Waits until the current revision is restorable from the archive, and returns it. */
 async function archived(client: KVStoreClient): Promise<number> {
   const revision = Math.max(
     ...(await client.admin.backupStatus()).shards.map((one) => one.revision),
@@ -59,7 +59,7 @@ async function archived(client: KVStoreClient): Promise<number> {
   return revision;
 }
 
-/** Runs `kv` at a terminal, and answers yes after `meanwhile`. */
+/** Runs `kv` in a terminal, and confirms its prompt after `meanwhile` has finished. */
 async function confirmAfter(local: LocalRun, command: string, meanwhile: () => Promise<unknown>) {
   const stdin = Object.assign(new PassThrough(), { isTTY: true });
   let output = "";
@@ -74,7 +74,7 @@ async function confirmAfter(local: LocalRun, command: string, meanwhile: () => P
 }
 
 for (const shards of ["1", "3"]) {
-  test(`SHARDS=${shards}: an undo spares later writes, and a restore is exact`, async () => {
+  test(`SHARDS=${shards}: an undo skips keys written meanwhile, and a restore is exact`, async () => {
     const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
     const [before, revision] = [await contentsOf(client), await archived(client)];
     await client.deleteRange({ start: "a", end: "n" }, { atomic: false });
@@ -109,14 +109,14 @@ for (const shards of ["1", "3"]) {
     assert.deepEqual(await contentsOf(await connect(restored)), before);
     await restored.interrupt();
     await (await launch(restored.env)).shows(/has a cluster already/);
-    // The same recovery key opens the new timeline.
+    // The same recovery key also decrypts the backups of the new timeline.
     assert.match(
       await outputOf(restored, `backup test --recovery-key ${RECOVERY_KEY}`),
       /1200 keys/,
     );
   });
 
-  test(`SHARDS=${shards}: a planned switch under a writer loses nothing`, async () => {
+  test(`SHARDS=${shards}: a planned switchover to a standby under load loses no write`, async () => {
     const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
     const standby = await launch({ FOLLOW: ARCHIVE, ARCHIVE, RECOVERY_KEY });
     await standby.shows(/has caught up/);
@@ -136,7 +136,7 @@ for (const shards of ["1", "3"]) {
   });
 }
 
-test("a standby stays one after a restart, and a forced promotion fences the primary", async () => {
+test("a standby is still a standby after a restart, and a forced promotion fences the primary", async () => {
   const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
   const killed = await launch({ FOLLOW: ARCHIVE, RECOVERY_KEY });
   await killed.shows(/has caught up/);
@@ -161,7 +161,7 @@ test("a standby stays one after a restart, and a forced promotion fences the pri
   await Promise.all([returned.interrupt(), standby.interrupt()]);
 });
 
-test("a promoted standby archives for the key that has replaced a leaked one", async () => {
+test("a promoted standby's archive opens with the recovery key that replaced a leaked one", async () => {
   const { primary, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
   const [own, next] = [`file://${makeDirectory()}`, join(makeDirectory(), "next.txt")];
   const standby = await launch({ FOLLOW: ARCHIVE, ARCHIVE: own, RECOVERY_KEY });
@@ -212,7 +212,7 @@ test("an undo reads each live key once, although the store is compacted meanwhil
 });
 
 for (const shards of ["1", "3"]) {
-  test(`SHARDS=${shards}: beside a drill, commands and advice keep to the cluster`, async () => {
+  test(`SHARDS=${shards}: after a restore drill, kv backup still uses the real timeline`, async () => {
     const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
     const { timeline } = await client.admin.backupStatus();
     const drill = await launch({ RESTORE: ARCHIVE, ARCHIVE, RECOVERY_KEY });
@@ -266,7 +266,7 @@ test("a restored cluster warns at every start until ARCHIVE is set or off", asyn
   }
 });
 
-test("a stop replaces a lost full backup before it says that all is archived", async () => {
+test("a shutdown replaces a lost full backup before it reports that all writes are archived", async () => {
   const { primary, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
   for (const path of globSync(`${new URL(ARCHIVE).pathname}/*/parts`))
     rmSync(path, { recursive: true });

@@ -33,7 +33,7 @@ export function shellOf({ env, balancer }: LocalRun): Environment {
   return { KV_DATA: env["KV_DATA"] ?? "", KV_ENDPOINTS: balancer };
 }
 
-/** Runs `kv`, which must succeed. */
+/** Runs `kv`, asserts that it succeeds, and returns its output. */
 export async function outputOf(local: LocalRun, command: string): Promise<string> {
   const { code, stdout, stderr } = await kv(command.split(" "), { env: shellOf(local) });
   assert.equal(code, 0, `kv ${command}: ${stderr}\n${local.output}`);

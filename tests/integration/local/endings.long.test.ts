@@ -1,4 +1,4 @@
-/** However the launcher ends, its nodes end with it; and a node that dies doesn't end it. */
+/** Tests that the nodes stop however the launcher exits, and that it survives a node's death. */
 import assert from "node:assert/strict";
 import { mkdirSync, renameSync, rmdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -24,7 +24,7 @@ test("when its output is closed, the launcher stops its nodes", async () => {
   const pid = local.pidOf("node-1");
   local.child.stdout?.destroy();
   local.child.stderr?.destroy();
-  // It writes that the node died, and notices that nobody reads it.
+  // The launcher reports the node's death, and so notices that its output is closed.
   process.kill(pid, "SIGKILL");
   assert.equal(await local.ended(), 0);
   await eventually("the port is free", async () => {
@@ -41,7 +41,7 @@ test("a node that can't be started again for a while doesn't end the launcher", 
   const directory = join(makeDirectory(), "data");
   const local = await start(directory);
   const log = join(directory, "node-1/log");
-  // Like on a full disk, the log can't be written.
+  // Makes the node's log file unwritable, as on a full disk.
   renameSync(log, `${log}.before`);
   mkdirSync(log);
   process.kill(local.pidOf("node-1"), "SIGKILL");
@@ -51,7 +51,7 @@ test("a node that can't be started again for a while doesn't end the launcher", 
   assert.equal(await local.interrupt(), 0, local.output);
 });
 
-test("a first start that was killed early is finished by the next", async () => {
+test("a first start that was killed early is completed by the next start", async () => {
   const directory = join(makeDirectory(), "data");
   mkdirSync(directory);
   for (const name of ["LOCK", "LOCK.owner"]) writeFileSync(join(directory, name), "");

@@ -16,7 +16,7 @@ const root = join(import.meta.dirname, "../../..");
 const launcher = programOf("local/src/main.ts");
 const kvCommand = programOf("cli/src/kv.ts");
 
-/** A whole start under load on two cores. */
+/** Time limit for starting a local cluster, enough for a busy machine with two cores. */
 export const START_MS = 120_000;
 
 export type Environment = Readonly<Record<string, string>>;
@@ -47,10 +47,10 @@ export function closeServer(server: Server): Promise<void> {
   return new Promise((resolve) => server.close(() => resolve()));
 }
 
-/** How far the bases of one cluster lie apart: nodes have small ids. */
+/** The ports reserved for each purpose. Node IDs are small and are added to a base port. */
 const PORTS_OF_A_KIND = 10;
 
-/** Ports for one cluster: the balancer's, and a base for each kind of the nodes' ports. */
+/** Picks free ports for one cluster: the load balancer's, and the nodes' base ports. */
 export async function chooseClusterPorts(): Promise<Environment> {
   const base = await choosePorts(4 * PORTS_OF_A_KIND);
   return {
@@ -62,7 +62,7 @@ export async function chooseClusterPorts(): Promise<Environment> {
   };
 }
 
-/** Like `chooseClusterPorts`, for up to four shards. */
+/** Picks free ports for a local cluster of up to four shards. */
 export async function chooseShardedPorts(): Promise<Environment> {
   const choose = async (): Promise<string> => String(await choosePorts(4 * PORTS_OF_A_KIND));
   const base = await choose();
@@ -75,7 +75,7 @@ export async function chooseShardedPorts(): Promise<Environment> {
   };
 }
 
-/** A run of the launcher. */
+/** A running process of the local launcher (`make run`). */
 export class LocalRun {
   readonly child: ChildProcess;
   readonly env: Environment;
@@ -112,7 +112,7 @@ export class LocalRun {
     return `http://127.0.0.1:${this.env["BALANCER_PORT"]}`;
   }
 
-  /** The first match in what was or will be printed. @throws when the run ends or time is up */
+  /** Waits for output that matches a pattern. @throws if the launcher exits or time is up */
   async shows(pattern: RegExp, from = 0): Promise<RegExpExecArray> {
     const deadlineMs = performance.now() + START_MS;
     for (;;) {
@@ -131,7 +131,7 @@ export class LocalRun {
     }
   }
 
-  /** Waits until the cluster stands and everything is shown. */
+  /** Waits until the cluster is up and the launcher has printed all of its startup output. */
   async isUp(): Promise<void> {
     await this.shows(/Ctrl-C stops everything/);
   }
@@ -161,7 +161,7 @@ export class LocalRun {
   }
 }
 
-/** Starts the launcher; it is ended, with its nodes, when the tests of the file are over. */
+/** Starts the launcher. It and its nodes are stopped after the file's last test. */
 export function run(env: Environment): LocalRun {
   const started = new LocalRun(env);
   after(async () => {
@@ -202,7 +202,7 @@ export function isAlive(pid: number): boolean {
   }
 }
 
-/** Polls until it holds. @throws with the question when it does not within a minute */
+/** Polls until a condition holds. @throws with its description, after one minute */
 export async function eventually(
   question: string,
   holds: () => boolean | Promise<boolean>,

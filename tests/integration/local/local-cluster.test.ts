@@ -1,4 +1,4 @@
-/** `make run` as a newcomer meets it: samples, token, curl, kv, kill -9, Ctrl-C, and again. */
+/** Tests `make run` as a new user would: samples, token, curl, kv, kill -9, Ctrl-C, restart. */
 import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
@@ -119,7 +119,7 @@ async function surviveKills(local: LocalRun): Promise<void> {
     process.kill(local.pidOf(name), "SIGKILL");
     for (let i = 0; i < 20; i += 1) {
       const response = await send(local, ["PUT", `/v1/kv/kill/${name}`], { body: String(i) });
-      // A write under way at that moment may be unknown; one that was rejected may not be lost.
+      // A write in flight during the kill may be rejected or have an unknown outcome.
       assert.ok([200, 201, 503, 504].includes(response.status), response.body);
     }
     await local.shows(new RegExp(`${name} died \\(signal SIGKILL\\); restarting it`), from);
@@ -129,27 +129,32 @@ async function surviveKills(local: LocalRun): Promise<void> {
     });
     const written = await send(local, ["PUT", `/v1/kv/kill/${name}`], { body: "after" });
     assert.equal(written.status, 200, written.body);
-    // The printed table has the first pid only; the second round needs none of this node.
+    // The printed table has only each node's first pid, which is enough to kill each node once.
   }
 }
 
-test("a newcomer's first hour", async (t) => {
+test("a new user can start, use, crash and restart a local cluster", async (t) => {
   const directory = join(makeDirectory(), "data");
   const ports = await chooseClusterPorts();
   const env = { ...ports, KV_DATA: directory };
   const local = run(env);
 
-  await t.test("it starts, shows samples as they should be, and stays", async () => {
-    await local.isUp();
-    assert.doesNotMatch(local.output, /\(expected /);
-    assert.match(local.output, /if-match: "[0-9a-f]{8}-\d+" {2}lost update\n +→ 412/);
-    assert.equal(local.hasEnded, false);
-  });
-  await t.test("curl with the shown token works, without one it does not", () =>
+  await t.test(
+    "make run starts, prints the expected sample results, and keeps running",
+    async () => {
+      await local.isUp();
+      assert.doesNotMatch(local.output, /\(expected /);
+      assert.match(local.output, /if-match: "[0-9a-f]{8}-\d+" {2}lost update\n +→ 412/);
+      assert.equal(local.hasEnded, false);
+    },
+  );
+  await t.test("curl succeeds with the printed token, and is rejected without a token", () =>
     useWithCurl(local),
   );
-  await t.test("kv works, with exit codes", () => useWithKv(local, directory));
-  await t.test("kill -9 of each node in turn is survived", () => surviveKills(local));
+  await t.test("kv commands work against the local cluster and return the right exit codes", () =>
+    useWithKv(local, directory),
+  );
+  await t.test("the cluster survives kill -9 of each node in turn", () => surviveKills(local));
   await t.test("Ctrl-C stops everything", async () => {
     const pids = [1, 2, 3].map((id) => local.pidOf(`node-${id}`));
     assert.equal(await local.interrupt(), 0, local.output);
@@ -158,7 +163,7 @@ test("a newcomer's first hour", async (t) => {
   });
 
   const again = run(env);
-  await t.test("started again it finds its data", async () => {
+  await t.test("a restarted local cluster still has its data", async () => {
     await again.isUp();
     assert.doesNotMatch(again.output, /Bootstrapping a new cluster/);
     assert.equal((await send(again, ["GET", "/v1/kv/app/one"])).body, "2");

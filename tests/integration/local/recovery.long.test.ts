@@ -23,7 +23,7 @@ async function rejection(env: Environment): Promise<string> {
   return local.output;
 }
 
-/** Of five nodes, node-2 stops before the writes. Then all crash, and three lose their data. */
+/** Stops node-2 of five nodes, writes keys, crashes all nodes, and wipes the data of three. */
 async function loseQuorum(env: Environment, directory: string): Promise<void> {
   const local = run({ ...env, NODES: "5" });
   await local.isUp();
@@ -33,7 +33,7 @@ async function loseQuorum(env: Environment, directory: string): Promise<void> {
   const limits = { timeoutMs: 60_000 };
   await using client = new KVStoreClient({ endpoints, auth: { token: local.token }, limits });
   for (let number = 0; number < KEYS; number += 1) await client.set(`orders/${number}`, "paid");
-  // A linearizable read shows that node-4 has them all.
+  // A linearizable read of the last key shows that node-4 has all writes.
   assert.equal((await client.get(`orders/${KEYS - 1}`))?.text(), "paid");
   local.child.kill("SIGKILL");
   await local.ended();
@@ -58,7 +58,7 @@ async function checkSalvagedFile(directory: string): Promise<void> {
   assert.match(verified.stdout.toString(), new RegExp(`decryptedValues +${KEYS}`), verified.stderr);
 }
 
-test("RECOVER=1 continues with the most advanced survivor, wherever it is killed", async () => {
+test("RECOVER=1 uses the most advanced survivor, at whichever step the launcher is killed", async () => {
   const directory = join(makeDirectory(), "data");
   const env = { ...(await chooseClusterPorts()), KV_DATA: directory };
   const recovering = { ...env, RECOVER: "1", NODES: "3" };

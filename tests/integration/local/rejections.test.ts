@@ -1,4 +1,4 @@
-/** What keeps the local cluster from starting is reported clearly, and nothing is changed by it. */
+/** Tests that the launcher clearly reports why it can't start, and changes nothing in that case. */
 import assert from "node:assert/strict";
 import {
   existsSync,
@@ -27,7 +27,7 @@ async function rejectedWith(env: Environment): Promise<string> {
   return started.output;
 }
 
-test("a port in use is named with its purpose and the variable that moves it", async () => {
+test("the error for a port in use names its purpose and the variable that changes it", async () => {
   const ports = await chooseClusterPorts();
   const taken = Number(ports["PEER_PORT_BASE"]) + 2;
   const server = await listen(taken);
@@ -40,7 +40,7 @@ test("a port in use is named with its purpose and the variable that moves it", a
   }
 });
 
-test("two purposes on one port are reported before anything starts", async () => {
+test("a port that is configured for two purposes is reported before anything starts", async () => {
   const output = await rejectedWith({
     KV_DATA: join(makeDirectory(), "data"),
     HTTP_PORT_BASE: "21000",
@@ -49,7 +49,7 @@ test("two purposes on one port are reported before anything starts", async () =>
   assert.match(output, /port 21002 would be both .*PEER_PORT_BASE.* and .*HTTP_PORT_BASE/);
 });
 
-test("a foreign directory is rejected and nothing is written into it", async () => {
+test("a data directory with unrelated files is rejected and left unchanged", async () => {
   const directory = makeDirectory();
   writeFileSync(join(directory, "thesis.tex"), "precious");
   const output = await rejectedWith({ KV_DATA: directory });
@@ -57,7 +57,7 @@ test("a foreign directory is rejected and nothing is written into it", async () 
   assert.deepEqual(readdirSync(directory), ["thesis.tex"]);
 });
 
-test("a directory with nodes but no record is half-written, and rejected", async () => {
+test("a data directory with nodes but no cluster record is rejected as half-written", async () => {
   const directory = makeDirectory();
   mkdirSync(join(directory, "node-1/data"), { recursive: true });
   assert.match(
@@ -66,7 +66,7 @@ test("a directory with nodes but no record is half-written, and rejected", async
   );
 });
 
-test("a damaged record, one of a newer version and a missing secret are each named", async () => {
+test("the launcher reports a damaged or too new cluster record, and a missing secret", async () => {
   const directory = makeDirectory();
   const record = {
     format: "kvcluster.io/local-cluster",
@@ -123,7 +123,7 @@ test("a data directory that is a file is reported", async () => {
   );
 });
 
-test("variables out of bounds are named", async () => {
+test("the launcher names each environment variable whose value is out of range", async () => {
   const KV_DATA = join(makeDirectory(), "data");
   assert.match(
     await rejectedWith({ KV_DATA, NODES: "0" }),
@@ -135,7 +135,7 @@ test("variables out of bounds are named", async () => {
   assert.equal(existsSync(KV_DATA), false);
 });
 
-test("a start that was cut short before its record is finished by the next", async () => {
+test("a start that was interrupted before it wrote the cluster record is completed by the next", async () => {
   const directory = join(makeDirectory(), "data");
   mkdirSync(join(directory, "secrets"), { recursive: true });
   const secret = "a-secret-that-an-earlier-start-made-and-kept\n";
@@ -172,7 +172,7 @@ test("a node that does not start is reported with the end of its log", async () 
   assert.match(output, /last lines of .*node-1.log:\n[\s\S]*key-ring.json/);
 });
 
-test("other peer ports than the members know each other by are rejected", async () => {
+test("a restart with different peer ports is rejected, and the error names the right ones", async () => {
   const KV_DATA = join(makeDirectory(), "data");
   const ports = await chooseClusterPorts();
   const started = run({ ...ports, KV_DATA, NODES: "1" });

@@ -21,7 +21,7 @@ function clientOf(local: LocalRun): KVStoreClient {
 
 /** Writes one key after the other until it is asked to stop. */
 class Writer {
-  /** The revision of each acknowledged write; the number of a key is its place. */
+  /** The revision of each acknowledged write, indexed by the number of its key. */
   readonly revisions: number[] = [];
   #isStopped = false;
   readonly #ended: Promise<void>;
@@ -83,7 +83,7 @@ async function assertRejected(file: string, ringFile: string): Promise<void> {
   assert.match(verified.stderr, /the file is truncated/);
 }
 
-test("a backup begins a new cluster that is ahead of everything clients have seen", async () => {
+test("a cluster restored from a backup starts above every revision that clients have seen", async () => {
   const directory = makeDirectory();
   const env = await chooseClusterPorts();
   const [old, restored] = [join(directory, "old"), join(directory, "restored")];

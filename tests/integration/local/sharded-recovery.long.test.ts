@@ -1,4 +1,4 @@
-/** `RESTORE` and `RECOVER` with a sharded store. */
+/** Tests `make run` with `RESTORE` and `RECOVER` on a sharded store. */
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, renameSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
@@ -48,7 +48,7 @@ test("a sharded store is restored, loses the quorum of one shard, and recovers",
   assert.equal(readdirSync(join(data, "removed")).filter((name) => /node-1/.test(name)).length, 2);
 });
 
-test("a shard without a survivor comes from the archive, and the demotion stays", async () => {
+test("a shard without a survivor is restored from the archive, and the store stays demoted", async () => {
   const [data, bucket] = [makeDirectory(), join(makeDirectory(), "bucket")];
   const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0", NODES: "1" };
   const first = run({ ...env, SHARDS: "2", ARCHIVE: `file://${bucket}` });

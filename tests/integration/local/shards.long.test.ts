@@ -47,7 +47,7 @@ async function killAt(launched: LocalRun, line: RegExp): Promise<void> {
   await launched.ended();
 }
 
-test("a store grows to three shards, and a start without SHARDS finishes that", async () => {
+test("a store grows to three shards, and a restart without SHARDS completes the growth", async () => {
   const first = start();
   await first.isUp();
   await client.batch(keys.map((key) => ({ type: "put", key, value: valueFor(key) })));
@@ -78,7 +78,8 @@ test("a shard that has left the map, but wasn't deleted, can join again", async 
   await verifyAndStop(start("3"), 3);
 });
 
-test("SHARDS and NODES change together", () => verifyAndStop(start("2", "2"), 2));
+test("a local cluster can change SHARDS and NODES in the same restart", () =>
+  verifyAndStop(start("2", "2"), 2));
 
 test("the store shrinks to one shard, and then runs without sharding", async () => {
   await killAt(start("1"), /shards from 2 to 1/);

@@ -1,4 +1,4 @@
-/** Every command of docs/tutorial.md, one after the other, on a cluster as `make run` starts it. */
+/** Runs every command of docs/tutorial.md in order, against a cluster that `make run` starts. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -13,9 +13,9 @@ interface Shell {
   readonly env: Environment;
 }
 
-/** What a command prints. A watch never ends, so it's ended once it has printed `expected`. */
+/** Runs a command and returns its output. A watch is stopped once it has printed `expected`. */
 async function print(command: string, expected: RegExp, { cwd, env }: Shell): Promise<string> {
-  // What a terminal shows: errors, too, and tables.
+  // Reproduces what a terminal shows, which includes stderr and table output.
   const typed = `exec 2>&1\n${command.replaceAll("npx kv list", "npx kv list -o table")}`;
   const child = spawn("bash", ["-euo", "pipefail", "-c", typed], {
     cwd,
@@ -35,7 +35,7 @@ async function print(command: string, expected: RegExp, { cwd, env }: Shell): Pr
 
 test("every command of docs/tutorial.md prints what is shown", async () => {
   const cwd = makeDirectory();
-  // `npx kv` finds the command as it does in a clone.
+  // This link lets `npx kv` find the command, as it does in a clone.
   symlinkSync(join(import.meta.dirname, "../../../node_modules"), join(cwd, "node_modules"));
   const local = run({ ...(await chooseClusterPorts()), KV_DATA: join(cwd, ".data") });
   await local.isUp();

@@ -1,4 +1,4 @@
-/** "In a clean clone `make run` shows the sample operations and stays up" (issue 3, done when). */
+/** Tests that `make run` in a clean clone shows the sample operations and stays up (issue 3). */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Newcomer } from "./newcomer.test-kit.ts";
@@ -9,7 +9,7 @@ before(async () => {
 });
 after(() => user.leave());
 
-test("it installs what it needs, shows samples, and stays up", async (t) => {
+test("make run installs its dependencies, shows the samples, and stays up", async (t) => {
   const startedMs = performance.now();
   await user.makeRun();
   t.diagnostic(`first make run: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
@@ -18,7 +18,7 @@ test("it installs what it needs, shows samples, and stays up", async (t) => {
   assert.equal(user.pids().length, 3);
 });
 
-test("every line that it shows works when it is pasted", async () => {
+test("every command that make run prints works when it's pasted into a shell", async () => {
   const curls = user.shownLines("curl");
   assert.equal(curls.length, 4, user.output);
   const responses = [];
@@ -36,7 +36,7 @@ test("every line that it shows works when it is pasted", async () => {
   assert.match(stdout, /^node-3 +(leader|voter) /m);
 });
 
-test("the README's lines do what it says", async () => {
+test("the README's commands work as documented", async () => {
   const responses = [];
   for (const line of user.readmeLines()) responses.push(await user.curl(line));
   assert.deepEqual(

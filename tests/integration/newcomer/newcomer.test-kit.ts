@@ -11,11 +11,11 @@ import { eventually } from "../harness/polling.test-kit.ts";
 import { choosePort, choosePorts } from "../harness/ports.test-kit.ts";
 
 const root = join(import.meta.dirname, "../../..");
-/** `npm ci` and a first start on a busy machine. */
+/** Time limit for `npm ci` and a first start on a busy machine. */
 const START_MS = 300_000;
 const NODES = 3;
 
-/** The machine's own environment, without what this test run has put into it. */
+/** Returns the environment without the variables that this test run has added. */
 export function environment(): NodeJS.ProcessEnv {
   const ours =
     /^(NODE_TEST_CONTEXT|NODE_OPTIONS|NODE_FROM|MAKE.*|MFLAGS|KV_.*|KVCLUSTER_.*|npm_.*)$/;
@@ -24,7 +24,7 @@ export function environment(): NodeJS.ProcessEnv {
   return { ...Object.fromEntries(own), PATH: path.join(":") };
 }
 
-/** The launcher numbers its nodes from one. */
+/** Picks a base port. The launcher adds the node's number to it, starting at one. */
 async function choosePortBase(): Promise<number> {
   return (await choosePorts(NODES)) - 1;
 }
@@ -43,7 +43,7 @@ export interface Curled {
 
 export class Newcomer {
   readonly directory: string = mkdtempSync(join(tmpdir(), "kvcluster-e2e-"));
-  /** The space checks that paths are quoted. */
+  /** The clone's path, which contains a space to check that paths are quoted. */
   readonly clone: string = join(this.directory, "my kvcluster");
   readonly #env: NodeJS.ProcessEnv;
   #make: ChildProcess | null = null;
@@ -54,7 +54,7 @@ export class Newcomer {
     this.#env = env;
   }
 
-  /** Clones what is committed here. */
+  /** Clones the committed state of this repository into a temporary directory. */
   static async arrive(overrides: NodeJS.ProcessEnv = {}): Promise<Newcomer> {
     const newcomer = new Newcomer({
       ...environment(),
@@ -73,10 +73,10 @@ export class Newcomer {
     return `http://127.0.0.1:${this.#env["BALANCER_PORT"]}`;
   }
 
-  /** `make run`, until it says that it stays up. */
+  /** Starts `make run`, and waits until it reports that the cluster is up. */
   async makeRun(): Promise<void> {
     this.output = "";
-    // A group of its own, as a terminal gives to what it starts: Ctrl-C goes to all of it.
+    // Uses a new process group, as a terminal does, so that Ctrl-C reaches all of its processes.
     const make = spawn("make", ["run"], {
       cwd: this.clone,
       env: this.#env,
@@ -110,7 +110,7 @@ export class Newcomer {
     return found.match ?? assert.fail(`make run ended without ${pattern}:\n${this.output}`);
   }
 
-  /** Ctrl-C. @returns the exit code of make */
+  /** Sends Ctrl-C to `make run`. @returns the exit code of make */
   async interrupt(): Promise<number | null> {
     if (this.#make?.pid !== undefined) process.kill(-this.#make.pid, "SIGINT");
     return await this.#ended;
@@ -120,7 +120,7 @@ export class Newcomer {
     return /^export KV_TOKEN=(\S+)$/m.exec(this.output)?.[1] ?? assert.fail("no token is shown");
   }
 
-  /** The lines to paste that start with a program's name. */
+  /** Returns the example commands that `make run` has printed for a program. */
   shownLines(program: string): readonly string[] {
     return this.output.split("\n").filter((line) => line.startsWith(`${program} `));
   }

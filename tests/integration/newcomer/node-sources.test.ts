@@ -98,7 +98,7 @@ test("with Node 20 and micromamba, Node comes from conda-forge and no other chan
   assert.ok(!existsSync(join(user.clone, ".node")));
 });
 
-test("with only Node 20, Node comes from npm, and one line says so", async (t) => {
+test("with only Node 20, make run installs Node from npm and prints one line about it", async (t) => {
   const user = await runCluster(t, [installNode(OLD_VERSION), ...machinePath.map(hideMicromamba)]);
   assertOnlyInstalled(user, `npm-${PINNED_VERSION}-${HOST_PLATFORM}`);
   assert.equal(user.output.match(/third party's build of Node/g)?.length, 1, user.output);

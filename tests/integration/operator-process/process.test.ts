@@ -1,4 +1,4 @@
-/** The operator as a process: what it rejects, how it leads, and how it ends. */
+/** Tests the operator as a process: startup errors, leader election and shutdown. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -16,7 +16,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 const program = programOf("operator/src/main.ts");
 const DEADLINE = { timeout: 120_000 };
 
-/** A process of the operator, with what it has written. */
+/** A running operator process and its output. */
 class Operator {
   output = "";
   readonly #child: ChildProcess;
@@ -75,11 +75,11 @@ function holderOf(leases: Leases): string | undefined {
 function takeLease(leases: Leases, holderIdentity: string): void {
   const resourceVersion = String(Number(leases.get(LEASE)?.metadata["resourceVersion"] ?? 0) + 1);
   const metadata = { namespace: "system", name: LEASE, uid: "lease", resourceVersion };
-  // It must not expire during the test, however slow the machine is.
+  // The Lease must not expire during the test, however slow the machine is.
   leases.set(LEASE, { metadata, spec: { holderIdentity, leaseDurationSeconds: 3_600 } });
 }
 
-/** @param version of the CRD's schema; null: there is no CRD */
+/** Makes the API server serve the CRD. @param version of its schema, or null for no CRD */
 function serveCrd(server: ScriptedApiServer, version: number | null): void {
   const annotations = { [SCHEMA_VERSION_ANNOTATION]: String(version) };
   server.serve(
@@ -91,7 +91,7 @@ function serveCrd(server: ScriptedApiServer, version: number | null): void {
   );
 }
 
-/** Every list is empty, every watch is silent, and no object is found. */
+/** Makes the API server return empty lists, watches without events, and 404 for any object. */
 function serveNothing(server: ScriptedApiServer): void {
   server.serve(
     () => true,
@@ -138,7 +138,7 @@ async function serve(
   return { server, leases, env };
 }
 
-test("settings that are not understood are rejected, each by name", DEADLINE, async () => {
+test("the operator rejects invalid settings and names each of them", DEADLINE, async () => {
   const operator = new Operator({ WORKERS: "many" }, []);
   assert.equal(await operator.ended, 2);
   for (const name of ["NODE_IMAGE", "POD_NAME", "POD_NAMESPACE", "WORKERS"]) {
@@ -149,7 +149,7 @@ test("settings that are not understood are rejected, each by name", DEADLINE, as
   assert.match(unknown.output, /--replica/);
 });
 
-test("without Kubernetes it says so", DEADLINE, async (t) => {
+test("the operator reports an error if it finds no Kubernetes cluster", DEADLINE, async (t) => {
   const { env } = await serve(t);
   const { KUBECONFIG: _, ...rest } = env;
   const operator = new Operator(rest);
@@ -157,54 +157,66 @@ test("without Kubernetes it says so", DEADLINE, async (t) => {
   assert.match(operator.output, /no Kubernetes cluster is configured/);
 });
 
-test("a CRD that is absent or older is rejected with what to do", DEADLINE, async (t) => {
-  const { server, env } = await serve(t);
-  for (const [version, code] of [
-    [null, "CRD_ABSENT"],
-    [0, "CRD_UNVERSIONED"],
-  ] as const) {
-    serveCrd(server, version);
+test(
+  "the operator exits with instructions if the CRD is missing or outdated",
+  DEADLINE,
+  async (t) => {
+    const { server, env } = await serve(t);
+    for (const [version, code] of [
+      [null, "CRD_ABSENT"],
+      [0, "CRD_UNVERSIONED"],
+    ] as const) {
+      serveCrd(server, version);
+      const operator = new Operator(env);
+      assert.equal(await operator.ended, 2);
+      assert.match(operator.output, new RegExp(code));
+      assert.match(operator.output, /appl(y|ies).* crds?[/ ]|chart with crds\.create=true/);
+    }
+    assert.ok(
+      server.requests.every((request) => request.startsWith("GET ")),
+      "nothing is written",
+    );
+  },
+);
+
+test(
+  "the operator becomes the leader, reports ready, and releases the Lease on SIGTERM",
+  DEADLINE,
+  async (t) => {
+    const { leases, env } = await serve(t);
     const operator = new Operator(env);
-    assert.equal(await operator.ended, 2);
-    assert.match(operator.output, new RegExp(code));
-    assert.match(operator.output, /appl(y|ies).* crds?[/ ]|chart with crds\.create=true/);
-  }
-  assert.ok(
-    server.requests.every((request) => request.startsWith("GET ")),
-    "nothing is written",
-  );
-});
+    const url = await operator.leads();
+    assert.match(holderOf(leases) ?? "", /^operator-0_/);
+    for (const path of ["livez", "readyz", "startupz"]) {
+      assert.equal((await fetch(`${url}/${path}`)).status, 200, path);
+    }
+    const page = await (await fetch(`${url}/metrics`)).text();
+    assert.match(page, /kube_requests_total\{method="GET",resource="pods",status="200"\}/);
+    // The operator may get SIGTERM twice: from a shell and through its process group.
+    operator.terminate();
+    operator.terminate();
+    assert.equal(await operator.ended, 0);
+    assert.equal(holderOf(leases), "");
+  },
+);
 
-test("it leads, is ready, and gives the Lease back at SIGTERM", DEADLINE, async (t) => {
-  const { leases, env } = await serve(t);
-  const operator = new Operator(env);
-  const url = await operator.leads();
-  assert.match(holderOf(leases) ?? "", /^operator-0_/);
-  for (const path of ["livez", "readyz", "startupz"]) {
-    assert.equal((await fetch(`${url}/${path}`)).status, 200, path);
-  }
-  const page = await (await fetch(`${url}/metrics`)).text();
-  assert.match(page, /kube_requests_total\{method="GET",resource="pods",status="200"\}/);
-  // A shell and its process group may both pass one SIGTERM on.
-  operator.terminate();
-  operator.terminate();
-  assert.equal(await operator.ended, 0);
-  assert.equal(holderOf(leases), "");
-});
+test(
+  "a standby operator reports ready, stays idle, and shuts down cleanly",
+  DEADLINE,
+  async (t) => {
+    const { leases, env } = await serve(t);
+    takeLease(leases, "another");
+    const operator = new Operator(env);
+    const url = await operator.url();
+    await eventually("it is ready", async () => (await fetch(`${url}/readyz`)).status === 200);
+    assert.match(await (await fetch(`${url}/metrics`)).text(), /kvcluster_operator_leader 0\n/);
+    operator.terminate();
+    assert.equal(await operator.ended, 0);
+    assert.equal(holderOf(leases), "another");
+  },
+);
 
-test("a standby is ready and does nothing; it ends in order, too", DEADLINE, async (t) => {
-  const { leases, env } = await serve(t);
-  takeLease(leases, "another");
-  const operator = new Operator(env);
-  const url = await operator.url();
-  await eventually("it is ready", async () => (await fetch(`${url}/readyz`)).status === 200);
-  assert.match(await (await fetch(`${url}/metrics`)).text(), /kvcluster_operator_leader 0\n/);
-  operator.terminate();
-  assert.equal(await operator.ended, 0);
-  assert.equal(holderOf(leases), "another");
-});
-
-test("a leader that loses the Lease ends and says why", DEADLINE, async (t) => {
+test("an operator that loses the Lease exits and logs the reason", DEADLINE, async (t) => {
   const { leases, env } = await serve(t);
   const operator = new Operator(env);
   await operator.leads();
@@ -214,11 +226,15 @@ test("a leader that loses the Lease ends and says why", DEADLINE, async (t) => {
   assert.equal(holderOf(leases), "another");
 });
 
-test("without leader election it works at once and asks for no Lease", DEADLINE, async (t) => {
-  const { server, env } = await serve(t);
-  const operator = new Operator(env, ["--leader-election=false"]);
-  await operator.leads();
-  assert.ok(!server.requests.some((request) => request.includes("/leases")));
-  operator.terminate();
-  assert.equal(await operator.ended, 0);
-});
+test(
+  "without leader election, the operator starts at once and requests no Lease",
+  DEADLINE,
+  async (t) => {
+    const { server, env } = await serve(t);
+    const operator = new Operator(env, ["--leader-election=false"]);
+    await operator.leads();
+    assert.ok(!server.requests.some((request) => request.includes("/leases")));
+    operator.terminate();
+    assert.equal(await operator.ended, 0);
+  },
+);

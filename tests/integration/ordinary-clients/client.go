@@ -11,7 +11,7 @@ import (
 )
 
 func put(body []byte) string {
-	// A body of a type that net/http doesn't know can't be sent again.
+	// Wrapping the body in a type that net/http doesn't know prevents automatic retries.
 	request, err := http.NewRequest("PUT", os.Getenv("URL"), io.NopCloser(bytes.NewReader(body)))
 	if err != nil {
 		return err.Error()

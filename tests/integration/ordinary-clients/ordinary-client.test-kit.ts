@@ -59,7 +59,7 @@ export class OrdinaryClient {
     });
   }
 
-  /** Puts a new value and gets it back, again and again. No other client may write the key. */
+  /** Starts a client that keeps putting and reading back new values. It must be the only writer. */
   static start(key: string, send: Sender, pace: Pace = {}): OrdinaryClient {
     const { valueBytes = 0, pairs = 1, pauseMs = 20 } = pace;
     const callsOf = (round: number): readonly Call[] =>
@@ -87,7 +87,7 @@ export class OrdinaryClient {
     return OrdinaryClient.#repeat(senderOf(client), wait, (round) => putAndGet(key, `v${round}`));
   }
 
-  /** Gets a key that must hold this value, again and again. A query may follow the key. */
+  /** Starts a client that keeps reading a key and expects `value`. A query may follow the key. */
   static poll(key: string, value: string, send: Sender): OrdinaryClient {
     return OrdinaryClient.#repeat(
       send,
@@ -156,11 +156,11 @@ function failureOf({ method, path, value }: Call, { status, text }: Reply): stri
 }
 
 export interface AgentSenderOptions extends AgentOptions {
-  /** The deadline that requests ask for. Without it, the store's default applies. */
+  /** The deadline that each request specifies. Without it, the store's default applies. */
   readonly timeoutMs?: number;
 }
 
-/** Uses one connection, which stays open unless `keepAlive` is false. */
+/** Sends requests over one connection, which stays open unless `keepAlive` is false. */
 export function viaAgent({ base, token }: Target, options: AgentSenderOptions = {}): Sender {
   const { timeoutMs, ...agent } = options;
   return senderOf(new PlainClient(base, token, { maxSockets: 1, ...agent }), timeoutMs);

@@ -1,4 +1,4 @@
-/** Real HTTP clients in their default configuration. RESTARTS=n sets the length. */
+/** Restarts nodes under real HTTP clients with default settings. RESTARTS=n sets how often. */
 import { test } from "node:test";
 import { runScript } from "../../program.test-kit.ts";
 

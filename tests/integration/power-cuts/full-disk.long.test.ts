@@ -1,6 +1,6 @@
 /**
- * Three nodes whose disks are filled by puts, one of them smaller than the others. The store must
- * reject puts before any node ends, accept deletes, free their space by itself and take puts again.
+ * Fills the disks of three nodes, one of which has a smaller disk. The store must reject puts
+ * before any node crashes, accept deletes, free their space by itself, and then accept puts again.
  */
 import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, rmSync, statfsSync } from "node:fs";
@@ -16,15 +16,15 @@ import { PowerLossDisk } from "../linearizability/power-loss-disk.test-kit.ts";
 const MIB = 1_048_576;
 const DISK_BYTES = { "node-1": 320 * MIB, "node-2": 320 * MIB, "node-3": 288 * MIB } as const;
 const VALUE = Buffer.alloc(MIB / 2, "v");
-/** More than this can't fit, so a store that takes it doesn't protect its disk. */
+/** More puts than this can't fit, so a store that accepts them doesn't protect its disk. */
 const PUTS_MAX = DISK_BYTES["node-1"] / VALUE.length;
 const ROUNDS = 2;
-/** Each round stores so many at least: more than fit if what was deleted still took its space. */
+/** The minimum puts per round. This many fit only if the deleted values' space was freed. */
 const PUTS_MIN = 50;
-/** The log keeps a part of what was deleted. */
+/** The free space expected after the deletes. The Raft log still holds some deleted values. */
 const FREE_AGAIN_MIB = 160;
 
-/** Whether the store took a value. */
+/** Puts a value, and reports whether the store accepted it. */
 async function isTaken(client: KVStoreClient, key: string): Promise<boolean> {
   try {
     await client.set(key, VALUE);
@@ -40,7 +40,7 @@ async function fill(client: KVStoreClient): Promise<number> {
   for (let puts = 0; puts < PUTS_MAX; puts += 1) {
     const key = `fill/${puts}`;
     if (puts >= PUTS_MIN && !(await isTaken(client, key))) return puts;
-    // Files that are merged need space for a while, in which the store may reject.
+    // Merging files temporarily needs extra space, so the store may reject puts for a while.
     if (puts < PUTS_MIN) await eventually(`there is space for ${key}`, () => isTaken(client, key));
   }
   return assert.fail("no put was rejected");
@@ -53,7 +53,7 @@ function freeMiB(cluster: TestCluster): readonly number[] {
   });
 }
 
-test("a store that filled its disks takes deletes, frees their space and takes puts", {
+test("a store with full disks accepts deletes, frees their space, and accepts puts again", {
   timeout: 600_000,
 }, async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-full-"));

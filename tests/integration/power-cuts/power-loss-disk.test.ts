@@ -1,4 +1,4 @@
-/** The tool that cuts the power really drops what was not synced, and nothing else. */
+/** Tests that the simulated power cut drops exactly the data that wasn't synced. */
 import assert from "node:assert/strict";
 import {
   closeSync,
@@ -57,7 +57,7 @@ test("power loss keeps what was synced and drops what was not", async () => {
   }
 });
 
-test("a frozen disk takes no write until it thaws", async () => {
+test("a frozen disk blocks writes until it's thawed", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
   const disk = new PowerLossDisk(directory);
   try {
@@ -68,7 +68,7 @@ test("a frozen disk takes no write until it thaws", async () => {
       isOpen = true;
       return handle;
     });
-    // A file beside it goes to the same disk below, is asked for later, and is there whole.
+    // A later write outside the frozen file system completes, so the disk isn't merely slow.
     const beside = await open(join(directory, "beside"), "w");
     await beside.write("x");
     await beside.sync();

@@ -12,7 +12,7 @@ import { RocksDirectories } from "../../../node/src/storage/engine/rocksdb-direc
 import { bytes, commandEntry, ORIGIN, put } from "../../../node/testing/mvcc/state.ts";
 
 const MIB = 1_048_576;
-/** RocksDB begins another log after each MiB. */
+/** With these settings, RocksDB starts a new WAL file after each MiB. */
 const ROCKS = { ...ROCKS_DEFAULTS, memtableBytes: 4 * MIB };
 const OPTIONS = { ...STATE_MACHINE_DEFAULTS, writeBackBytes: MIB / 4 };
 const ENTRIES_OF_BATCH = 50;

@@ -1,6 +1,6 @@
 /**
- * The state by itself under power cuts, as fast as it can write: many cuts in a short time.
- * POWER_CUTS=100 in the environment makes more of them.
+ * Cuts the power many times while a process writes to the state alone, without Raft, at full speed.
+ * Set POWER_CUTS=100 for more cuts.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
@@ -16,7 +16,7 @@ import { PowerLossDisk } from "../linearizability/power-loss-disk.test-kit.ts";
 
 const WRITER = join(import.meta.dirname, "state-writer.test-kit.ts");
 const CUTS = Number(process.env["POWER_CUTS"] ?? 6);
-/** Entries before a cut: enough for several logs of RocksDB. */
+/** The minimum entries before a power cut, enough to fill several RocksDB WAL files. */
 const ENTRIES_MIN = 2_000;
 const ENTRIES_MAX = 12_000;
 
@@ -24,7 +24,7 @@ const ENTRIES_MAX = 12_000;
 class Writer {
   readonly #child: ChildProcess;
   readonly #lines: AsyncIterator<string>;
-  /** As it reported last. */
+  /** The index that the writer last reported as synced. */
   synced = 0;
 
   constructor(directory: string) {
@@ -34,7 +34,7 @@ class Writer {
     this.#lines = createInterface({ input: stdout })[Symbol.asyncIterator]();
   }
 
-  /** Waits until it has this many entries. @returns how many it has */
+  /** Waits until the writer has applied this many entries. @returns the actual number */
   async reaches(entries: number): Promise<number> {
     for (;;) {
       const { value: line, done } = await this.#lines.next();
@@ -53,7 +53,7 @@ class Writer {
   }
 }
 
-test("a state under load is whole after each of many power cuts", async (t) => {
+test("the state has no missing entries after each of many power cuts under load", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
   const disk = new PowerLossDisk(directory);
   const random = new Random(seed);

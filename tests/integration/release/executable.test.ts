@@ -1,4 +1,4 @@
-/** `kv` as one executable. Unless the running Node can be embedded, this downloads one from npm. */
+/** Tests `kv` as a single executable. Downloads Node from npm unless this one can be embedded. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -39,7 +39,7 @@ test(
   ),
 );
 
-test("the executable is the same each time", async () => {
+test("the build of the executable is reproducible", async () => {
   const second = await makeExecutable(HOST_PLATFORM, join(directory, "second"), null);
   assert.ok(readFileSync(second).equals(readFileSync(executable)));
 });

@@ -1,4 +1,4 @@
-/** A release without images, for this machine only. */
+/** Tests the files of a release, built without images and only for this platform. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { generateKeyPairSync, verify } from "node:crypto";
@@ -10,7 +10,7 @@ import { makeRelease } from "../../../scripts/release.ts";
 
 const scripts = join(import.meta.dirname, "../../../scripts");
 
-test("a release is the same each time, signed, and names its registry", async (t) => {
+test("a release is reproducible, is signed, and refers to the configured registry", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-release-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const { privateKey, publicKey } = generateKeyPairSync("ed25519");
@@ -51,7 +51,7 @@ test("a release is the same each time, signed, and names its registry", async (t
   assert.match(values, /^ {2}repository: registry\.test\/shop\/kvcluster\/node$/m);
 });
 
-test("a real or signed release requires the Node project's builds", () => {
+test("a real or signed release requires official Node.js builds", () => {
   for (const env of [{}, { DRY_RUN: "1", RELEASE_KEY: "key.pem" }]) {
     const options = { cwd: scripts, env, encoding: "utf8" } as const;
     const { status, stderr } = spawnSync(process.execPath, ["release.ts"], options);
@@ -60,7 +60,7 @@ test("a real or signed release requires the Node project's builds", () => {
   }
 });
 
-test("images have the time of the commit, not of the build", () => {
+test("images carry the timestamp of the commit, not of the build", () => {
   const env = { ...process.env, TOOL: "echo", IMAGES: "operator" };
   const options = { cwd: scripts, env, encoding: "utf8" } as const;
   const seconds = execFileSync("git", ["log", "-1", "--format=%ct"], options).trim();

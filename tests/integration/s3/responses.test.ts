@@ -50,7 +50,7 @@ function truncatedPage(token: string): string {
     <NextContinuationToken>${token}</NextContinuationToken></ListBucketResult>`;
 }
 
-test("a web server is never taken for an empty bucket, or for one that stores data", async () => {
+test("a web server's responses are never mistaken for an empty bucket or a successful upload", async () => {
   const store = openStore(url);
   respond(200, () => "<html><body>Welcome</body></html>");
   await assert.rejects(store.list(""), { code: "EPROTO" });
@@ -62,7 +62,7 @@ test("a web server is never taken for an empty bucket, or for one that stores da
   }
 });
 
-test("errors name a closed port and the bucket's region, but no object", async () => {
+test("S3 errors report a refused connection and the bucket's region, but no object name", async () => {
   const closed = openStore(url.replace(String(port), String(await choosePort())));
   await assert.rejects(closed.get("a"), { code: "ECONNREFUSED", message: /connection refused/ });
   const message = "<Message>arn:aws:s3:::bucket/log/17 has moved</Message>";
@@ -74,7 +74,7 @@ test("errors name a closed port and the bucket's region, but no object", async (
   });
 });
 
-test("listings and objects are limited, and a listing is never returned in part", async () => {
+test("S3 listings and objects have size limits, and a partial listing is never returned", async () => {
   const store = openStore(url, { namesMax: 2000, objectBytesMax: 10 });
   for (const token of ["", "same"]) {
     respond(200, () => truncatedPage(token));
@@ -104,7 +104,7 @@ test("an upload that times out on a slow link gets more time when it's repeated"
   await eventually("the upload succeeds", () => store.put("a", Buffer.alloc(2 ** 19)));
 });
 
-test("a silent STS times out, and web identity works when it's back", async () => {
+test("a call to an unresponsive STS times out, and web identity works once STS recovers", async () => {
   handle = ({ headers }, response) => response.end(headers.authorization);
   const store = openStore(url, { idleMsMax: 400 });
   isStsSilent = true;
@@ -135,7 +135,7 @@ test("a rewritten credentials file applies to the next call", async () => {
   }
 });
 
-test("a credential helper is asked again once the server rejects its keys", async () => {
+test("the credential helper runs again after the server rejects its keys", async () => {
   const output = join(directory, "helper.json");
   const issue = (AccessKeyId: string): void =>
     writeFileSync(output, JSON.stringify({ Version: 1, AccessKeyId, SecretAccessKey: "a" }));
@@ -149,7 +149,7 @@ test("a credential helper is asked again once the server rejects its keys", asyn
   assert.match(String(await store.get("a")), /Credential=second\//);
 });
 
-test("an upload asks for server-side encryption, and a denied call is named", async () => {
+test("an upload requests server-side encryption, and a denial names the missing permission", async () => {
   const seen: unknown[] = [];
   handle = ({ headers }, response) => {
     const name = "x-amz-server-side-encryption";

@@ -33,7 +33,7 @@ for (const [fault, code] of [
   ["truncated-body", "ECONNRESET"],
   ["5xx", "ServiceUnavailable"],
 ] as const) {
-  test(`${fault}: a call is tried three times, and always fails with the same text`, async () => {
+  test(`${fault}: an S3 call is tried three times, and always fails with the same message`, async () => {
     let count = 0;
     proxy.fault = () => (count++ % 2 === 0 ? fault : null);
     assert.deepEqual(await store.get("a"), BYTES);
@@ -47,7 +47,7 @@ for (const [fault, code] of [
   });
 }
 
-test("a silent server and a stalled body time out", async () => {
+test("S3 calls time out if the server doesn't respond or the body stalls", async () => {
   const impatient = openStore(server.url("faults"), { idleMsMax: 200 });
   for (const fault of ["silent", "stalled-body"] as const) {
     proxy.fault = fault;
@@ -56,7 +56,7 @@ test("a silent server and a stalled body time out", async () => {
   }
 });
 
-test("a denied delete and an unknown CA have their own codes", async () => {
+test("a denied S3 delete and an unknown CA are reported with distinct error codes", async () => {
   proxy.fault = "denied-deletes";
   await assert.rejects(store.delete("a"), { code: "AccessDenied" });
   const untrusting = openStore(server.url("faults", { caFile: null }));

@@ -1,4 +1,4 @@
-/** What must work on a server with versioning. It stays on, so these are a server's last tests. */
+/** Tests for S3 servers with versioning. Versioning can't be turned off, so they must run last. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PutBucketVersioningCommand } from "@aws-sdk/client-s3";
@@ -26,14 +26,14 @@ async function namesIn(store: ObjectStore, directory: string): Promise<readonly 
   return (await store.list(directory)).objects.map(({ name }) => name).sort();
 }
 
-/** Some servers record only the second of a change. */
+/** Waits for the next second, because some servers record change times in whole seconds. */
 export async function nextSecond(): Promise<void> {
   const dueMs = (Math.floor(Date.now() / 1000) + 1) * 1000;
   await eventually("a new second begins", () => Date.now() > dueMs);
 }
 
 export function testVersions(title: string, server: S3Server): void {
-  test(`${title}: asOf ignores later deletes, overwrites and forgeries`, async () => {
+  test(`${title}: reading a bucket as of a past time ignores later deletes, overwrites and forgeries`, async () => {
     const url = server.url("past");
     const store = openStore(url);
     const before = (timeMs: number) => server.url("past", { asOf: new Date(timeMs).toISOString() });

@@ -1,4 +1,4 @@
-/** The audit log of a real node: what it records by itself, and attempts to edit it. */
+/** Tests what a real node writes to its audit log by itself, and that tampering is detected. */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -36,7 +36,7 @@ test("kv audit verify finds an edited and a truncated log", DEADLINE, async () =
   assert.equal(verify(whole), 0);
 });
 
-test("the revision of a lease's expiry has an entry", DEADLINE, async () => {
+test("the audit log records a lease's expiry with its revision", DEADLINE, async () => {
   const { node, send } = await startTarget({ audit: { file: "-" } });
   assert.ok((await send("/v1/kv/short?ttl=1000", { method: "PUT", body: "v" })).ok);
   await eventually("the expiry is recorded", () => /"expireLease".*"seal".*\n$/s.test(node.log()));

@@ -31,7 +31,7 @@ export class CertificateDirectory {
     process.once("exit", () => rmSync(this.#directory, { recursive: true, force: true }));
   }
 
-  /** With a certificate for this machine. */
+  /** Creates a directory with a new CA and a certificate for this machine. */
   static async make(validity: Validity = validForDays(1)): Promise<CertificateDirectory> {
     const directory = new CertificateDirectory(await createCa("Tests", validForDays(1)));
     directory.write(await directory.issue(validity));
@@ -47,13 +47,13 @@ export class CertificateDirectory {
     return issueCertificate(this.ca, hostsHere, validity);
   }
 
-  /** One file after the other, each in one step. */
+  /** Replaces the certificate file and then the key file, each atomically. */
   write({ cert, key }: Partial<CertificatePair>): void {
     if (cert !== undefined) this.#replace("cert.pem", cert);
     if (key !== undefined) this.#replace("key.pem", key);
   }
 
-  /** @returns the path */
+  /** Writes another file to the directory. @returns its path */
   add(name: string, text: string): string {
     this.#replace(name, text);
     return this.#path(name);

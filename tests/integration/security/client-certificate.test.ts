@@ -1,4 +1,4 @@
-/** Certificates instead of tokens, over HTTP. */
+/** Tests authentication with client certificates instead of tokens, over HTTP. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer, type RequestOptions, request } from "node:https";
@@ -16,7 +16,7 @@ import { CertificateDirectory, expired } from "./certificates.test-kit.ts";
 import { DEADLINE } from "./target.test-kit.ts";
 
 test(
-  "a certificate has what its policy grants, and no browser can lend it",
+  "a client certificate gets its policy's grants, but not in cross-site browser requests",
   DEADLINE,
   async (t) => {
     const [files, clients] = [await CertificateDirectory.make(), await CertificateDirectory.make()];
@@ -65,22 +65,30 @@ test(
     const watching = request(`${node.clientAddress}/v1/watch?prefix=app/`, { ca, ...right }).end();
     const [watch] = await once(watching, "response");
     const events: AsyncIterator<Buffer> = watch[Symbol.asyncIterator]();
-    // The node checks the caller again between these.
+    // The node authenticates the caller again between these watch events.
     for (let i = 0; i < 3; i += 1) assert.doesNotMatch(`${(await events.next()).value}`, /error/);
     files.add("clients.pem", ca);
     await assert.rejects(text({ [Symbol.asyncIterator]: () => events }), /aborted/);
   },
 );
 
-test("the clients' CA can't vouch for an issuer of tokens", DEADLINE, async (t) => {
-  const files = await CertificateDirectory.make();
-  const issuer = createServer(await files.issue()).listen(0, "127.0.0.1");
-  t.after(() => issuer.close().closeAllConnections());
-  await once(issuer, "listening");
-  const clientCaFile = files.add("ca.pem", files.ca.cert);
-  const tls = { ...files.settings["tls"], clientCaFile, identityCaFile: "" };
-  const ports = { nowMs: Date.now, log: makeRecordingLog(), failures: { counts: () => new Map() } };
-  (await certificateSource(tls as TlsConfig, ports).read()).make();
-  const url = `https://127.0.0.1:${(issuer.address() as AddressInfo).port}/keys`;
-  await assert.rejects(keySetDownload(url, ports)(), /unable to verify/);
-});
+test(
+  "the CA for client certificates isn't trusted when downloading a token issuer's keys",
+  DEADLINE,
+  async (t) => {
+    const files = await CertificateDirectory.make();
+    const issuer = createServer(await files.issue()).listen(0, "127.0.0.1");
+    t.after(() => issuer.close().closeAllConnections());
+    await once(issuer, "listening");
+    const clientCaFile = files.add("ca.pem", files.ca.cert);
+    const tls = { ...files.settings["tls"], clientCaFile, identityCaFile: "" };
+    const ports = {
+      nowMs: Date.now,
+      log: makeRecordingLog(),
+      failures: { counts: () => new Map() },
+    };
+    (await certificateSource(tls as TlsConfig, ports).read()).make();
+    const url = `https://127.0.0.1:${(issuer.address() as AddressInfo).port}/keys`;
+    await assert.rejects(keySetDownload(url, ports)(), /unable to verify/);
+  },
+);

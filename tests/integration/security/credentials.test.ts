@@ -1,7 +1,7 @@
 /**
- * What the holder of one credential gets at most, as the table in docs/security.md says. The routes
- * without a token and with one that grants nothing are in tests/integration/auth-matrix, the holder
- * of the peer secret is in peer-outsider.test.ts.
+ * Tests the most that the holder of each credential can do, as listed in docs/security.md. Requests
+ * without a token or without grants are tested in tests/integration/auth-matrix, and the peer
+ * secret in peer-outsider.test.ts.
  */
 
 import assert from "node:assert/strict";
@@ -17,7 +17,7 @@ const VALUE = "a value that nobody may see";
 
 let target: Target;
 before(async () => {
-  // No test here is about slow clients.
+  // Uses the default timeouts, because no test in this file is about slow clients.
   target = await startTarget({});
   assert.equal((await target.send(`/v1/kv/${KEY}`, { method: "PUT", body: VALUE })).status, 201);
 });
@@ -43,7 +43,7 @@ async function attempt(grants: KvClaim, attempts: readonly Attempt[]): Promise<v
   }
 }
 
-/** Key names can be read, values and secrets can't. */
+/** Asserts that the bytes contain the key's name, but no value or secret in plain text. */
 function assertSealed(what: string, bytes: Buffer): void {
   const { tokenSecret, peerSecret, keyRing } = target.cluster.secrets;
   const keys = Object.values(JSON.parse(readFileSync(keyRing, "utf8")).keys as object);
@@ -54,23 +54,27 @@ function assertSealed(what: string, bytes: Buffer): void {
   }
 }
 
-test("who may write a prefix learns which of its keys exist, and no more", DEADLINE, async () => {
-  await attempt(
-    [{ prefix: "app/", verbs: ["write"] }],
-    [
-      [`GET /v1/kv/${KEY}`, 403],
-      ["GET /v1/kv?prefix=app/", 403],
-      [`PUT /v1/kv/${KEY}`, 412, { "if-none-match": "*" }],
-      ["PUT /v1/kv/app/new", 201, { "if-none-match": "*" }],
-      ["PUT /v1/kv/other", 403, { "if-none-match": "*" }],
-      ["DELETE /v1/kv?all=true", 403],
-      ["GET /v1/status", 403],
-    ],
-  );
-});
+test(
+  "a token with only write access can learn which keys exist, but nothing more",
+  DEADLINE,
+  async () => {
+    await attempt(
+      [{ prefix: "app/", verbs: ["write"] }],
+      [
+        [`GET /v1/kv/${KEY}`, 403],
+        ["GET /v1/kv?prefix=app/", 403],
+        [`PUT /v1/kv/${KEY}`, 412, { "if-none-match": "*" }],
+        ["PUT /v1/kv/app/new", 201, { "if-none-match": "*" }],
+        ["PUT /v1/kv/other", 403, { "if-none-match": "*" }],
+        ["DELETE /v1/kv?all=true", 403],
+        ["GET /v1/status", 403],
+      ],
+    );
+  },
+);
 
 test(
-  "who may only administer reads key names, but can't read or write a value",
+  "a token with only admin access can see key names, but can't read or write values",
   DEADLINE,
   async () => {
     const grants: KvClaim = [{ prefix: "", verbs: ["admin"] }];

@@ -1,6 +1,6 @@
 /**
- * Random frames of a node that has proved itself: messages of every type, near the place where the
- * cluster is, and damaged in the body or anywhere in the frame.
+ * Generates random frames from an authenticated peer: messages of every type, with terms and
+ * indexes near the cluster's, and damaged in the body or anywhere in the frame.
  */
 import { type NodeId, toLogIndex } from "../../../node/src/raft/index.ts";
 import type { PeerMessage } from "../../../node/src/replica/index.ts";
@@ -20,7 +20,7 @@ import {
 import type { Random } from "../../simulation/random.test-kit.ts";
 import { SELF } from "./peer-port.test-kit.ts";
 
-/** Where the cluster is: a message that is far from it isn't looked at for long. */
+/** The cluster's current term and index. Nodes quickly discard messages far from these. */
 export interface LogPosition {
   readonly random: Random;
   readonly term: number;
@@ -41,12 +41,12 @@ function aimField(value: unknown, name: string, at: LogPosition): unknown {
   return Object.fromEntries(fields.map(([key, field]) => [key, aimField(field, key, at)]));
 }
 
-/** Moves terms and indexes near the place. */
+/** Sets the terms and indexes in a value to numbers near the cluster's current ones. */
 function aim<T>(value: T, at: LogPosition): T {
   return aimField(value, "", at) as T;
 }
 
-/** Entries without a gap, as the decoder wants them. */
+/** Adjusts a message's terms and indexes, keeping entries consecutive as the decoder requires. */
 function aimMessage(message: PeerMessage, at: LogPosition): PeerMessage {
   const aimed = aim(message, at);
   if (aimed.type !== "raft" || aimed.message.type !== "appendEntries") return aimed;
@@ -94,7 +94,7 @@ function damageBytes(bytes: Buffer, random: Random): Buffer {
 }
 
 export interface RandomFrame {
-  /** For the report of a failure. */
+  /** A description of the frame, for failure reports. */
   readonly name: string;
   readonly bytes: Buffer;
 }

@@ -1,6 +1,6 @@
 /**
- * Random requests as bytes: some as a client with few permissions may send them, at their largest
- * too, and some damaged anywhere.
+ * Generates random HTTP requests as bytes. Some are valid requests of a client with few
+ * permissions, up to the maximum size, and some are damaged at a random position.
  */
 import type { KvClaim } from "@kvcluster/protocol";
 import { Random } from "../../simulation/random.test-kit.ts";
@@ -33,20 +33,20 @@ function puts(count: number, value: string, random: Random): object[] {
   }));
 }
 
-/** At their largest. */
+/** A batch and a put of the maximum size. */
 const longestBatch = json("POST /v1/batch", {
   operations: puts(128, "dmFs".repeat(8_000), new Random(1)),
 });
 const longestPut: Request = { line: `PUT /v1/kv/${OWN}large`, body: "v".repeat(1_572_864) };
 
-/** So few that requests meet leases of others. */
+/** The range of lease IDs is so small that requests hit other clients' leases. */
 const LEASES_MAX = 20;
 
 function leaseId(random: Random): string {
   return `${random.integer(1, LEASES_MAX)}`;
 }
 
-/** Transactions inside of transactions. */
+/** Generates a random transaction with nested transactions. */
 function transaction(random: Random, depth: number): object {
   return {
     compare: [{ key: `${OWN}1`, target: "version", operator: ">", operand: random.integer(0, 9) }],
@@ -98,7 +98,7 @@ const words = [
   ...["Transfer-Encoding: chunked\r\n", "Expect: 100-continue\r\n", "Content-Length: 9\r\n"],
 ];
 
-/** Changes one place: a byte, a word too much, a part that is missing or there very often. */
+/** Damages a text in one place: changes a byte, inserts a word, or drops or repeats a part. */
 function damage(text: string, random: Random): string {
   const at = random.integer(0, text.length);
   const end = Math.min(text.length, at + random.integer(1, 40));
@@ -128,7 +128,7 @@ function damageOften(text: string, random: Random): string {
 }
 
 export interface RandomRequest {
-  /** For the report of a failure. */
+  /** The HTTP request line, for failure reports. */
   readonly line: string;
   readonly bytes: Buffer;
 }

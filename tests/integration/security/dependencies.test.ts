@@ -1,4 +1,4 @@
-/** What ships beside our own code: who vouches for it, under which licence, and its list. */
+/** Tests the third-party packages that ship with the product: integrity, licenses and the SBOM. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,7 @@ import { productionPackages } from "../../../scripts/dependencies.ts";
 
 const root = join(import.meta.dirname, "../../..");
 
-test("no production dependency is deprecated, without integrity or under another licence", () => {
+test("every production dependency has an integrity hash and an allowed license, and isn't deprecated", () => {
   const packages = productionPackages();
   assert.ok(packages.length > 50, `${packages.length} packages`);
   assert.deepEqual(
@@ -16,7 +16,7 @@ test("no production dependency is deprecated, without integrity or under another
   );
 });
 
-test("each kind of fault is found", () => {
+test("the dependency check detects each kind of problem", () => {
   const good = { version: "1.0.0", license: "MIT", integrity: "sha512-x" };
   const faultsOf = (entry: object): readonly string[] | undefined =>
     productionPackages({ packages: { "node_modules/a": { ...good, ...entry } } })[0]?.problems;
@@ -32,6 +32,6 @@ test("each kind of fault is found", () => {
   assert.deepEqual(productionPackages({ packages: { "node_modules/a": { dev: true } } }), []);
 });
 
-test("nothing of others runs at installation", () => {
+test("npm is configured not to run the install scripts of dependencies", () => {
   assert.match(readFileSync(join(root, ".npmrc"), "utf8"), /^ignore-scripts=true$/m);
 });

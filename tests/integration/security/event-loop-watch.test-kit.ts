@@ -9,7 +9,7 @@ const SAMPLE_MS = 10;
 const BLOCKED_MS_MAX = 100;
 const REPORT = "the event loop was blocked for";
 
-/** What makes a node load this file. */
+/** The Node option that preloads this file into a node. */
 export const watchOption: string = `--import=${import.meta.url}`;
 
 if (isMainThread && process.env["NODE_OPTIONS"]?.includes(watchOption)) {
@@ -27,7 +27,7 @@ export interface Block {
   readonly busyMs: number;
 }
 
-/** What a node has reported in its log. */
+/** Parses the event loop stalls that a node has reported in its log. */
 export function blocksIn(log: string): readonly Block[] {
   return [...log.matchAll(new RegExp(`${REPORT} (\\d+) ms at (\\d+)`, "g"))].map(
     ([, busy, at]) => ({

@@ -1,6 +1,6 @@
 /**
- * Clients that hold on to connections: too slow, silent, deaf, or very many. Each is cut off within
- * a limit that is configured, and meanwhile everyone else is served.
+ * Tests clients that tie up connections: they send slowly, send nothing, never read, or are very
+ * many. Each must be disconnected within a configured limit, while other clients are served.
  */
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
@@ -17,7 +17,7 @@ function head(): string {
   return `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
 }
 
-/** Longer than any time limit of the target, on a busy machine. */
+/** The wait for a disconnect. It exceeds all of the node's timeouts, even on a busy machine. */
 const CUT_WITHIN_MS = 15_000;
 
 async function isCut(
@@ -45,7 +45,7 @@ async function drip(connection: RawConnection, text: string): Promise<void> {
 }
 
 test(
-  "slow headers, slow bodies and silence end with 408, not with a held connection",
+  "slow headers, slow bodies and silent clients get a 408 and are disconnected",
   DEADLINE,
   async (t) => {
     const { headersMs } = quick.timeouts;
@@ -64,7 +64,7 @@ test(
     };
     const running = target.endpoints.flatMap(({ name, url }) =>
       Object.entries(attacks).map(async ([attack, [start, rest]]) => {
-        // Before the node's timer starts, so that a busy machine can only lengthen the time.
+        // Starts timing before the node does, so that a busy machine can only lengthen the result.
         const begin = performance.now();
         const connection = await RawConnection.open(t, url);
         connection.write(start);
@@ -80,8 +80,10 @@ test(
   },
 );
 
-// It starts its own node, and then may wait for 50 s.
-test("clients that read none of their responses are cut", { timeout: 180_000 }, async (t) => {
+// This test starts its own node, and may then wait for 50 s.
+test("clients that never read their responses are disconnected", {
+  timeout: 180_000,
+}, async (t) => {
   const timeouts = {
     headersMs: 800,
     bodyMs: 2_000,
@@ -93,8 +95,8 @@ test("clients that read none of their responses are cut", { timeout: 180_000 }, 
   const value = "v".repeat(1_000_000);
   assert.equal((await own.send("/v1/kv/big", { method: "PUT", body: value })).status, 201);
   const get = `GET /v1/kv/big HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${own.token()}\r\n\r\n`;
-  // A paused socket sees that the other side is gone only when it writes. Where no large response
-  // waits, what is written is a sign of life, so it comes after two looks at the connection.
+  // A paused socket notices a close only when it writes. But a write can count as activity, so the
+  // client writes only after the server has checked the connection twice.
   const pokeEveryMs = 2.5 * (timeouts.requestMaxMs + timeouts.bodyMs);
   const running = own.endpoints.flatMap(({ name, url }) =>
     Array.from({ length: 5 }, async () => {
@@ -109,17 +111,21 @@ test("clients that read none of their responses are cut", { timeout: 180_000 }, 
   await own.isUnharmed();
 });
 
-test("a thousand silent connections neither slow others down nor stay", DEADLINE, async (t) => {
-  const { clientAddress } = target.node;
-  const silent = await Promise.all(
-    Array.from({ length: 1_000 }, () => RawConnection.open(t, clientAddress)),
-  );
-  await target.isUnharmed();
-  await Promise.all(silent.map((connection) => isCut("silent", connection)));
-});
+test(
+  "a thousand silent connections are closed and don't slow down other clients",
+  DEADLINE,
+  async (t) => {
+    const { clientAddress } = target.node;
+    const silent = await Promise.all(
+      Array.from({ length: 1_000 }, () => RawConnection.open(t, clientAddress)),
+    );
+    await target.isUnharmed();
+    await Promise.all(silent.map((connection) => isCut("silent", connection)));
+  },
+);
 
 test(
-  "silent connections above the limit displace each other, and a client still gets in",
+  "silent connections above the limit evict each other, and a real client can still connect",
   DEADLINE,
   async (t) => {
     // No connection may time out before the client has connected.
@@ -136,7 +142,7 @@ test(
   },
 );
 
-test("held connections on the metrics port do not keep the probes out", DEADLINE, async (t) => {
+test("idle connections on the metrics port don't block health probes", DEADLINE, async (t) => {
   const { metricsAddress } = target.node;
   const held = await Promise.all(
     Array.from({ length: 200 }, () => RawConnection.open(t, metricsAddress)),
@@ -153,32 +159,36 @@ test("held connections on the metrics port do not keep the probes out", DEADLINE
   await Promise.all([...held, slow].map((connection) => isCut("metrics port", connection)));
 });
 
-test("unfinished uploads share one memory budget, and it is free again", DEADLINE, async (t) => {
-  const own = await startTarget({
-    timeouts: { headersMs: 800, bodyMs: 5_000 },
-    limits: { memoryBudgetBytes: 32_000_000 },
-  });
-  const length = `Content-Length: 1000000\r\n`;
-  const upload = `PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${own.token()}\r\n`;
-  const uploads = await Promise.all(
-    Array.from({ length: 30 }, async () => {
-      const connection = await RawConnection.open(t, own.node.clientAddress);
-      connection.write(`${upload}${length}\r\n${"x".repeat(990_000)}`);
-      return connection;
-    }),
-  );
-  const responses = uploads.map((connection) => isCut("upload", connection));
-  await Promise.any(responses);
-  await own.isUnharmed();
-  const statuses = (await Promise.all(responses)).flatMap(statusesOf);
-  const slow = statuses.filter((status) => status === 408).length;
-  assert.ok(slow >= 1 && slow <= 8, `${slow} uploads of 1 MB were held in memory`);
-  assert.equal(statuses.filter((status) => status === 503).length, uploads.length - slow);
-  const large = await own.send("/v1/kv/a", { method: "PUT", body: "x".repeat(1_000_000) });
-  assert.equal(large.status, 201, "the budget was not released");
-});
+test(
+  "unfinished uploads share one memory budget, which is released afterwards",
+  DEADLINE,
+  async (t) => {
+    const own = await startTarget({
+      timeouts: { headersMs: 800, bodyMs: 5_000 },
+      limits: { memoryBudgetBytes: 32_000_000 },
+    });
+    const length = `Content-Length: 1000000\r\n`;
+    const upload = `PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${own.token()}\r\n`;
+    const uploads = await Promise.all(
+      Array.from({ length: 30 }, async () => {
+        const connection = await RawConnection.open(t, own.node.clientAddress);
+        connection.write(`${upload}${length}\r\n${"x".repeat(990_000)}`);
+        return connection;
+      }),
+    );
+    const responses = uploads.map((connection) => isCut("upload", connection));
+    await Promise.any(responses);
+    await own.isUnharmed();
+    const statuses = (await Promise.all(responses)).flatMap(statusesOf);
+    const slow = statuses.filter((status) => status === 408).length;
+    assert.ok(slow >= 1 && slow <= 8, `${slow} uploads of 1 MB were held in memory`);
+    assert.equal(statuses.filter((status) => status === 503).length, uploads.length - slow);
+    const large = await own.send("/v1/kv/a", { method: "PUT", body: "x".repeat(1_000_000) });
+    assert.equal(large.status, 201, "the budget was not released");
+  },
+);
 
-test("an upload that nobody may make is rejected before it is sent", DEADLINE, async (t) => {
+test("an unauthorized upload is rejected before its body is sent", DEADLINE, async (t) => {
   const length = "Content-Length: 4000000000000\r\n";
   for (const { name, url } of target.endpoints) {
     const rejection = await RawConnection.open(t, url);

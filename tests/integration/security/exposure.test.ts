@@ -1,6 +1,6 @@
 /**
- * Where secrets, keys and values could leak to: public routes, metrics, logs, the process list and
- * the modes of files. And what an attacker's words must not become: labels of metrics.
+ * Tests that secrets, keys and values don't leak through public routes, metrics, logs, the process
+ * list or file permissions, and that an attacker's input never becomes a metric label.
  */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
@@ -17,11 +17,11 @@ before(async () => {
   target = await startTarget();
 });
 
-/** Words that the test sends and then looks for. */
+/** A random string that the test sends and then searches for in the node's output. */
 const marker = randomBytes(9).toString("hex");
 const words = { key: `key-${marker}`, value: `value-${marker}`, subject: `subject-${marker}` };
 
-/** The content of each secret file, and what else must be nowhere. */
+/** Returns the contents of each secret file, and the other strings that must never leak. */
 function secretsOf(): readonly string[] {
   const { tokenSecret, peerSecret, keyRing } = target.cluster.secrets;
   const ring = JSON.parse(readFileSync(keyRing, "utf8")).keys as Record<string, string>;
@@ -77,7 +77,7 @@ test("the process list and the environment hold no secret", DEADLINE, async () =
   }
 });
 
-test("others on the machine can read nothing of the data directory", DEADLINE, async () => {
+test("other users of the machine can't read the data directory", DEADLINE, async () => {
   for (const name of ["", "member"]) {
     const { mode } = statSync(join(target.node.dataDir, name));
     assert.equal(mode & 0o077, 0, `${name}: ${mode.toString(8)}`);
@@ -88,7 +88,7 @@ test("others on the machine can read nothing of the data directory", DEADLINE, a
   }
 });
 
-/** Names and labels of our own metrics on a page, without the values. */
+/** Returns the names and labels of KVCluster's metrics in a scrape, without the values. */
 function seriesOf(page: string): readonly string[] {
   return page
     .split("\n")
@@ -97,7 +97,7 @@ function seriesOf(page: string): readonly string[] {
     .sort();
 }
 
-test("an attacker's words never become labels", DEADLINE, async (t) => {
+test("an attacker's input never becomes a metric label", DEADLINE, async (t) => {
   const url = target.node.clientAddress;
   const page = async (): Promise<string> =>
     (await fetchOnce(`${target.node.metricsAddress}/metrics`)).text();
@@ -115,7 +115,7 @@ test("an attacker's words never become labels", DEADLINE, async (t) => {
     await exchangeRaw(t, url, `${word}\r\n\r\n`);
   };
   await shake(0);
-  // Its own request is on the page from the next one on.
+  // The scrape request itself shows up in the metrics only from the next scrape on.
   await page();
   const first = await page();
   for (let round = 1; round <= 20; round += 1) await shake(round);
@@ -124,18 +124,18 @@ test("an attacker's words never become labels", DEADLINE, async (t) => {
   assert.deepEqual(seriesOf(last), seriesOf(first));
 });
 
-test("a flood of scrapes renders one page a second", DEADLINE, async () => {
+test("a flood of scrapes renders the metrics at most once per second", DEADLINE, async () => {
   const begin = performance.now();
   const scrape = async (): Promise<string> =>
     (await fetchOnce(`${target.node.metricsAddress}/metrics`)).text();
   const pages = await Promise.all(Array.from({ length: 50 }, scrape));
   const seconds = (performance.now() - begin) / 1000;
-  // Each rendering has other stats of the process.
+  // The process metrics differ in each rendering, so distinct responses count the renderings.
   const rendered = new Set(pages).size;
   assert.ok(rendered <= seconds + 2, `${rendered} pages in ${seconds} s`);
 });
 
-test("a page of metrics is cheap enough for anyone who may ask for it", async (t) => {
+test("a scrape is cheap enough to be served without authentication", async (t) => {
   const metrics = createMetrics(makeSources(() => leaderStatus));
   const before = process.threadCpuUsage();
   const pages = 100;

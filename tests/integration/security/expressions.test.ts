@@ -1,6 +1,6 @@
 /**
- * Every regular expression of the product on hostile input: none may take more than linear time.
- * They are taken from the source, so that a new one is measured without anybody's doing.
+ * Tests that every regular expression of the product takes linear time on hostile input. The
+ * expressions are extracted from the source, so new ones are covered automatically.
  */
 import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
@@ -15,7 +15,7 @@ interface Found {
   readonly location: string;
 }
 
-/** The literals of a file. */
+/** Returns the regular expression literals in a source file. */
 function literalsOf(path: string): readonly Found[] {
   const text = readFileSync(join(root, path), "utf8");
   const found: Found[] = [];
@@ -35,14 +35,14 @@ const sources = globSync("{protocol,node,client,operator}/src/**/*.ts", { cwd: r
   (path) => !/\.test(-kit)?\.ts$/.test(path),
 );
 
-/** One character of each class that expressions distinguish. */
+/** One character from each class that the regular expressions distinguish. */
 const letters = [..."aA0 \t\n\r-_.,:;/\\\"'=+%*#?&@[]{}()<>|~$^!\0", "é", "\u2028", "😀"];
 const SIZE = 20_000;
 
-/** Those that are distinguished most often, for runs of two in turn. */
+/** The characters that patterns treat specially most often, for inputs that alternate two. */
 const pairs = [...'aA0 -_.,/"='];
 
-/** Long runs of one character and of two in turn, ended by what rarely matches. */
+/** Long runs of one character or of two alternating ones, with an ending that rarely matches. */
 const hostileTexts: readonly string[] = [
   ...letters.flatMap((a) => [`${a.repeat(SIZE)}\u0007`, `x${a.repeat(SIZE)}\u0007`]),
   ...pairs.flatMap((a) =>
@@ -50,12 +50,12 @@ const hostileTexts: readonly string[] = [
   ),
 ];
 
-/** Not linear, on input that no attacker has a say in. */
+/** Regular expressions that aren't linear, but whose input no attacker controls. */
 const trusted: Readonly<Record<string, string>> = {
   "/\\/+$/": "the address of the API server, from the operator's own kubeconfig",
 };
 
-/** Milliseconds of processor time that one match may take: linear ones take far below one. */
+/** The CPU time limit for one match, in milliseconds. Linear patterns take far less than one. */
 const SLOW_MS = 100;
 
 function slowestOf(expression: RegExp): { readonly ms: number; readonly text: string } {
@@ -72,7 +72,7 @@ function slowestOf(expression: RegExp): { readonly ms: number; readonly text: st
   return slowest;
 }
 
-test("the measure finds an expression that is not linear", () => {
+test("the timing check detects a regular expression that isn't linear", () => {
   assert.ok(slowestOf(/\s+$/).ms > SLOW_MS);
 });
 

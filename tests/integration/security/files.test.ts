@@ -1,6 +1,6 @@
 /**
- * Files and settings as somebody who may write beside them would leave them: what cannot be a
- * secret or a policy is rejected by name, without its content and without a hang.
+ * Tests files and settings that an attacker has tampered with. The node must reject an invalid
+ * secret or policy file by its name, without printing its contents and without hanging.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -23,7 +23,7 @@ function inDirectory(name: string): string {
   return join(directory, name);
 }
 
-/** Every kind of file that is no readable secret, by what it is. */
+/** Creates every kind of file that isn't a usable secret, and returns their paths by kind. */
 function hostileFiles(): Readonly<Record<string, string>> {
   const text = "correct-horse-battery-staple-correct-horse-battery";
   mkdirSync(inDirectory("directory"), { mode: 0o700 });
@@ -48,7 +48,7 @@ function hostileFiles(): Readonly<Record<string, string>> {
 
 const hostile = hostileFiles();
 
-/** The rejection names the file and repeats nothing of it. */
+/** Asserts that an error names the file and doesn't reveal its contents. */
 function assertRejection(error: unknown, path: string): true {
   assert.ok(error instanceof Error);
   assert.ok(error.message.includes(path), error.message);
@@ -57,7 +57,7 @@ function assertRejection(error: unknown, path: string): true {
 }
 
 test(
-  "what is no private file is rejected as a secret, and never waited for",
+  "a secret that isn't a private regular file is rejected without blocking",
   DEADLINE,
   async () => {
     for (const [what, path] of Object.entries(hostile)) {
@@ -76,41 +76,45 @@ test(
   },
 );
 
-test("a node with such a file does not start, and says which", DEADLINE, async (t) => {
-  const cluster = new TestCluster({ nodes: 0 });
-  t.after(() => cluster.destroy());
-  const { secrets } = cluster;
-  const pipe = hostile["pipe"] ?? "";
-  const policiesFile = hostile["of-the-group"] ?? "";
-  const bad: readonly (readonly [Secrets, Settings])[] = [
-    [{ ...secrets, tokenSecret: hostile["open"] ?? "" }, {}],
-    [{ ...secrets, peerSecret: pipe }, {}],
-    [{ ...secrets, keyRing: pipe }, {}],
-    [secrets, { auth: { policiesFile } }],
-  ];
-  const running = bad.map(async ([given, settings], i) => {
-    const name = `node-${i + 1}`;
-    const node = await TestNode.make({
-      name,
-      directory: join(cluster.directory, name),
-      secrets: given,
-      peerTls: await cluster.peers.issue(name),
-      settings,
+test(
+  "a node with an unusable secret file refuses to start and names the file",
+  DEADLINE,
+  async (t) => {
+    const cluster = new TestCluster({ nodes: 0 });
+    t.after(() => cluster.destroy());
+    const { secrets } = cluster;
+    const pipe = hostile["pipe"] ?? "";
+    const policiesFile = hostile["of-the-group"] ?? "";
+    const bad: readonly (readonly [Secrets, Settings])[] = [
+      [{ ...secrets, tokenSecret: hostile["open"] ?? "" }, {}],
+      [{ ...secrets, peerSecret: pipe }, {}],
+      [{ ...secrets, keyRing: pipe }, {}],
+      [secrets, { auth: { policiesFile } }],
+    ];
+    const running = bad.map(async ([given, settings], i) => {
+      const name = `node-${i + 1}`;
+      const node = await TestNode.make({
+        name,
+        directory: join(cluster.directory, name),
+        secrets: given,
+        peerTls: await cluster.peers.issue(name),
+        settings,
+      });
+      node.start();
+      t.after(() => node.destroy());
+      assert.deepEqual(await node.ends(), { code: 2, signal: null }, node.logTail());
+      assert.match(node.log(), /kvcluster-files-\w+\/(open|pipe|of-the-group)/);
+      assert.doesNotMatch(node.log(), /correct-horse/);
     });
-    node.start();
-    t.after(() => node.destroy());
-    assert.deepEqual(await node.ends(), { code: 2, signal: null }, node.logTail());
-    assert.match(node.log(), /kvcluster-files-\w+\/(open|pipe|of-the-group)/);
-    assert.doesNotMatch(node.log(), /correct-horse/);
-  });
-  await Promise.all(running);
-});
+    await Promise.all(running);
+  },
+);
 
 function policy(match: string, more = ""): string {
   return `policies: [{ name: p, match: ${match}, grants: [{ prefix: a, verbs: [read] }] ${more}}]`;
 }
 
-test("a policies file is data: no prototype, no alias bomb, no type of its own", () => {
+test("a policies file is rejected if it has prototype keys, an alias bomb or custom YAML tags", () => {
   const bomb = ["a: &a [x,x,x,x,x,x,x,x,x,x]"];
   for (const [i, name] of [..."bcdefghij"].entries()) {
     const before = "abcdefghi"[i];
@@ -139,7 +143,7 @@ test("a policies file is data: no prototype, no alias bomb, no type of its own",
   assert.deepEqual(grantsOfPolicies(inherited, { iss: "i" }), [], "what is inherited is no claim");
 });
 
-test("a key ring is data, and its rejection repeats no key", () => {
+test("a malicious key ring file is rejected, and the error reveals no key", () => {
   const key = Buffer.alloc(32, "k1").toString("base64");
   const bad = [
     `{"version":1,"id":"r","active":"__proto__","keys":{"k":"${key}"}}`,
@@ -160,7 +164,7 @@ test("a key ring is data, and its rejection repeats no key", () => {
   }
 });
 
-test("a configuration sets what it names and no prototype", () => {
+test("the configuration rejects prototype pollution and malformed numbers", () => {
   const read = (argv: readonly string[], env: Record<string, string>, file: string): unknown =>
     loadConfig({ argv: ["--config", "node.yaml", ...argv], env, readFile: () => file });
   const attempts: readonly Parameters<typeof read>[] = [

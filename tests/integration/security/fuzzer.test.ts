@@ -23,7 +23,7 @@ const MEMORY_MIB = 512;
 const CLIENTS = 4;
 const FRAMES_MAX = 50;
 const RESPONSE_MS_MAX = 100;
-/** The member that attacks stays a learner: a voter stops the cluster by not responding. */
+/** The attacker stays a learner, because an unresponsive voter would stop the cluster. */
 const settings = { raft: { promotionMs: 0 } };
 
 interface Sent {
@@ -63,7 +63,7 @@ async function attackAsPeer(
     if (response.ok) position = ((await response.json()) as ClusterStatus).node;
     const at = { random, term: position.term, index: position.appliedIndex };
     const purpose = random.pick(["messages", "messages", "snapshot", "urgent"] as const);
-    // Rejected where there is a snapshot already, or nothing that an urgent connection accompanies.
+    // The node rejects a second snapshot connection, and an urgent one without a main connection.
     const peer = await port.proved(t, { self, purpose }).catch(() => null);
     if (peer === null) continue;
     const { socket } = peer.connection;
@@ -77,7 +77,7 @@ async function attackAsPeer(
   }
 }
 
-/** Everything at once, until the time is over. */
+/** Runs all attacks concurrently until the time is up. */
 async function execute(attack: Attack, member: NodeId): Promise<void> {
   const random = new Random(seed);
   const clients = Array.from({ length: CLIENTS }, (_, n) =>
@@ -89,13 +89,13 @@ async function execute(attack: Attack, member: NodeId): Promise<void> {
   const last = attack.sent.slice(-30).map(({ what }) => what);
   const report = `sent last:\n${last.join("\n")}\n${node.logTail()}`;
   assert.equal(node.unexpectedEnd, null, `the node ended; ${report}`);
-  // A connection is rejected before this process learns that the node has ended.
+  // Checked second, because connections fail before this process learns of a node's crash.
   for (const outcome of outcomes) {
     if (outcome.status === "rejected") throw new Error(report, { cause: outcome.reason });
   }
 }
 
-/** Each time the event loop was blocked, with what was sent in the second before. */
+/** Describes each stall of the event loop, with what was sent in the second before it. */
 function describeBlocks({ target, sent }: Attack, sinceMs: number): readonly string[] {
   return blocksIn(target.node.log())
     .filter(({ atMs }) => atMs > sinceMs)
@@ -105,7 +105,7 @@ function describeBlocks({ target, sent }: Attack, sinceMs: number): readonly str
     });
 }
 
-test("no damaged request or frame ends, blocks or fills a node", {
+test("no damaged request or frame crashes a node, blocks it or exhausts its memory", {
   timeout: seconds * 1_000 + 120_000,
 }, async (t) => {
   const environment = environmentWith(MEMORY_MIB);
@@ -120,7 +120,7 @@ test("no damaged request or frame ends, blocks or fills a node", {
   assert.ok(hasFrames, "the attacking member never connected");
   const peak = Math.round(peakMiB(target.node));
   t.diagnostic(`${attack.sent.length} requests and frames, peak ${peak} MiB`);
-  // A member can always start an election. Writes go on when it's over.
+  // A member can always force an election. Writes must succeed again after it.
   await eventually("a write after the attack", () => target.isUnharmed().then(() => true));
   assert.deepEqual(describeBlocks(attack, startMs), []);
   assert.ok(peak < MEMORY_MIB, `${peak} MiB`);

@@ -1,6 +1,6 @@
 /**
- * What a request says: keys as paths, numbers at their edges, JSON that wants to be more than data,
- * forged page tokens, and what of it comes back in responses.
+ * Tests hostile request contents: keys that look like paths, extreme numbers, malicious JSON and
+ * forged page tokens. Also tests how much of a request is echoed in the response.
  */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -26,7 +26,7 @@ before(async () => {
   clusterId = cluster.clusterId;
 });
 
-/** Keys of a list page. */
+/** Returns the keys in a list response. */
 async function keysOf(response: Response): Promise<readonly string[]> {
   const page = (await response.json()) as { readonly items: readonly { readonly key: string }[] };
   return page.items.map(({ key }) => key);
@@ -35,7 +35,7 @@ async function keysOf(response: Response): Promise<readonly string[]> {
 const json = { "content-type": "application/json" };
 
 test(
-  "every spelling of a path is another key or none, through both entry points",
+  "paths are never normalized into another key, by the node or by the load balancer",
   DEADLINE,
   async (t) => {
     const keys: readonly (readonly [path: string, key: string | null])[] = [
@@ -78,7 +78,7 @@ test(
   },
 );
 
-test("the client reaches keys that look like paths, and nothing else", DEADLINE, async () => {
+test("the client library treats keys that look like paths as literal keys", DEADLINE, async () => {
   const endpoints = target.endpoints.map(({ url }) => url);
   const limits = { timeoutMs: 1_000 };
   await using client = new KVStoreClient({ endpoints, auth: { token: target.token() }, limits });
@@ -90,7 +90,7 @@ test("the client reaches keys that look like paths, and nothing else", DEADLINE,
   }
 });
 
-test("a prefix that is granted covers no other spelling of a key", DEADLINE, async () => {
+test("a grant for a prefix doesn't cover alternative spellings of a key", DEADLINE, async () => {
   await target.send("/v1/kv/app%2F..%2Fsecret", { method: "PUT", body: "1" });
   await target.send("/v1/kv/secret", { method: "PUT", body: "1" });
   const authorization = `Bearer ${target.token([{ prefix: "app/", verbs: ["read"] }])}`;
@@ -120,45 +120,49 @@ test("compressed bodies are rejected, not inflated", DEADLINE, async () => {
   }
 });
 
-test("numbers are whole, decimal and within bounds, or rejected by name", DEADLINE, async () => {
-  const wrong = ["-1", "1e3", "0x10", "1.0", "%201", "", "NaN", "Infinity", "9007199254740993"];
-  const huge = ["18446744073709551616", "1".repeat(400), "%D9%A1"];
-  for (const name of ["limit", "revision", "timeout", "maxStaleness"]) {
-    const beside = name === "maxStaleness" ? "&consistency=stale" : "";
-    for (const value of [...wrong, ...huge]) {
-      const response = await target.send(`/v1/kv?prefix=${beside}&${name}=${value}`);
-      const { detail } = await rejectionOf(response, 400, "INVALID_PARAMETER");
-      assert.match(detail, new RegExp(`^parameter ${name} must be`), value);
+test(
+  "numeric parameters must be decimal integers within bounds, or the error names them",
+  DEADLINE,
+  async () => {
+    const wrong = ["-1", "1e3", "0x10", "1.0", "%201", "", "NaN", "Infinity", "9007199254740993"];
+    const huge = ["18446744073709551616", "1".repeat(400), "%D9%A1"];
+    for (const name of ["limit", "revision", "timeout", "maxStaleness"]) {
+      const beside = name === "maxStaleness" ? "&consistency=stale" : "";
+      for (const value of [...wrong, ...huge]) {
+        const response = await target.send(`/v1/kv?prefix=${beside}&${name}=${value}`);
+        const { detail } = await rejectionOf(response, 400, "INVALID_PARAMETER");
+        assert.match(detail, new RegExp(`^parameter ${name} must be`), value);
+      }
     }
-  }
-  for (const etag of ['"-1"', '"0"', '"1e3"', '"9007199254740993"', 'W/"1"', '"1", "2"', "1"]) {
-    const headers = { "if-match": etag };
-    const response = await target.send("/v1/kv/a", { method: "PUT", body: "x", headers });
-    await rejectionOf(response, 400, "INVALID_HEADER");
-  }
-  for (const revision of [
-    "-1",
-    "0",
-    "-0",
-    "1.5",
-    "1e400",
-    "9007199254740993",
-    '"1"',
-    "[1]",
-    "null",
-  ]) {
-    const body = `{"revision":${revision}}`;
-    const response = await target.send("/v1/compact", { method: "POST", body, headers: json });
-    await rejectionOf(response, 400, "INVALID_BODY");
-  }
-  const last = `{"revision":${Number.MAX_SAFE_INTEGER}}`;
-  const future = await target.send("/v1/compact", { method: "POST", body: last, headers: json });
-  await rejectionOf(future, 400, "REVISION_IN_FUTURE");
-  await target.isUnharmed();
-});
+    for (const etag of ['"-1"', '"0"', '"1e3"', '"9007199254740993"', 'W/"1"', '"1", "2"', "1"]) {
+      const headers = { "if-match": etag };
+      const response = await target.send("/v1/kv/a", { method: "PUT", body: "x", headers });
+      await rejectionOf(response, 400, "INVALID_HEADER");
+    }
+    for (const revision of [
+      "-1",
+      "0",
+      "-0",
+      "1.5",
+      "1e400",
+      "9007199254740993",
+      '"1"',
+      "[1]",
+      "null",
+    ]) {
+      const body = `{"revision":${revision}}`;
+      const response = await target.send("/v1/compact", { method: "POST", body, headers: json });
+      await rejectionOf(response, 400, "INVALID_BODY");
+    }
+    const last = `{"revision":${Number.MAX_SAFE_INTEGER}}`;
+    const future = await target.send("/v1/compact", { method: "POST", body: last, headers: json });
+    await rejectionOf(future, 400, "REVISION_IN_FUTURE");
+    await target.isUnharmed();
+  },
+);
 
 test(
-  "JSON is data: no prototype, no depth and no surprise of it does anything",
+  "malicious JSON, such as prototype keys or deep nesting, has no effect",
   DEADLINE,
   async () => {
     const deep = 1_000_000;
@@ -203,7 +207,7 @@ function u64(value: bigint): Buffer {
   return bytes;
 }
 
-/** A token as the node makes them: its digest has no secret, so anybody can. */
+/** Builds a page token as the node does. Anyone can, because its digest uses no secret. */
 function forgePage(revision: bigint, start: string, range: readonly [string, string]): string {
   const position = Buffer.concat([Buffer.from([1]), u64(revision), u32(start.length)]);
   const payload = Buffer.concat([position, Buffer.from(start)]);
@@ -213,61 +217,74 @@ function forgePage(revision: bigint, start: string, range: readonly [string, str
   return Buffer.concat([payload, mark]).toString("base64url");
 }
 
-test("a forged or foreign page token grants nothing and breaks nothing", DEADLINE, async () => {
-  for (const key of ["app/1", "app/2", "secret/1"]) {
-    await target.send(`/v1/kv/${encodeURIComponent(key)}`, { method: "PUT", body: "x" });
-  }
-  const authorization = `Bearer ${target.token([{ prefix: "app/", verbs: ["read"] }])}`;
-  const list = (prefix: string, token: string): Promise<Response> =>
-    target.send(`/v1/kv?prefix=${prefix}&continue=${token}`, { headers: { authorization } });
-  const revision = BigInt((await target.send("/v1/kv/app%2F1")).headers.get("x-kv-revision") ?? 0);
-  const app = ["app/", "app0"] as const;
-  const forged = await list("app/", forgePage(revision, "app/2", app));
-  assert.deepEqual(await keysOf(forged), ["app/2"], "a forgery of what may be read anyhow");
-  await rejectionOf(await list("", forgePage(revision, "a", ["", ""])), 403, "FORBIDDEN");
-  const elsewhere = await list("app/", forgePage(revision, "secret/1", app));
-  await rejectionOf(elsewhere, 400, "INVALID_CONTINUE");
-  const foreign = forgePage(revision, "app/2", ["app", "apq"]);
-  await rejectionOf(await list("app/", foreign), 400, "INVALID_CONTINUE");
-  for (const edge of [2n ** 53n, 2n ** 63n, 2n ** 64n - 1n]) {
-    await rejectionOf(await list("app/", forgePage(edge, "app/2", app)), 400, "INVALID_CONTINUE");
-  }
-  const future = forgePage(2n ** 53n - 1n, "app/2", app);
-  await rejectionOf(await list("app/", future), 400, "REVISION_IN_FUTURE");
-  for (const garbage of ["", "A", "AAAA", "__proto__", "A".repeat(20_000), "%00"]) {
-    await rejectionOf(await list("app/", garbage), 400, "INVALID_CONTINUE");
-  }
-});
-
-test("what a request says never becomes a header, and never HTML", DEADLINE, async (t) => {
-  const breaks = ["a%0d%0aX-Evil:%201", "%3Cscript%3E", "a%0aSet-Cookie:%20x"];
-  const authorization = `Bearer ${target.token([{ prefix: "app/", verbs: ["read"] }])}`;
-  for (const text of breaks) {
-    const paths = [`/v1/kv/${text}`, `/v1/cluster/members/${text}`, `/v1/kv?prefix=&${text}=1`];
-    for (const path of paths) {
-      const response = await target.send(path, { method: "DELETE", headers: { authorization } });
-      assert.ok(response.status >= 400, path);
-      for (const name of ["x-evil", "set-cookie"]) assert.equal(response.headers.get(name), null);
-      assert.match(response.headers.get("content-type") ?? "", /^application\/problem\+json/);
-      assert.ok((await response.text()).length < 1_000, "a response repeats little of its request");
+test(
+  "a forged page token, or one from another list, grants no access and does no harm",
+  DEADLINE,
+  async () => {
+    for (const key of ["app/1", "app/2", "secret/1"]) {
+      await target.send(`/v1/kv/${encodeURIComponent(key)}`, { method: "PUT", body: "x" });
     }
-  }
-  const value = await target.send("/v1/kv/page", { method: "PUT", body: "<script>" });
-  assert.ok(value.ok);
-  const { headers } = await target.send("/v1/kv/page");
-  assert.equal(headers.get("content-type"), "application/octet-stream");
-  assert.equal(headers.get("x-content-type-options"), "nosniff");
-  const ids = ["x".repeat(200), "<script>", "a b", "\u00e9", "a,b", '"'];
-  for (const id of ids) {
-    const response = await target.send("/v1/kv/none", { headers: { "x-request-id": id } });
-    assert.notEqual(response.headers.get("x-request-id"), id);
-    assert.match(response.headers.get("x-request-id") ?? "", /^[\w.-]{1,64}$/);
-  }
-  const folded = `GET /livez HTTP/1.1\r\nHost: x\r\nX-Request-Id: a\r\n b\r\n\r\n`;
-  assert.deepEqual(statusesOf(await exchangeRaw(t, target.node.clientAddress, folded)), [400]);
-});
+    const authorization = `Bearer ${target.token([{ prefix: "app/", verbs: ["read"] }])}`;
+    const list = (prefix: string, token: string): Promise<Response> =>
+      target.send(`/v1/kv?prefix=${prefix}&continue=${token}`, { headers: { authorization } });
+    const revision = BigInt(
+      (await target.send("/v1/kv/app%2F1")).headers.get("x-kv-revision") ?? 0,
+    );
+    const app = ["app/", "app0"] as const;
+    const forged = await list("app/", forgePage(revision, "app/2", app));
+    assert.deepEqual(await keysOf(forged), ["app/2"], "a forgery of what may be read anyhow");
+    await rejectionOf(await list("", forgePage(revision, "a", ["", ""])), 403, "FORBIDDEN");
+    const elsewhere = await list("app/", forgePage(revision, "secret/1", app));
+    await rejectionOf(elsewhere, 400, "INVALID_CONTINUE");
+    const foreign = forgePage(revision, "app/2", ["app", "apq"]);
+    await rejectionOf(await list("app/", foreign), 400, "INVALID_CONTINUE");
+    for (const edge of [2n ** 53n, 2n ** 63n, 2n ** 64n - 1n]) {
+      await rejectionOf(await list("app/", forgePage(edge, "app/2", app)), 400, "INVALID_CONTINUE");
+    }
+    const future = forgePage(2n ** 53n - 1n, "app/2", app);
+    await rejectionOf(await list("app/", future), 400, "REVISION_IN_FUTURE");
+    for (const garbage of ["", "A", "AAAA", "__proto__", "A".repeat(20_000), "%00"]) {
+      await rejectionOf(await list("app/", garbage), 400, "INVALID_CONTINUE");
+    }
+  },
+);
 
-test("a response reports nothing of the server but its code", DEADLINE, async () => {
+test(
+  "request contents are never reflected as a response header or as HTML",
+  DEADLINE,
+  async (t) => {
+    const breaks = ["a%0d%0aX-Evil:%201", "%3Cscript%3E", "a%0aSet-Cookie:%20x"];
+    const authorization = `Bearer ${target.token([{ prefix: "app/", verbs: ["read"] }])}`;
+    for (const text of breaks) {
+      const paths = [`/v1/kv/${text}`, `/v1/cluster/members/${text}`, `/v1/kv?prefix=&${text}=1`];
+      for (const path of paths) {
+        const response = await target.send(path, { method: "DELETE", headers: { authorization } });
+        assert.ok(response.status >= 400, path);
+        for (const name of ["x-evil", "set-cookie"]) assert.equal(response.headers.get(name), null);
+        assert.match(response.headers.get("content-type") ?? "", /^application\/problem\+json/);
+        assert.ok(
+          (await response.text()).length < 1_000,
+          "a response repeats little of its request",
+        );
+      }
+    }
+    const value = await target.send("/v1/kv/page", { method: "PUT", body: "<script>" });
+    assert.ok(value.ok);
+    const { headers } = await target.send("/v1/kv/page");
+    assert.equal(headers.get("content-type"), "application/octet-stream");
+    assert.equal(headers.get("x-content-type-options"), "nosniff");
+    const ids = ["x".repeat(200), "<script>", "a b", "\u00e9", "a,b", '"'];
+    for (const id of ids) {
+      const response = await target.send("/v1/kv/none", { headers: { "x-request-id": id } });
+      assert.notEqual(response.headers.get("x-request-id"), id);
+      assert.match(response.headers.get("x-request-id") ?? "", /^[\w.-]{1,64}$/);
+    }
+    const folded = `GET /livez HTTP/1.1\r\nHost: x\r\nX-Request-Id: a\r\n b\r\n\r\n`;
+    assert.deepEqual(statusesOf(await exchangeRaw(t, target.node.clientAddress, folded)), [400]);
+  },
+);
+
+test("error responses reveal no stack traces, paths or other internals", DEADLINE, async () => {
   const token = target.token(everything);
   const samples = [
     await target.send("/v1/kv/a", { headers: { authorization: "Bearer x.y.z" } }),

@@ -1,21 +1,21 @@
 /**
- * Where one request ends and the next begins: bytes on which two readers could disagree, sent to a
- * node and to the balancer before it. Each must be rejected, or be one request for both; the
- * request hidden in it never runs.
+ * Tests HTTP request smuggling against a node and its load balancer. Input with ambiguous request
+ * boundaries must be rejected, or be read as one request by both. The request that is hidden in it
+ * must never run.
  */
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { exchangeRaw, RawConnection, statusesOf } from "./raw-connection.test-kit.ts";
 import { DEADLINE, startTarget, type Target } from "./target.test-kit.ts";
 
-/** An attack, from the headers that every request has and the request to be smuggled. */
+/** Builds a smuggling attack from the common headers and the request to be hidden. */
 type Attack = (head: string, hidden: string) => string;
 
 const PUT = "PUT /v1/kv/a HTTP/1.1\r\n";
 const CLOSE = "Connection: close\r\n";
 const CHUNKED = "Transfer-Encoding: chunked\r\n";
 
-/** Framing that has two readings: rejected by both entry points, and the connection is closed. */
+/** Ambiguous framing. The node and the load balancer must reject it and close the connection. */
 const rejected: Readonly<Record<string, Attack>> = {
   "length and chunks": (head, hidden) =>
     `${PUT}${head}Content-Length: 5\r\n${CHUNKED}\r\n0\r\n\r\n${hidden}`,
@@ -61,7 +61,7 @@ const rejected: Readonly<Record<string, Attack>> = {
   "more headers than are counted": (head) => `${PUT}${head}${"a:\r\n".repeat(3_000)}\r\n`,
 };
 
-/** One request for every reader: the body holds what looks like a second one. */
+/** Unambiguous framing: a single request whose body looks like a second request. */
 const contained: Readonly<Record<string, Attack>> = {
   "a body of a GET": (head, hidden) =>
     `GET /v1/kv/a HTTP/1.1\r\n${head}${CLOSE}Content-Length: ${hidden.length}\r\n\r\n${hidden}`,
@@ -80,46 +80,61 @@ before(async () => {
   target = await startTarget();
 });
 
-test("framing with two readings is rejected, and what it hides never runs", DEADLINE, async (t) => {
-  const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
-  const hidden = `PUT /v1/kv/smuggled HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
-  assert.equal((await target.send("/v1/kv/a", { method: "PUT", body: "before" })).status, 201);
-  for (const { name, url } of target.endpoints) {
-    for (const [attack, make] of Object.entries(rejected)) {
-      const response = await exchangeRaw(t, url, make(head, hidden));
-      const statuses = statusesOf(response);
-      assert.equal(statuses.length, 1, `${name}, ${attack}: ${response}`);
-      assert.ok([400, 413, 415, 431].includes(statuses[0] ?? 0), `${name}, ${attack}: ${response}`);
+test(
+  "ambiguous HTTP framing is rejected, and the smuggled request never runs",
+  DEADLINE,
+  async (t) => {
+    const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
+    const hidden = `PUT /v1/kv/smuggled HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
+    assert.equal((await target.send("/v1/kv/a", { method: "PUT", body: "before" })).status, 201);
+    for (const { name, url } of target.endpoints) {
+      for (const [attack, make] of Object.entries(rejected)) {
+        const response = await exchangeRaw(t, url, make(head, hidden));
+        const statuses = statusesOf(response);
+        assert.equal(statuses.length, 1, `${name}, ${attack}: ${response}`);
+        assert.ok(
+          [400, 413, 415, 431].includes(statuses[0] ?? 0),
+          `${name}, ${attack}: ${response}`,
+        );
+      }
+      assert.equal(await (await target.send("/v1/kv/a")).text(), "before", `${name} wrote`);
     }
-    assert.equal(await (await target.send("/v1/kv/a")).text(), "before", `${name} wrote`);
-  }
-  for (const { name, url } of target.endpoints) {
-    for (const [attack, make] of Object.entries(contained)) {
-      const statuses = statusesOf(await exchangeRaw(t, url, make(head, hidden)));
-      assert.deepEqual(statuses, [200], `${name}, ${attack}`);
+    for (const { name, url } of target.endpoints) {
+      for (const [attack, make] of Object.entries(contained)) {
+        const statuses = statusesOf(await exchangeRaw(t, url, make(head, hidden)));
+        assert.deepEqual(statuses, [200], `${name}, ${attack}`);
+      }
     }
-  }
-  assert.equal((await target.send("/v1/kv/smuggled")).status, 404, "the hidden request ran");
-  await target.isUnharmed();
-});
+    assert.equal((await target.send("/v1/kv/smuggled")).status, 404, "the hidden request ran");
+    await target.isUnharmed();
+  },
+);
 
-test("an upgrade, a tunnel and HTTP/0.9 are none", DEADLINE, async (t) => {
-  const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
-  const hidden = `PUT /v1/kv/smuggled HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
-  for (const { url } of target.endpoints) {
-    const tunnel = await exchangeRaw(t, url, `CONNECT 127.0.0.1:1 HTTP/1.1\r\n${head}\r\n`);
-    assert.equal(tunnel, "", "closed without a word");
-    const old = await exchangeRaw(t, url, "GET /v1/kv/a\r\n\r\n");
-    assert.deepEqual(statusesOf(old), [401]);
-    for (const protocol of ["websocket", "h2c"]) {
-      const upgrade = await RawConnection.open(t, url);
-      const wish = `Connection: Upgrade\r\nUpgrade: ${protocol}\r\n`;
-      upgrade.write(`GET /v1/kv/none HTTP/1.1\r\n${head}${wish}\r\n${hidden}`);
-      assert.deepEqual(statusesOf(await upgrade.gets(/KEY_NOT_FOUND/)), [404], "as if not wished");
+test(
+  "Upgrade, CONNECT and HTTP/0.9 requests can't be used to smuggle a request",
+  DEADLINE,
+  async (t) => {
+    const head = `Host: x\r\nAuthorization: Bearer ${target.token()}\r\n`;
+    const hidden = `PUT /v1/kv/smuggled HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
+    for (const { url } of target.endpoints) {
+      const tunnel = await exchangeRaw(t, url, `CONNECT 127.0.0.1:1 HTTP/1.1\r\n${head}\r\n`);
+      assert.equal(tunnel, "", "closed without a word");
+      const old = await exchangeRaw(t, url, "GET /v1/kv/a\r\n\r\n");
+      assert.deepEqual(statusesOf(old), [401]);
+      for (const protocol of ["websocket", "h2c"]) {
+        const upgrade = await RawConnection.open(t, url);
+        const wish = `Connection: Upgrade\r\nUpgrade: ${protocol}\r\n`;
+        upgrade.write(`GET /v1/kv/none HTTP/1.1\r\n${head}${wish}\r\n${hidden}`);
+        assert.deepEqual(
+          statusesOf(await upgrade.gets(/KEY_NOT_FOUND/)),
+          [404],
+          "as if not wished",
+        );
+      }
     }
-  }
-  assert.equal((await target.send("/v1/kv/smuggled")).status, 404);
-});
+    assert.equal((await target.send("/v1/kv/smuggled")).status, 404);
+  },
+);
 
 test(
   "garbage after a write closes the connection without another response",
@@ -129,7 +144,7 @@ test(
     for (const { name, url } of target.endpoints) {
       const write = `PUT /v1/kv/${name} HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
       const response = await exchangeRaw(t, url, `${write}GARBAGE\r\n\r\n`);
-      // A 400 here would be read as the rejection of a write that takes effect.
+      // A client would take a 400 here for the rejection of its write, which does take effect.
       assert.deepEqual(
         statusesOf(response).filter((status) => status >= 400),
         [],
@@ -140,7 +155,7 @@ test(
   },
 );
 
-test("of two tokens in one request the first counts, as in every proxy", DEADLINE, async (t) => {
+test("if a request has two tokens, the first one is used, as in proxies", DEADLINE, async (t) => {
   const good = `Authorization: Bearer ${target.token()}\r\n`;
   const bad = "Authorization: Bearer a.b.c\r\n";
   for (const { url } of target.endpoints) {

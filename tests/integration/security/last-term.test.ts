@@ -1,6 +1,6 @@
 /**
- * A store whose term was raised to the last one can never elect a leader again. Its nodes must stay
- * up, since a stale backup is the way out.
+ * A store whose Raft term was raised to the maximum can never elect a leader again. Its nodes must
+ * stay up, because the only way to recover is a stale backup.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -26,7 +26,7 @@ function raiseTerm(dataDir: string): void {
 }
 
 test(
-  "a store that is at the last term can still be read and saved",
+  "a store at the maximum Raft term can still be read and backed up",
   DEADLINE,
   onCluster(
     async (cluster) => {
@@ -42,7 +42,7 @@ test(
         return (await client.get("kept", { consistency: "stale" }))?.text() === "yes";
       };
       await eventually("the store is read without a leader", read);
-      // Waits for a leader for longer than an election takes.
+      // The put waits for a leader for longer than an election would take.
       await assert.rejects(client.put("kept", "no", { timeoutMs: 5_000 }), { code: "NO_LEADER" });
       assert.ok(await read());
       const { term } = (await client.cluster()).node;

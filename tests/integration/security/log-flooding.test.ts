@@ -1,6 +1,6 @@
 /**
- * Requests without a valid token that used to end as faults of the server, each with a stack trace
- * in the log.
+ * Regression tests for requests without a valid token that used to cause internal errors, each with
+ * a stack trace in the log.
  */
 import assert from "node:assert/strict";
 import { METHODS } from "node:http";
@@ -33,7 +33,7 @@ test("a forged token with a byte order mark is rejected like any other", DEADLIN
   assert.equal(errorLines(), 0);
 });
 
-test("no HTTP method is a fault of the server", DEADLINE, async (t) => {
+test("no HTTP method causes an internal server error", DEADLINE, async (t) => {
   // CONNECT asks for a tunnel and is closed without a response.
   for (const method of METHODS.filter((name) => name !== "CONNECT")) {
     for (const path of ["/a", "/v1/kv/a"]) {

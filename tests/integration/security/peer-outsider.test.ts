@@ -18,7 +18,7 @@ let port: PeerPort;
 let member: NodeId;
 
 before(async () => {
-  // No test here is about slow clients.
+  // Uses the default timeouts, because no test in this file is about slow clients.
   target = await startTarget({});
   port = await PeerPort.of(target);
   member = await port.admit("attacker");
@@ -50,9 +50,7 @@ function respondIn(from: NodeId, term: number): PeerMessage {
   };
 }
 
-/**
- * Says something. @returns why the node rejected what was forwarded to it, once it dealt with it
- */
+/** Sends a peer message and waits until it's handled. @returns why the node rejected it */
 async function say(t: TestContext, from: NodeId, message: PeerMessage): Promise<readonly string[]> {
   const peer = await port.proved(t, { self: from });
   peer.say(message);
@@ -61,7 +59,7 @@ async function say(t: TestContext, from: NodeId, message: PeerMessage): Promise<
   return peer.rejections;
 }
 
-test("who isn't a member can't write, so no old value comes back", DEADLINE, async (t) => {
+test("a non-member can't forward writes, so it can't replay an old value", DEADLINE, async (t) => {
   const path = "/v1/kv/password";
   assert.ok((await target.send(path, { method: "PUT", body: "new" })).ok);
   const value = Buffer.from("the old value, as a backup has it");
@@ -71,7 +69,7 @@ test("who isn't a member can't write, so no old value comes back", DEADLINE, asy
   assert.equal(await (await target.send(path)).text(), "new");
 });
 
-test("who isn't a member can't change the members", DEADLINE, async (t) => {
+test("a non-member can't change the membership", DEADLINE, async (t) => {
   const ids = async () => (await statusOf()).members.map(({ id }) => id);
   const before = await ids();
   const request = { type: "changeMembership", change: { type: "remove", nodeId: member } } as const;
@@ -79,22 +77,26 @@ test("who isn't a member can't change the members", DEADLINE, async (t) => {
   assert.deepEqual(await ids(), before);
 });
 
-test("who isn't a member can't raise the term", DEADLINE, async (t) => {
+test("a non-member can't raise the term", DEADLINE, async (t) => {
   const { term } = (await statusOf()).node;
   await say(t, STRANGER, respondIn(STRANGER, term + 1_000));
   assert.equal((await statusOf()).node.term, term);
 });
 
-test("no member can raise the term so far that elections end", DEADLINE, async (t) => {
-  const { term } = (await statusOf()).node;
-  const { connection, say: send } = await port.proved(t, { self: member });
-  send(respondIn(member, LAST_TERM));
-  await connection.closed();
-  await target.isUnharmed();
-  assert.equal((await statusOf()).node.term, term);
-});
+test(
+  "a member can't raise the term so far that elections become impossible",
+  DEADLINE,
+  async (t) => {
+    const { term } = (await statusOf()).node;
+    const { connection, say: send } = await port.proved(t, { self: member });
+    send(respondIn(member, LAST_TERM));
+    await connection.closed();
+    await target.isUnharmed();
+    assert.equal((await statusOf()).node.term, term);
+  },
+);
 
-test("no member can end a node with a lie", DEADLINE, async (t) => {
+test("a member can't crash a node with false Raft messages", DEADLINE, async (t) => {
   const { term } = (await statusOf()).node;
   const about = { from: member, to: SELF, term: toTerm(term) };
   const far = toLogIndex(2 ** 40);

@@ -1,7 +1,7 @@
 /**
- * The other side of a node's peer port, byte by byte: TLS connections with valid certificates that
- * prove the cluster's secret, or fail to, as any node that a test makes up, and then send what the
- * test wants.
+ * A byte-level client for a node's peer port. It opens TLS connections with valid certificates,
+ * authenticates as any node with the right or a wrong peer secret, and then sends whatever the test
+ * wants.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -41,13 +41,13 @@ import { defaultTransportLimits } from "../../../node/src/transport/index.ts";
 import { peerUri } from "../harness/peer-certificates.test-kit.ts";
 import type { Target } from "./target.test-kit.ts";
 
-/** The target, which bootstrapped its cluster. */
+/** The ID of the node under attack, which bootstrapped its cluster. */
 export const SELF: NodeId = toNodeId(1);
-/** No member. */
+/** A node ID that doesn't belong to any member. */
 export const STRANGER: NodeId = toNodeId(9);
 export const NONCE_BYTES = 32;
 export const PROOF_BYTES = 32;
-/** Of every node that a test makes up. */
+/** The incarnation ID of every node that a test impersonates. */
 const INCARNATION = toIncarnation("9".repeat(32));
 
 export class PeerConnection<S extends Socket = TLSSocket> {
@@ -61,18 +61,18 @@ export class PeerConnection<S extends Socket = TLSSocket> {
     this.socket.on("data", (chunk: Buffer) => {
       this.received = Buffer.concat([this.received, chunk]);
     });
-    // A reset is an end like any other: what came before it counts.
+    // Treats a connection reset like a normal close, and keeps the data received before it.
     this.socket.on("error", () => undefined);
     this.#closed = new Promise((resolve) => this.socket.once("close", () => resolve()));
   }
 
-  /** @returns all that came before the node closed */
+  /** Waits until the node closes the connection. @returns all bytes received */
   async closed(): Promise<Buffer> {
     await this.#closed;
     return this.received;
   }
 
-  /** At least so many bytes. */
+  /** Waits until at least this many bytes have been received, and returns them. */
   async gets(bytes: number): Promise<Buffer> {
     while (this.received.length < bytes) {
       assert.ok(!this.socket.closed, `closed after ${this.received.length} bytes`);
@@ -94,20 +94,20 @@ export interface Caller {
 interface ProvingConnection {
   readonly connection: PeerConnection;
   readonly handshake: DialHandshake;
-  /** The hello and the proof. */
+  /** The handshake bytes that were sent: the hello and the proof of the peer secret. */
   readonly sent: Buffer;
 }
 
-/** A connection that has proved itself, and how to write frames as the node takes them. */
+/** An authenticated peer connection, with helpers to send frames that the node accepts. */
 export interface ProvedConnection {
   readonly connection: PeerConnection;
   readonly way: Route;
-  /** Why the node rejected what was forwarded to it. */
+  /** The reasons that the node gave for rejecting forwarded requests. */
   readonly rejections: readonly string[];
   /** How many pings the node has responded to. */
   pongs(): number;
   say(message: PeerMessage): void;
-  /** Waits until the node has taken everything that was said before. */
+  /** Waits until the node has processed all messages that were sent so far. */
   isHeard(): Promise<void>;
 }
 
@@ -136,7 +136,7 @@ export class PeerPort {
     return port;
   }
 
-  /** Connects with the certificate of the stranger, or of a member. */
+  /** Connects with the certificate of the given node, by default one that isn't a member. */
   connect(t: TestContext, self: NodeId = STRANGER): PeerConnection {
     const options = { ...this.#address, ...this.#certificates.get(self) };
     return new PeerConnection(t, connectTls({ ...options, checkServerIdentity: () => undefined }));
@@ -152,7 +152,7 @@ export class PeerPort {
     return new DialHandshake({ ...this.proofOf(caller), binding }, this.aimOf(caller)).hello;
   }
 
-  /** What a caller knows. */
+  /** Returns the credentials with which a caller authenticates in the handshake. */
   proofOf(caller: Caller): Credentials {
     return {
       clusterId: caller.clusterId ?? this.clusterId,
@@ -162,7 +162,7 @@ export class PeerPort {
     };
   }
 
-  /** What it wants. */
+  /** Returns the peer and the connection purpose that a caller requests in the handshake. */
   aimOf(caller: Caller): DialTarget {
     return {
       peer: caller.peer ?? SELF,
@@ -171,7 +171,7 @@ export class PeerPort {
     };
   }
 
-  /** This side of a handshake. */
+  /** Sends the caller's half of the peer handshake, without waiting for the node's proof. */
   async prove(t: TestContext, caller: Caller = {}): Promise<ProvingConnection> {
     const connection = this.connect(t, caller.self);
     const binding = (): Uint8Array => bindingOf(connection.socket);
@@ -183,7 +183,7 @@ export class PeerPort {
     return { connection, handshake, sent: Buffer.concat([handshake.hello, step.bytes]) };
   }
 
-  /** The whole handshake. */
+  /** Completes the peer handshake, and returns the authenticated connection. */
   async proved(t: TestContext, caller: Caller = {}): Promise<ProvedConnection> {
     const self = caller.self ?? STRANGER;
     const { connection, handshake } = await this.prove(t, caller);
@@ -222,7 +222,7 @@ export class PeerPort {
     };
   }
 
-  /** Makes a node that only exists in the test a learner: it counts in no majority. */
+  /** Adds a node that only exists in the test as a learner, so it doesn't affect the quorum. */
   async admit(name: string): Promise<NodeId> {
     const response = await this.#target.send("/v1/cluster/members", {
       method: "POST",

@@ -36,30 +36,34 @@ before(async () => {
   port = await PeerPort.of(target);
 });
 
-test("who does not know the secret gets nothing made with it", DEADLINE, async (t) => {
-  const ping = pingOf(route(port.clusterId, STRANGER, SELF));
-  const openings: Readonly<Record<string, Uint8Array>> = {
-    HTTP: Buffer.from(`GET / HTTP/1.1\r\nHost: x\r\n\r\n${" ".repeat(HELLO_BYTES)}`),
-    zeros: Buffer.alloc(HELLO_BYTES),
-    "a frame instead of a handshake": Buffer.concat([ping, Buffer.alloc(HELLO_BYTES)]),
-    "a hello with a frame behind it": Buffer.concat([port.hello(), ping]),
-    "another cluster": port.hello({ clusterId: toClusterId(`${"0".repeat(31)}1`) }),
-    "another version": port.hello().with(4, 2),
-    "another node": port.hello({ peer: toNodeId(2) }),
-    "the node's own id": port.hello({ self: SELF }),
-  };
-  for (const [what, bytes] of Object.entries(openings)) {
-    for (const connection of [port.connect(t), port.connectPlain(t)]) {
-      connection.socket.write(bytes);
-      assert.equal((await connection.closed()).length, 0, what);
+test(
+  "a caller without the peer secret receives nothing that is derived from the secret",
+  DEADLINE,
+  async (t) => {
+    const ping = pingOf(route(port.clusterId, STRANGER, SELF));
+    const openings: Readonly<Record<string, Uint8Array>> = {
+      HTTP: Buffer.from(`GET / HTTP/1.1\r\nHost: x\r\n\r\n${" ".repeat(HELLO_BYTES)}`),
+      zeros: Buffer.alloc(HELLO_BYTES),
+      "a frame instead of a handshake": Buffer.concat([ping, Buffer.alloc(HELLO_BYTES)]),
+      "a hello with a frame behind it": Buffer.concat([port.hello(), ping]),
+      "another cluster": port.hello({ clusterId: toClusterId(`${"0".repeat(31)}1`) }),
+      "another version": port.hello().with(4, 2),
+      "another node": port.hello({ peer: toNodeId(2) }),
+      "the node's own id": port.hello({ self: SELF }),
+    };
+    for (const [what, bytes] of Object.entries(openings)) {
+      for (const connection of [port.connect(t), port.connectPlain(t)]) {
+        connection.socket.write(bytes);
+        assert.equal((await connection.closed()).length, 0, what);
+      }
     }
-  }
-  const { connection } = await port.prove(t, { secret: Buffer.alloc(64, "guess") });
-  assert.equal((await connection.closed()).length, NONCE_BYTES, "a nonce, and no proof");
-  await target.isUnharmed();
-});
+    const { connection } = await port.prove(t, { secret: Buffer.alloc(64, "guess") });
+    assert.equal((await connection.closed()).length, NONCE_BYTES, "a nonce, and no proof");
+    await target.isUnharmed();
+  },
+);
 
-test("a recorded handshake and a reflected one prove nothing", DEADLINE, async (t) => {
+test("a replayed or reflected peer handshake is rejected", DEADLINE, async (t) => {
   const { connection: first, sent } = await port.prove(t);
   await first.gets(NONCE_BYTES + PROOF_BYTES);
   const responses = first.received;
@@ -79,10 +83,10 @@ test("a recorded handshake and a reflected one prove nothing", DEADLINE, async (
 });
 
 test(
-  "slow and idle handshakes end at their deadline, and keep no member out",
+  "slow and idle peer handshakes time out, and don't keep members from connecting",
   DEADLINE,
   async (t) => {
-    // Every tenth one is idle after its TLS handshake, the others before it.
+    // Every tenth connection goes idle after its TLS handshake, and the others before it.
     const idle = Array.from({ length: 300 }, (_, n) =>
       n % 10 === 0 ? port.connect(t) : port.connectPlain(t),
     );
@@ -96,7 +100,7 @@ test(
 );
 
 test(
-  "a proved peer that breaks the protocol is cut off, and nothing of it is taken",
+  "an authenticated peer that violates the protocol is disconnected, and its data is ignored",
   DEADLINE,
   async (t) => {
     const changed = (way: Route, at: number): Buffer => {
@@ -141,7 +145,7 @@ test("a forwarded command that does not decode is never appended", DEADLINE, asy
   const command = {
     type: "put",
     key: Buffer.from("forwarded"),
-    // It names the cluster's key, or it wouldn't be stored.
+    // The value must name the cluster's encryption key, or the node wouldn't store it.
     value: Buffer.concat([Buffer.from([1, active.length]), Buffer.from(active), Buffer.alloc(64)]),
     condition: { type: "none" },
   } as const;
@@ -176,7 +180,7 @@ test("a forwarded command that does not decode is never appended", DEADLINE, asy
   await eventually(
     "a whole one is",
     async () =>
-      // It was not sealed by a node: it is there, and does not open.
+      // No node encrypted this value, so it's stored but can't be decrypted.
       (await target.send("/v1/kv/forwarded")).status === 500,
   );
   await target.isUnharmed();

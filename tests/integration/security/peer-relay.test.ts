@@ -1,6 +1,6 @@
 /**
- * A token with nothing but `admin` points a member's peer address to a relay. The relay passes the
- * handshake on, so both nodes have proved themselves, and then adds frames of its own or repeats
+ * An attacker with only an `admin` token points a member's peer address to a relay. The relay
+ * forwards the handshake, so both nodes authenticate, and then injects its own frames or replays
  * TLS records.
  */
 import assert from "node:assert/strict";
@@ -18,17 +18,17 @@ import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-k
 import { eventually } from "../harness/polling.test-kit.ts";
 
 const RECORD_HEADER_BYTES = 5;
-/** More TLS records than a dialler sends for both handshakes. */
+/** An upper bound on the TLS records that a node sends for the TLS and peer handshakes. */
 const HANDSHAKE_RECORDS_MAX = 10;
 const ATTACK_TERM = toTerm(Number.MAX_SAFE_INTEGER);
 
 interface Relay {
   readonly address: string;
-  /** Connections that the dialler closed after an injection. */
+  /** The number of connections that the dialing node closed after an injection. */
   readonly rejected: number;
 }
 
-/** Returns what the relay adds after bytes that it has passed on to the dialler. */
+/** Returns the bytes that the relay injects after those it has forwarded to the dialing node. */
 type Injection = (passed: Buffer) => Uint8Array;
 
 function countRecords(stream: Buffer): number {
@@ -39,14 +39,14 @@ function countRecords(stream: Buffer): number {
   return count;
 }
 
-/** As application data of TLS. */
+/** Wraps a frame in a TLS application data record, without encrypting it. */
 function asRecord(frame: Uint8Array): Uint8Array {
   const header = Buffer.from([0x17, 3, 3, 0, 0]);
   header.writeUInt16BE(frame.length, 3);
   return Buffer.concat([header, frame]);
 }
 
-/** Makes one injection into each established connection until all are used. */
+/** Starts a relay that uses one injection on each established connection, until none is left. */
 async function startRelay(
   t: TestContext,
   member: string,
@@ -139,7 +139,7 @@ async function redirect(cluster: TestCluster, memberId: number, peerAddress: str
 }
 
 test(
-  "who redirects a member's connections can't add frames to them",
+  "an attacker who relays a member's connections can't inject frames into them",
   DEADLINE,
   onCluster(
     async (cluster, t) => {

@@ -66,7 +66,7 @@ interface Attack extends Caller {
   readonly at?: HostPort;
 }
 
-/** Connects as the member, or as somebody else. */
+/** Attempts a peer handshake with the given certificate and claimed identity. */
 function attack(t: TestContext, { shows, at, ...caller }: Attack): Promise<HandshakeOutcome> {
   const certificate = {
     cert: shows.cert,
@@ -93,7 +93,7 @@ function attack(t: TestContext, { shows, at, ...caller }: Attack): Promise<Hands
   });
 }
 
-/** The node closes the connection and logs why: not each time, if many are rejected at once. */
+/** Asserts that the node rejects an attempt and logs why. It doesn't log each one of a burst. */
 async function isRejected(t: TestContext, attempt: Attack, reason: RegExp): Promise<void> {
   const before = target.node.log().length;
   await eventually(`the log has ${reason}`, async () => {
@@ -103,24 +103,28 @@ async function isRejected(t: TestContext, attempt: Attack, reason: RegExp): Prom
   await target.isUnharmed();
 }
 
-test("a member connects with its certificate, and as nobody else", DEADLINE, async (t) => {
-  const shows = await issue(MEMBER);
-  const outcome = await attack(t, { shows });
-  assert.equal(outcome.type, "proved", JSON.stringify(outcome));
-  const other = await port.admit("node-3");
-  await isRejected(
-    t,
-    { shows, self: other },
-    /"badCertificate".*its certificate is that of node-2/,
-  );
-});
+test(
+  "a member can connect with its certificate, but can't impersonate another member",
+  DEADLINE,
+  async (t) => {
+    const shows = await issue(MEMBER);
+    const outcome = await attack(t, { shows });
+    assert.equal(outcome.type, "proved", JSON.stringify(outcome));
+    const other = await port.admit("node-3");
+    await isRejected(
+      t,
+      { shows, self: other },
+      /"badCertificate".*its certificate is that of node-2/,
+    );
+  },
+);
 
-test("a certificate alone is no proof", DEADLINE, async (t) => {
+test("a valid certificate without the peer secret is rejected", DEADLINE, async (t) => {
   const secret = Buffer.alloc(64, "guess");
   await isRejected(t, { shows: await issue(MEMBER), secret }, /"wrongProof"/);
 });
 
-test("certificates that prove nothing are rejected, and the log says why", DEADLINE, async (t) => {
+test("invalid peer certificates are rejected, and the reason is logged", DEADLINE, async (t) => {
   const strangers = await createCa("Peers", validForDays(1));
   const attempts: readonly (readonly [CertificatePair, RegExp])[] = [
     [await issue(MEMBER, { by: strangers }), /"badCertificate".*(SIGNATURE|ISSUER|VERIFY)/],
@@ -158,7 +162,7 @@ function checkServerIdentity(): undefined {
   return undefined;
 }
 
-/** Ends TLS on both sides with stolen certificates, and passes on what's inside. */
+/** Starts a relay that terminates TLS on both sides with stolen certificates. */
 async function startRelay(t: TestContext): Promise<HostPort> {
   const [front, back] = [await issue(NODE), await issue(MEMBER)];
   const sockets: Socket[] = [];
@@ -182,9 +186,13 @@ async function startRelay(t: TestContext): Promise<HostPort> {
   return { host: "127.0.0.1", port: boundPort(server) };
 }
 
-test("a relay with everyone's certificates can't pass on a proof", DEADLINE, async (t) => {
-  await isRejected(t, { shows: await issue(MEMBER), at: await startRelay(t) }, /"wrongProof"/);
-});
+test(
+  "a relay with all members' certificates can't forward a proof of the peer secret",
+  DEADLINE,
+  async (t) => {
+    await isRejected(t, { shows: await issue(MEMBER), at: await startRelay(t) }, /"wrongProof"/);
+  },
+);
 
 test("a node never proves its secret to a peer with another member's certificate", async (t) => {
   const server = createTlsServer({ ...(await issue("node-3")), ca: ca.cert });
@@ -205,7 +213,7 @@ test("a node never proves its secret to a peer with another member's certificate
   assert.equal(received, 0);
 });
 
-test("who cuts TLS off gets no plain connection instead", async (t) => {
+test("a node doesn't fall back to plain text when an attacker aborts the TLS handshake", async (t) => {
   let connections = 0;
   const server = createServer((socket) => {
     connections += 1;
@@ -219,7 +227,7 @@ test("who cuts TLS off gets no plain connection instead", async (t) => {
   assert.equal(connections, 1);
 });
 
-test("a certificate names one member, whatever else it names", () => {
+test("a peer certificate must name exactly one member, and its other names are ignored", () => {
   const uri = "URI:kvcluster://tests/node-1";
   const name = { cluster: "tests", member: "node-1" };
   assert.deepEqual(readPeerName(`DNS:node-9, ${uri}`), name);

@@ -1,11 +1,11 @@
-/** A client that speaks no HTTP by itself: bytes out, bytes in, and when the other side closes. */
+/** A raw TCP client for sending malformed HTTP, which records the response bytes and the close. */
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import type { TestContext } from "node:test";
 
 export class RawConnection {
   readonly socket: Socket;
-  /** All that came, a character per byte. */
+  /** All data received so far, with one character per byte. */
   received = "";
   readonly #closed: Promise<void>;
 
@@ -15,12 +15,12 @@ export class RawConnection {
     this.socket.on("data", (chunk: string) => {
       this.received += chunk;
     });
-    // A reset is an end like any other: what came before it counts.
+    // Treats a connection reset like a normal close, and keeps the data received before it.
     this.socket.on("error", () => undefined);
     this.#closed = new Promise((resolve) => this.socket.once("close", () => resolve()));
   }
 
-  /** Connected; destroyed with the test. */
+  /** Opens a connection that is destroyed when the test ends. */
   static async open(t: TestContext, address: string): Promise<RawConnection> {
     const connection = new RawConnection(new URL(address));
     t.after(() => connection.socket.destroy());
@@ -32,20 +32,20 @@ export class RawConnection {
     this.socket.write(text, "latin1");
   }
 
-  /** Resolves with all that came, once the other side has closed. */
+  /** Waits until the server closes the connection, and returns all data received. */
   async closed(): Promise<string> {
     await this.#closed;
     return this.received;
   }
 
-  /** Resolves when what came matches. */
+  /** Waits until the received data matches a pattern. */
   async gets(pattern: RegExp): Promise<string> {
     while (!pattern.test(this.received)) await once(this.socket, "data");
     return this.received;
   }
 }
 
-/** The status of each response in what was received, in order. */
+/** Returns the HTTP status of each response in the received data, in order. */
 export function statusesOf(received: string): readonly number[] {
   return [...received.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status));
 }

@@ -1,7 +1,6 @@
 /**
- * What the attacks of this suite are aimed at: one real node process, the balancer of the local
- * cluster in front of it, and tokens. One node: what matters here are the entry points, not the
- * quorum.
+ * The target of the security tests: one real node process, the local load balancer in front of it,
+ * and tokens. One node is enough, because the tests attack the entry points and not the quorum.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -13,12 +12,12 @@ import { TestCluster } from "../harness/cluster.test-kit.ts";
 import type { Settings, TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
-/** A test that takes longer hangs. */
+/** The time limit for each test. A test that takes longer is considered hung. */
 export const DEADLINE: { readonly timeout: number } = { timeout: 60_000 };
 
 export const everything: KvClaim = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 
-/** On a connection of its own: the target closes idle ones so soon that a client could meet it. */
+/** Fetches on a new connection, since reusing one could race with the short idle timeout. */
 export function fetchOnce(url: string, init: RequestInit = {}): Promise<Response> {
   return fetch(url, { ...init, headers: { ...init.headers, connection: "close" } });
 }
@@ -26,22 +25,22 @@ export function fetchOnce(url: string, init: RequestInit = {}): Promise<Response
 export interface Target {
   readonly cluster: TestCluster;
   readonly node: TestNode;
-  /** The node, and the balancer before it: base URLs. */
+  /** The base URLs of the node and of the load balancer in front of it. */
   readonly endpoints: readonly { readonly name: string; readonly url: string }[];
-  /** A token of the cluster's own secret. */
+  /** Returns a token that is signed with the cluster's own secret. */
   token(grants?: KvClaim, subject?: string): string;
-  /** Sends with a token for everything unless `init` has another. */
+  /** Sends a request with a token that grants everything, unless `init` has another token. */
   send(path: string, init?: RequestInit): Promise<Response>;
-  /** The node still runs, is ready, writes and reads. */
+  /** Asserts that the node is still running and ready, and serves writes and reads. */
   isUnharmed(): Promise<void>;
 }
 
 type TimeLimit = "requestDefaultMs" | "requestMaxMs" | "headersMs" | "bodyMs" | "keepAliveMs";
 
 /**
- * What every target has by default: time limits that a test can wait for. No test waits
- * for a deadline to pass. It stays long, since a write is charged with the time that the attack
- * before it has kept the node busy.
+ * The default settings of the attacked node: timeouts that are short enough to wait for. The
+ * request deadline stays long, because no test waits for it and a write may be delayed by the
+ * attack before it.
  */
 export const quick: { readonly timeouts: Readonly<Record<TimeLimit, number>> } = {
   timeouts: {
@@ -58,7 +57,7 @@ after(async () => {
   for (const end of endings.reverse()) await end();
 });
 
-/** Stands until all tests of the file are over: what `before` starts serves them all. */
+/** Starts the node to attack. It keeps running until the file's last test has finished. */
 export async function startTarget(
   settings: Settings = quick,
   environment: Readonly<Record<string, string>> = {},
@@ -75,12 +74,12 @@ export async function startTarget(
       ...init,
       headers: { authorization: `Bearer ${all}`, ...init.headers },
     });
-  // Not by the client of the kit, whose deadlines are longer than this node allows.
-  const stands = (path: string) => async (): Promise<boolean> =>
+  // Avoids the harness's client, whose deadlines are longer than this node allows.
+  const respondsOk = (path: string) => async (): Promise<boolean> =>
     (await fetchOnce(`${node.clientAddress}${path}`)).ok;
-  await eventually("the process is up", stands("/startupz"));
+  await eventually("the process is up", respondsOk("/startupz"));
   assert.ok((await send("/v1/cluster/bootstrap", { method: "POST" })).ok, node.logTail());
-  await eventually("the node is ready", stands("/readyz"));
+  await eventually("the node is ready", respondsOk("/readyz"));
   const balancer = new Balancer({
     host: "127.0.0.1",
     port: 0,
@@ -113,7 +112,7 @@ export async function startTarget(
   };
 }
 
-/** The problem document of a rejection, whose status and code are as wanted. */
+/** Asserts the status and the error code of a response, and returns its problem document. */
 export async function rejectionOf(
   response: Response,
   status: number,

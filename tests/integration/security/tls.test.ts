@@ -26,7 +26,7 @@ before(async () => {
 });
 after(() => cluster.destroy());
 
-/** A handshake of its own making. @returns the code of the error; null: TLS stands */
+/** Attempts a TLS handshake with custom options. @returns the error code, or null on success */
 async function shakeHands(options: ConnectionOptions): Promise<string | null> {
   const socket = open(options);
   try {
@@ -51,7 +51,7 @@ function only(version: "TLSv1.1" | "TLSv1.2" | "TLSv1.3"): ConnectionOptions {
   };
 }
 
-test("only TLS 1.2 and 1.3 with HTTP/1.1 are spoken, whatever a client asks for", async () => {
+test("a node accepts only TLS 1.2 and 1.3 with HTTP/1.1, whatever a client offers", async () => {
   assert.equal(await shakeHands(only("TLSv1.3")), null);
   assert.equal(await shakeHands(only("TLSv1.2")), null);
   const old = { ...only("TLSv1.1"), ciphers: "DEFAULT@SECLEVEL=0" };
@@ -61,7 +61,7 @@ test("only TLS 1.2 and 1.3 with HTTP/1.1 are spoken, whatever a client asks for"
   assert.match(String(await shakeHands({ ALPNProtocols: ["h2"] })), /NO_APPLICATION_PROTOCOL/);
 });
 
-test("a client can't have the node compute one handshake after the other", async () => {
+test("a node rejects TLS renegotiation by a client", async () => {
   const socket = open(only("TLSv1.2"));
   await once(socket, "secureConnect");
   socket.renegotiate({}, () => undefined);
@@ -86,7 +86,7 @@ function connectWith(tls: TlsSettings): Promise<unknown> {
     .set("a", "value");
 }
 
-test("a client rejects a node that it has no reason to trust", async () => {
+test("a client rejects a node whose certificate it can't verify", async () => {
   assert.match(await statusesOver({ ca: strangers.ca.cert }), /^UNREACHABLE .*certificate/);
   assert.match(await statusesOver({}), /^UNREACHABLE .*certificate/);
   process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";
@@ -97,7 +97,7 @@ test("a client rejects a node that it has no reason to trust", async () => {
   }
 });
 
-test("plain HTTP gets no response, and a flood of it no line in the log", async (t) => {
+test("plain HTTP requests to a TLS port get no response and aren't logged", async (t) => {
   const before = node.log().length;
   const request = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
   for (let n = 0; n < 50; n += 1) {
@@ -107,20 +107,24 @@ test("plain HTTP gets no response, and a flood of it no line in the log", async 
   assert.equal(node.log().length, before, node.logTail());
 });
 
-test("handshakes that never end are cut, and others are served meanwhile", DEADLINE, async (t) => {
-  const silent = await Promise.all(
-    Array.from({ length: 500 }, () => RawConnection.open(t, node.clientAddress)),
-  );
-  const slow = await RawConnection.open(t, node.clientAddress);
-  // The beginning of a ClientHello of 512 bytes, then a byte now and then.
-  slow.write("\x16\x03\x01\x02\x00");
-  const drip = setInterval(() => slow.write("\x01"), 100);
-  assert.equal(await shakeHands({}), null);
-  await Promise.all([...silent, slow].map((connection) => connection.closed()));
-  clearInterval(drip);
-});
+test(
+  "stalled TLS handshakes time out, and other clients are served meanwhile",
+  DEADLINE,
+  async (t) => {
+    const silent = await Promise.all(
+      Array.from({ length: 500 }, () => RawConnection.open(t, node.clientAddress)),
+    );
+    const slow = await RawConnection.open(t, node.clientAddress);
+    // Sends the start of a 512-byte ClientHello, and then one byte at a time.
+    slow.write("\x16\x03\x01\x02\x00");
+    const drip = setInterval(() => slow.write("\x01"), 100);
+    assert.equal(await shakeHands({}), null);
+    await Promise.all([...silent, slow].map((connection) => connection.closed()));
+    clearInterval(drip);
+  },
+);
 
-test("a node with a certificate that isn't valid now starts and names the clock", async () => {
+test("a node starts with a certificate that isn't currently valid, and points to the clock", async () => {
   files.write(await files.issue(expired));
   await node.terminate();
   node.start();
@@ -137,13 +141,13 @@ test("a node with a certificate that isn't valid now starts and names the clock"
   await cluster.responses(node);
 });
 
-test("with a CA for clients, only its certificates get in", async () => {
+test("with a client CA, a node accepts only certificates from that CA", async () => {
   const ca = files.ca.cert;
   const clientCaFile = files.add("clients.pem", strangers.ca.cert);
   await node.terminate();
   node.start({ tls: { clientCaFile } });
   const right = { ca, ...(await strangers.issue()) };
-  // A blank node stores nothing: this is its own response.
+  // A blank node can't serve keys, so this error shows that the request reached it.
   await eventually("it is served", async () => /^NOT_BOOTSTRAPPED/.test(await statusesOver(right)));
   for (const wrong of [{}, await files.issue()]) {
     assert.match(await statusesOver({ ca, ...wrong }), /^FORBIDDEN .* no such client certificate/);

@@ -1,6 +1,6 @@
 /**
- * What holders of valid tokens with few permissions try: to keep a node busy with requests that it
- * must reject.
+ * Tests that clients with valid tokens but few permissions can't keep a node busy with requests
+ * that it must reject.
  */
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
@@ -13,28 +13,32 @@ before(async () => {
   target = await startTarget();
 });
 
-test("a token without the verb is rejected before the body is read", DEADLINE, async (t) => {
-  const rejected: readonly (readonly [string, KvClaim])[] = [
-    ["POST /v1/batch", []],
-    ["POST /v1/batch", [{ prefix: "", verbs: ["read", "admin"] }]],
-    ["PUT /v1/kv/a", [{ prefix: "a", verbs: ["read"] }]],
-    ["POST /v1/compact", [{ prefix: "a", verbs: ["admin"] }]],
-  ];
-  for (const [request, grants] of rejected) {
-    const connection = await RawConnection.open(t, target.node.clientAddress);
-    const lines = [
-      `${request} HTTP/1.1`,
-      "Host: x",
-      `Authorization: Bearer ${target.token(grants)}`,
-      "Content-Type: application/json",
-      "Content-Length: 1000000",
+test(
+  "a token without the required permission is rejected before the body is read",
+  DEADLINE,
+  async (t) => {
+    const rejected: readonly (readonly [string, KvClaim])[] = [
+      ["POST /v1/batch", []],
+      ["POST /v1/batch", [{ prefix: "", verbs: ["read", "admin"] }]],
+      ["PUT /v1/kv/a", [{ prefix: "a", verbs: ["read"] }]],
+      ["POST /v1/compact", [{ prefix: "a", verbs: ["admin"] }]],
     ];
-    connection.write(`${lines.join("\r\n")}\r\n\r\n`);
-    assert.deepEqual(statusesOf(await connection.gets(/\r\n\r\n/)), [403], request);
-    connection.socket.destroy();
-  }
-  await target.isUnharmed();
-});
+    for (const [request, grants] of rejected) {
+      const connection = await RawConnection.open(t, target.node.clientAddress);
+      const lines = [
+        `${request} HTTP/1.1`,
+        "Host: x",
+        `Authorization: Bearer ${target.token(grants)}`,
+        "Content-Type: application/json",
+        "Content-Length: 1000000",
+      ];
+      connection.write(`${lines.join("\r\n")}\r\n\r\n`);
+      assert.deepEqual(statusesOf(await connection.gets(/\r\n\r\n/)), [403], request);
+      connection.socket.destroy();
+    }
+    await target.isUnharmed();
+  },
+);
 
 test("a batch of millions of parts is rejected before it is parsed", DEADLINE, async () => {
   const writer = target.token([{ prefix: "a/", verbs: ["write"] }]);

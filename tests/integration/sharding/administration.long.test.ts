@@ -7,7 +7,7 @@ import { metric } from "../harness/metric.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
 
-test("a move fails after a cancellation, and survives a restart", DEADLINE, async (t) => {
+test("a canceled move makes kv fail, and a move survives a node's restart", DEADLINE, async (t) => {
   const store = new ShardedStore(2, { nodes: 1 });
   t.after(() => store.destroy());
   await store.check(async () => {
@@ -40,34 +40,38 @@ test("a move fails after a cancellation, and survives a restart", DEADLINE, asyn
   });
 });
 
-test("a shard's members and leader change through a node of another", DEADLINE, async (t) => {
-  const store = new ShardedStore(2, { nodes: 1 });
-  t.after(() => store.destroy());
-  await store.check(async () => {
-    await store.form();
-    await store.configure();
-    const [home, shard] = [store.shard(0).node("node-1"), store.shard(1)];
-    const env = { KV_ENDPOINTS: home.clientAddress, KV_TOKEN: await shard.adminToken() };
-    const run = async (line: string): Promise<string> => {
-      const { out, err } = await kv([...line.split(" "), "--timeout", "60s"], { env });
-      return out + err;
-    };
-    const added = await shard.addProcess();
-    await shard.responses(added);
-    const addition = `members add ${added.name} ${added.peerAddress} ${added.clientAddress}`;
-    assert.match(await run(`${addition} --shard 0`), /needs the setting sharding.shard=0/);
-    assert.match(await run(addition), /a learner of shard 1/);
-    await shard.isComplete();
-    await eventually("the map has the member", async () => {
-      const { shards } = await store.via(0).admin.shards();
-      return shards[1]?.members.length === 2;
+test(
+  "a shard's members and leader can be changed through a node of another shard",
+  DEADLINE,
+  async (t) => {
+    const store = new ShardedStore(2, { nodes: 1 });
+    t.after(() => store.destroy());
+    await store.check(async () => {
+      await store.form();
+      await store.configure();
+      const [home, shard] = [store.shard(0).node("node-1"), store.shard(1)];
+      const env = { KV_ENDPOINTS: home.clientAddress, KV_TOKEN: await shard.adminToken() };
+      const run = async (line: string): Promise<string> => {
+        const { out, err } = await kv([...line.split(" "), "--timeout", "60s"], { env });
+        return out + err;
+      };
+      const added = await shard.addProcess();
+      await shard.responses(added);
+      const addition = `members add ${added.name} ${added.peerAddress} ${added.clientAddress}`;
+      assert.match(await run(`${addition} --shard 0`), /needs the setting sharding.shard=0/);
+      assert.match(await run(addition), /a learner of shard 1/);
+      await shard.isComplete();
+      await eventually("the map has the member", async () => {
+        const { shards } = await store.via(0).admin.shards();
+        return shards[1]?.members.length === 2;
+      });
+      assert.match(await run(`leader transfer ${added.name}`), /^the leader of shard 1 is/);
+      await eventually("the follower forwards to its new leader", async () => {
+        const { node } = await store.via(1).cluster({ shard: 1 });
+        return node.name === added.name && node.role === "leader";
+      });
+      assert.match(await run("members remove 1 --shard 1"), /^done at log index \d+ of shard 1/);
+      assert.equal((await store.via(0).members()).length, 1);
     });
-    assert.match(await run(`leader transfer ${added.name}`), /^the leader of shard 1 is/);
-    await eventually("the follower forwards to its new leader", async () => {
-      const { node } = await store.via(1).cluster({ shard: 1 });
-      return node.name === added.name && node.role === "leader";
-    });
-    assert.match(await run("members remove 1 --shard 1"), /^done at log index \d+ of shard 1/);
-    assert.equal((await store.via(0).members()).length, 1);
-  });
-});
+  },
+);

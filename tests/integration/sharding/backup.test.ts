@@ -17,10 +17,10 @@ import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
 const store = new ShardedStore(2, { nodes: 1 });
 const file = join(store.shard(0).directory, "store.kvsnap");
 const LARGE = "x".repeat(300_000);
-/** On shard 0, on shard 1, and moving. */
+/** Three key directories: one on shard 0, one on shard 1, and one that is being moved. */
 const DIRECTORIES = ["a", "b", "m"];
 let lease = "";
-/** The keys in `file`. */
+/** The keys that the backup file contains. */
 let saved: readonly string[] = [];
 
 before(() =>
@@ -46,7 +46,7 @@ async function http(path: string, init: RequestInit): Promise<Response> {
   return response.ok ? response : assert.fail(await response.text());
 }
 
-/** Nobody renews it. */
+/** Grants a lease that is never renewed, and returns its ID. */
 async function grant(ttlMs: number): Promise<string> {
   const headers = { "content-type": "application/json" };
   const body = JSON.stringify({ ttlMs });

@@ -12,7 +12,7 @@ after(async () => {
   network.close();
 });
 
-test("a node that alone is cut off from a shard sends its watchers away", DEADLINE, () =>
+test("a node that can't reach another shard ends its watches on that shard's keys", DEADLINE, () =>
   store.check(async () => {
     await store.form();
     await store.configure();

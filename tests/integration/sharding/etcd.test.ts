@@ -20,7 +20,7 @@ before(() =>
     await store.configure();
     await store.move("b/", 1);
     await store.move("c/", 2);
-    // Not for all keys, so that a renewal must check those of its lease.
+    // The grants don't cover all keys, so a lease renewal has to check the lease's keys.
     const grants = [..."abclm"].map((prefix) => ({ prefix, verbs: ["read", "write"] as const }));
     const secret = await readSecret(store.shard(0).secrets.tokenSecret);
     token = mintToken({ secret, subject: "tests", ttlSeconds: 7200, grants });
@@ -67,7 +67,7 @@ function watchStream(client: GrpcClient) {
       call.send({ requestUnion: { $case: "createRequest", value } });
       return next();
     },
-    /** Like Kubernetes, it asks until there's a response. */
+    /** Requests a progress notification, and retries until one arrives, as Kubernetes does. */
     async progress(): Promise<number> {
       const ask = () => call.send({ requestUnion: { $case: "progressRequest", value: {} } });
       using _ = setInterval(ask, 100);
@@ -172,7 +172,7 @@ scenario("a shard that is down stalls only its own watches on a stream", async (
     await stream.receives("a/w");
     assert.match((await stream.create("c/new")).cancelReason, /SHARD_UNAVAILABLE: shard 2/);
     await stream.receives("a/w");
-    // With nothing to lose, the stream ends, so that its client tries again.
+    // A stream without other watches ends instead, so that its client retries.
     await assert.rejects(watchStream(client).create("c/new"), /SHARD_UNAVAILABLE/);
   });
   await stream.receives("c/w");
@@ -183,7 +183,7 @@ scenario("a shard that is down stops only the renewals that must check its keys"
   using json = gateway(1);
   const [healthy, affected] = [await grant(), await grant()];
   await json.call("kv/put", { key: base64("c/own"), lease: `${healthy}` });
-  // The span of this one exceeds each of the client's prefixes.
+  // The keys of this lease span more than any one prefix that the client is granted.
   await json.call("kv/put", { key: base64("a/leased"), lease: `${affected}` });
   await json.call("kv/put", { key: base64("c/leased"), lease: `${affected}` });
   await whileDown(2, async () => {

@@ -21,7 +21,7 @@ import { PREFIX } from "../linearizability/workload.test-kit.ts";
 import { faultsBetweenShards, faultsWithinShard } from "./faults.test-kit.ts";
 import { PARTITIONS, Round, type RoundClients } from "./round.test-kit.ts";
 
-/** A round that falls short of one of these has shown too little. */
+/** The minimum counts for each round. A round below any of them has tested too little. */
 const ROUND_MIN = { faults: 4, moves: 3, operations: 200, lists: 3, events: 90, locks: 1 };
 /** A partition whose copy takes several steps. Its values must outlive every compaction. */
 const BULK = "bulk/";
@@ -30,7 +30,7 @@ const bulkValue = (key: string): string => key.repeat(50_000);
 
 const random = new Random(seed);
 const network = new FaultNetwork();
-// With the harness's longer election timeout, because nine nodes share the machine.
+// Uses the harness's longer election timeout, because nine nodes share the machine.
 const store = new ShardedStore(3, {
   servesEtcd: true,
   network,
@@ -41,7 +41,7 @@ after(async () => {
   network.close();
 });
 
-/** Every kind once before any again. */
+/** Yields the kinds in random order. Every kind comes once before any is repeated. */
 function* deal<T>(kinds: Readonly<Record<string, T>>, from: Random): Generator<[string, T], never> {
   for (;;) yield* from.shuffle(Object.entries(kinds));
 }
@@ -80,14 +80,14 @@ async function recovered(): Promise<void> {
   }
 }
 
-/** Plays faults in pairs: the second one begins before the store has recovered from the first. */
+/** Injects faults in pairs. The second begins before the store has recovered from the first. */
 async function playFaults(round: Round, moves: ConstantMoves): Promise<number> {
   const productClient = (endpoints: readonly string[]) => store.shard(0).connect({ endpoints });
   const scene = { random, written: () => round.written, baseRevision: round.baseRevision };
   let faults = 0;
   while (faults < ROUND_MIN.faults) {
     for (const [name, fault] of [within.next().value, between.next().value]) {
-      // The three shards that a move depends on.
+      // Picks one of the shards that a move depends on: shard 0, the source or the target.
       const shard = random.pick([0, moves.latest?.from ?? 1, moves.latest?.to ?? 2]);
       console.log(`  shard ${shard}: ${name}`);
       await fault({

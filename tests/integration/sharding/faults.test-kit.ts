@@ -10,14 +10,14 @@ import {
   type Scene,
 } from "../linearizability/faults.test-kit.ts";
 
-/** `cluster` is the shard that the fault hits. */
+/** The test setup for a fault in a sharded store. `cluster` is the shard that it hits. */
 export type ShardSite = PlainSite & { readonly store: ShardedStore };
 type ShardScene = Scene<ShardSite>;
 type Links = readonly (readonly [from: string, to: string])[];
 
 const HELD: LinkState = { type: "held" };
 
-/** Sometimes long enough for routers to declare a shard down. */
+/** Waits for a random time, sometimes long enough for routers to declare a shard down. */
 function lasts({ random }: ShardScene): Promise<void> {
   return pause(random.between(600, 7_000));
 }
@@ -48,7 +48,7 @@ async function killed(scene: ShardScene, nodes: readonly TestNode[]): Promise<vo
   for (const node of nodes) node.start();
 }
 
-// That one needs a steady stream of writes on its shard. A replaced member gets a snapshot, too.
+// The snapshot fault needs steady writes on its shard. Replacing a member also tests snapshots.
 const { "catch-up by snapshot": _, ...others } = plainFaults;
 export const faultsWithinShard: Readonly<Record<string, Fault<ShardSite>>> = others;
 

@@ -18,45 +18,49 @@ async function statusAt({ clientAddress }: TestNode, token: string): Promise<num
   return response.status;
 }
 
-test("a token in use outlives its lifetime on every shard, and restarts", DEADLINE, async (t) => {
-  using directory = makeDirectory();
-  const { password, hash } = await generatePassword();
-  const grants = [{ prefix: "", verbs: ["read"] }];
-  const rules = {
-    users: [{ name: "app", passwordHashes: [hash] }],
-    policies: [{ name: "app", match: { iss: USER_ISSUER }, grants }],
-  };
-  const policiesFile = directory.write("policies.json", JSON.stringify(rules));
-  const auth = { policiesFile, loginLifetimeMs: LIFETIME_MS, clockSkewMs: 0 };
-  const store = new ShardedStore(3, { nodes: 1, settings: { auth } });
-  t.after(() => store.destroy());
-  await store.check(async () => {
-    await store.form();
-    await store.configure();
-    const [home, other, absent] = store.nodes;
-    assert.ok(home && other && absent);
-    const logIn = async (): Promise<string> => {
-      const body = JSON.stringify({ name: "app", password });
-      const request = { method: "POST", headers: { "content-type": "application/json" }, body };
-      return JSON.parse(await (await fetch(`${home.clientAddress}/v1/login`, request)).text())
-        .token;
+test(
+  "a login token that is in use stays valid past its lifetime on all shards, across restarts",
+  DEADLINE,
+  async (t) => {
+    using directory = makeDirectory();
+    const { password, hash } = await generatePassword();
+    const grants = [{ prefix: "", verbs: ["read"] }];
+    const rules = {
+      users: [{ name: "app", passwordHashes: [hash] }],
+      policies: [{ name: "app", match: { iss: USER_ISSUER }, grants }],
     };
-    await absent.kill();
-    const [used, idle] = [await logIn(), await logIn()];
-    const endsAtMs = Date.now() + 1.25 * LIFETIME_MS;
-    await eventually("the lifetime has passed", async () => {
-      return (await statusAt(other, used)) === 200 && Date.now() > endsAtMs;
+    const policiesFile = directory.write("policies.json", JSON.stringify(rules));
+    const auth = { policiesFile, loginLifetimeMs: LIFETIME_MS, clockSkewMs: 0 };
+    const store = new ShardedStore(3, { nodes: 1, settings: { auth } });
+    t.after(() => store.destroy());
+    await store.check(async () => {
+      await store.form();
+      await store.configure();
+      const [home, other, absent] = store.nodes;
+      assert.ok(home && other && absent);
+      const logIn = async (): Promise<string> => {
+        const body = JSON.stringify({ name: "app", password });
+        const request = { method: "POST", headers: { "content-type": "application/json" }, body };
+        return JSON.parse(await (await fetch(`${home.clientAddress}/v1/login`, request)).text())
+          .token;
+      };
+      await absent.kill();
+      const [used, idle] = [await logIn(), await logIn()];
+      const endsAtMs = Date.now() + 1.25 * LIFETIME_MS;
+      await eventually("the lifetime has passed", async () => {
+        return (await statusAt(other, used)) === 200 && Date.now() > endsAtMs;
+      });
+      assert.deepEqual([await statusAt(home, used), await statusAt(home, idle)], [200, 401]);
+
+      absent.start();
+      await store.shard(2).isReady(absent);
+      assert.deepEqual([await statusAt(absent, used), await statusAt(absent, idle)], [200, 401]);
+
+      // After this, no other node is left that could confirm the login token.
+      await Promise.all([home.kill(), other.kill(), absent.kill()]);
+      home.start();
+      await eventually("the node listens", () => statusAt(home, idle));
+      assert.equal(await statusAt(home, used), 200);
     });
-    assert.deepEqual([await statusAt(home, used), await statusAt(home, idle)], [200, 401]);
-
-    absent.start();
-    await store.shard(2).isReady(absent);
-    assert.deepEqual([await statusAt(absent, used), await statusAt(absent, idle)], [200, 401]);
-
-    // No other node is left to ask.
-    await Promise.all([home.kill(), other.kill(), absent.kill()]);
-    home.start();
-    await eventually("the node listens", () => statusAt(home, idle));
-    assert.equal(await statusAt(home, used), 200);
-  });
-});
+  },
+);

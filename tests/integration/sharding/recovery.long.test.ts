@@ -21,7 +21,7 @@ before(() =>
 );
 after(() => store.destroy());
 
-/** Afterwards, every node must be ready and have the expected keys. */
+/** Defines a test after which every node must be ready and have the expected keys. */
 function scenario(title: string, run: () => Promise<void>): void {
   test(title, DEADLINE, () =>
     store.check(async () => {

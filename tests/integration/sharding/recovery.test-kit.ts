@@ -1,4 +1,4 @@
-/** Loses and recovers shards of one node each. A copy of a directory is an outdated survivor. */
+/** Loses and recovers single-node shards. A copied data directory is an outdated survivor. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
@@ -13,7 +13,7 @@ export function nodeOf(store: ShardedStore, shard: number): TestNode {
   return store.shard(shard).nodes[0] ?? assert.fail(`no shard ${shard}`);
 }
 
-/** The shard's next salvage misses everything after this. */
+/** Copies the shard's data directory for the next salvage, which will lack all later writes. */
 export async function leaveSurvivor(store: ShardedStore, shard: number): Promise<void> {
   const node = nodeOf(store, shard);
   await node.kill();
@@ -37,7 +37,7 @@ export async function salvage(store: ShardedStore, shard: number): Promise<void>
   await store.shard(shard).isReady(node);
 }
 
-/** Makes one call, whose response must name the new clusters. */
+/** Requests shard recovery once, and asserts that the response lists the new clusters. */
 export async function recover(store: ShardedStore, via = 0): Promise<ShardsResponse> {
   const shards = await Promise.all(store.shards.map((_, shard) => store.addressOf(shard)));
   const status = await store.via(via).admin.recoverShards({ shards }, { timeoutMs: WAIT_MS });

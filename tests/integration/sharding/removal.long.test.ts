@@ -22,7 +22,7 @@ function scenario(title: string, run: () => Promise<void>): void {
   test(title, DEADLINE, () => store.check(run));
 }
 
-/** Watches all keys through the node. The result writes a key, and waits for its event. */
+/** Watches all keys through the removed node. `sees` writes a key and waits for its event. */
 async function startWatch() {
   const { revision } = await store.via(0).put("a/start", "");
   const stop = new AbortController();

@@ -19,20 +19,20 @@ import { PREFIX, readState, Workload } from "../linearizability/workload.test-ki
 /** The size of each partition's values. Large ones are stored apart from their records. */
 const VALUE_BYTES = { [`${PREFIX}a/`]: 256, [`${PREFIX}b/`]: 256, [`${PREFIX}c/`]: 6_000 };
 export const PARTITIONS: readonly string[] = Object.keys(VALUE_BYTES);
-/** These bound a round's memory, and leave processor time for nine nodes. */
+/** The clients' pauses, which limit a round's memory and leave CPU time for nine nodes. */
 const PAUSE_MS = { workload: 80, list: 400 } as const;
 const LIST = { type: "list", prefix: PREFIX, at: null } as const;
 
 export interface RoundClients {
-  /** By shard, one for each node. They never retry. */
+  /** Clients that never retry, one for each node, grouped by shard. */
   readonly plain: readonly (readonly Performer[])[];
-  /** Over all nodes. */
+  /** A library client that is connected to all nodes. */
   readonly product: KVStoreClient;
   readonly watching: readonly KVStoreClient[];
   readonly locking: readonly TakeLock[];
 }
 
-/** What a round has checked. */
+/** How many operations, lists, watch events and locks a round has checked. */
 export type Counts = Record<"operations" | "lists" | "events" | "locks", number>;
 
 export class Round implements AsyncDisposable {
@@ -77,17 +77,17 @@ export class Round implements AsyncDisposable {
       assert.deepEqual(workload.base.records, records);
     }
     this.#listing = this.#keepListing();
-    // Reported by `check`.
+    // Errors are reported later, by `check`.
     this.#listing.catch(() => undefined);
   }
 
   /**
-   * Call it when the faults are over.
-   * @param unresolved by partition, the writes that may still take effect. It's updated.
+   * Checks the round. Call it after the faults have ended.
+   * @param unresolved by partition, the writes that may still take effect. Updated in place.
    */
   async check(unresolved: Map<string, readonly Operation[]>): Promise<Counts> {
     await Promise.all(this.#workloads.map((workload) => workload.progresses(10)));
-    // In this order, so that a lock that stays taken is a bug, and not an overloaded machine.
+    // Stops the load first, so that a lock that isn't released means a bug and not overload.
     await this.#stopRequests();
     assert.deepEqual(await this.#contest.end(), []);
     await this.#listing;
@@ -149,7 +149,7 @@ export class Round implements AsyncDisposable {
   }
 }
 
-/** What a list over all partitions has read of one. */
+/** Narrows a list of all partitions to a read of one partition. */
 function partOf(list: Operation, prefix: string): Operation {
   const { outcome } = list;
   assert.ok(outcome.type === "ok" && outcome.response.type === "page");

@@ -12,7 +12,7 @@ after(async () => {
   network.close();
 });
 
-test("a move finishes even if its switch takes longer than the first freeze", () =>
+test("a move finishes even if its ownership switch outlasts the initial write freeze", () =>
   store.check(async () => {
     await store.form();
     await store.configure();
@@ -22,7 +22,7 @@ test("a move finishes even if its switch takes longer than the first freeze", ()
     assert.equal((await store.via(1).get("a/k"))?.text(), "value");
   }));
 
-test("a backup succeeds even if it takes longer than the first pause", () =>
+test("a sharded backup succeeds even if it outlasts its initial pause", () =>
   store.check(async () => {
     network.set("s1-node-1", "node-1", { type: "delayed", delayMs: 300 });
     await buffer((await store.via(1).snapshot({ timeoutMs: 20_000 })).body);

@@ -28,7 +28,7 @@ before(() =>
 );
 after(() => store.destroy());
 
-/** Each starts with an empty store. */
+/** Defines a test that starts with an empty store. */
 function scenario(title: string, run: (t: TestContext) => Promise<void>): void {
   test(title, DEADLINE, (t) =>
     store.check(async () => {

@@ -16,7 +16,7 @@ import { ShardedStore } from "../harness/sharded-store.test-kit.ts";
 
 type Scenario = (store: ShardedStore, nodes: readonly [TestNode, TestNode]) => Promise<void>;
 
-/** Two shards of one node. Shard 1 has `b/`. */
+/** Defines a test on two shards of one node each, where shard 1 owns `b/`. */
 function scenario(title: string, settings: Settings, run: Scenario): void {
   test(title, DEADLINE, async (t) => {
     const store = new ShardedStore(2, { nodes: 1, settings });

@@ -1,6 +1,6 @@
 /**
- * A worker that passes Ethernet frames between hosts. Each host sends to all others over one line,
- * with a speed, a delay, and a queue that drops what it has no space for.
+ * A worker that forwards Ethernet frames between hosts. Each host has one outgoing link with a
+ * bandwidth, a delay, and a queue that drops frames when it's full.
  */
 import { createSocket } from "node:dgram";
 import { workerData } from "node:worker_threads";
@@ -13,7 +13,7 @@ interface Travelling {
   readonly dueMs: number;
 }
 
-/** Twice what is on its way when a line is busy: enough for full speed, as a router has it. */
+/** The queue limit: twice the data in flight on a busy link, which allows full speed. */
 const QUEUE_MS_MAX = 100;
 
 const { hosts, megabitsPerSecond, oneWayMs }: Lines = workerData;
@@ -21,13 +21,13 @@ const lines = new Map(hosts.map((host) => [host, new Line(megabitsPerSecond)]));
 const travelling = new Map<string, Travelling[]>(hosts.map((host) => [host, []]));
 const socket = createSocket({ type: "udp4", recvBufferSize: 1_048_576 });
 
-/** In order for each line. */
+/** Delivers the frames that are due, in order for each link. */
 function deliver(queue: Travelling[]): void {
   const nowMs = performance.now();
   while (queue[0] !== undefined && queue[0].dueMs <= nowMs) {
     const { frame, to } = queue[0];
     queue.shift();
-    // As a hub does: every other receiver drops the frame.
+    // Broadcasts like an Ethernet hub. Hosts drop the frames that aren't addressed to them.
     for (const host of to) socket.send(frame, VXLAN_PORT, host);
   }
   if (queue[0] !== undefined) setTimeout(deliver, queue[0].dueMs - nowMs, queue);

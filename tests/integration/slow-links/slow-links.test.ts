@@ -5,7 +5,7 @@ import { runCommand } from "../../program.test-kit.ts";
 const NAMESPACES = ["--net", "--pid", "--mount-proc", "--fork", "--kill-child"];
 
 for (const scenario of ["largest-batches", "large-store"]) {
-  test(`${scenario} over slow links`, () => {
+  test(`the scenario ${scenario} passes over slow network links`, () => {
     const node = [
       process.execPath,
       "--test",

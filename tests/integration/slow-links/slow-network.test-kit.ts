@@ -1,7 +1,7 @@
 /**
- * Hosts that reach each other over slow lines: one network namespace each, with real TCP between
- * them. The tests reach each host directly. Everything is inside of the namespaces in which
- * `make test-long SUITE=slow-links` runs the tests, and ends with them.
+ * Hosts that are connected by slow links, each in its own network namespace, with real TCP between
+ * them. The tests reach each host directly. Everything lives in the namespaces that `make test-long
+ * SUITE=slow-links` creates, and is removed with them.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
@@ -15,7 +15,7 @@ export interface Speed {
   readonly oneWayMs: number;
 }
 
-/** What the worker needs. */
+/** The settings of the worker that simulates the slow links. */
 export interface Lines extends Speed {
   /** Addresses from which the frames of the hosts come. */
   readonly hosts: readonly string[];
@@ -23,7 +23,7 @@ export interface Lines extends Speed {
 
 /** Ethernet frames travel in UDP packets of this port (VXLAN, RFC 7348). */
 export const VXLAN_PORT = 4789;
-/** A whole Ethernet frame fits into one packet. */
+/** An MTU large enough for a whole Ethernet frame to fit into one UDP packet. */
 const OUTER_MTU = 1600;
 
 function run(command: string, ...args: readonly string[]): void {
@@ -69,7 +69,7 @@ export class SlowNetwork {
   }
 }
 
-/** A namespace lasts as long as a process in it. */
+/** Starts an idle process in a new network namespace, to keep the namespace alive. */
 async function keepNamespace(): Promise<ChildProcess> {
   const keep = ["--net", "sh", "-c", "echo ready; exec sleep infinity"];
   const keeper = spawn("unshare", keep, { stdio: ["ignore", "pipe", "inherit"] });
@@ -77,7 +77,7 @@ async function keepNamespace(): Promise<ChildProcess> {
   return keeper;
 }
 
-/** One way to the tests, and on top of it one to the worker that has the lines. */
+/** Connects a host to the tests directly, and to its peers through the slow-link worker. */
 function connect(n: number, { pid }: ChildProcess): Host {
   const enter = ["nsenter", "--target", `${pid}`, "--net"] as const;
   const [near, clientHost, peerHost] = [`10.213.${n}.1`, `10.213.${n}.2`, `10.214.0.${n}`];
@@ -90,9 +90,9 @@ function connect(n: number, { pid }: ChildProcess): Host {
   within("ip", "address", "add", `${clientHost}/30`, "dev", "tests");
   within("ip", "link", "set", "tests", "up");
   const vxlan = ["type", "vxlan", "id", "1", "remote", near, "dstport", `${VXLAN_PORT}`];
-  // One segment a frame, as on a wire.
+  // Sends one TCP segment per frame, as on a physical link.
   within("ip", "link", "add", "peers", "mtu", "1500", "gso_max_segs", "1", ...vxlan);
-  // The lines carry frames as they are: their checksums must be complete.
+  // The worker forwards frames unchanged, so checksums must not be offloaded.
   within("ethtool", "--offload", "peers", "tx", "off");
   within("ip", "address", "add", `${peerHost}/24`, "dev", "peers");
   within("ip", "link", "set", "peers", "up");

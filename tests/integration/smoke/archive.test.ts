@@ -18,7 +18,7 @@ test("a delete is undone, and the archive and a recovery key restore a lost stor
   await outputOf(first, "backup now");
   await client.deleteRange({ prefix: "users/" });
   await outputOf(first, `backup restore-prefix --prefix users/ --to ${revision} --yes`);
-  // Without a flush, this would wait a minute for the next entry.
+  // Without a flush, this command would wait a minute for the next archive upload.
   await outputOf(first, "backup restore-prefix --all --to 0s --dry-run --timeout 30000");
   await client.set("written", "last");
   assert.equal(await first.interrupt(), 0);

@@ -1,4 +1,4 @@
-/** Shows with real nodes that the parts are wired together. */
+/** A smoke test with three real nodes, which shows that the components are wired together. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";

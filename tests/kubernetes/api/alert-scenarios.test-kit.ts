@@ -1,13 +1,13 @@
-/** Series as Prometheus would have scraped them from a healthy KVCluster, and ways to fall ill. */
+/** Prometheus series of a healthy KVCluster, and the failure scenarios that must trigger alerts. */
 
-/** Series → values in promtool's notation, one a minute: `1x60` is 1 for an hour. */
+/** Each series' values in promtool's notation, one per minute: `1x60` is 1 for an hour. */
 export type SeriesMap = Readonly<Record<string, string>>;
 
 export interface Scenario {
   readonly alert: string;
-  /** Laid over the healthy series; null takes one away. */
+  /** Series that override the healthy ones. Null removes a series. */
   readonly ill: Readonly<Record<string, string | null>>;
-  /** The alert does not fire yet at this minute, and does at that one. */
+  /** The alert must not fire yet at minute `quietAt`, and must fire at minute `firesAt`. */
   readonly quietAt: number;
   readonly firesAt: number;
 }
@@ -34,7 +34,7 @@ function steady(value: number): string {
   return `${value}x${minutes}`;
 }
 
-/** Grows by `step` a minute. */
+/** Returns the values of a series that grows by `step` per minute. */
 function growing(step: number, start = 0): string {
   return `${start}${step < 0 ? "" : "+"}${step}x${minutes}`;
 }
@@ -66,7 +66,7 @@ function writes(pod: string, bound: number): Record<string, string> {
   );
 }
 
-/** A list that takes as long as it likes is no slow write. */
+/** Slow list requests, which must not trigger the alert for slow writes. */
 const slowReads = histogram(
   (le) =>
     of("kvcluster_http_request_duration_seconds_bucket", "store-0", {
@@ -77,7 +77,7 @@ const slowReads = histogram(
   1,
 );
 
-/** Backup metrics of the leader, by the end of their names. */
+/** Builds the leader's backup metrics from values that are keyed by metric name suffix. */
 function backup<T>(values: Record<string, T>, pod = "store-0"): Record<string, T> {
   return Object.fromEntries(
     Object.entries(values).map(([name, one]) => [of(`kvcluster_backup_${name}`, pod), one]),
@@ -133,8 +133,8 @@ function lag(peer: string): string {
   return of("kvcluster_peer_lag_entries", "store-0", { peer });
 }
 
-/** Another KVCluster of the namespace is in ruins: no alert of ours may speak of it. */
-const ruins: SeriesMap = Object.fromEntries(
+/** A failing second KVCluster in the namespace, which must not trigger this store's alerts. */
+const failingNeighbor: SeriesMap = Object.fromEntries(
   [
     ["kvcluster_corrupt", 1],
     ["kvcluster_incompatible", 1],
@@ -155,19 +155,19 @@ export const healthy: SeriesMap = {
   [lag("store-1")]: steady(3),
   [lag("store-2")]: steady(0),
   ...slowReads,
-  ...ruins,
+  ...failingNeighbor,
 };
 
-/** One voter is all there is and all that is needed. */
-export const healthySingle: SeriesMap = { ...healthyPod("store-0", 1), ...ruins };
+/** A healthy store with a single voter, which is a quorum by itself. */
+export const healthySingle: SeriesMap = { ...healthyPod("store-0", 1), ...failingNeighbor };
 
-/** Four of five voters serve: another may go. */
+/** A store in which four of five voters are up, so it can tolerate one more failure. */
 export const fourOfFive: SeriesMap = {
   ...Object.assign({}, ...[...pods, "store-3", "store-4"].map((pod) => healthyPod(pod, 5))),
   [of("kvcluster_ready", "store-4")]: steady(0),
 };
 
-/** Pods restart one after the other; leadership moves once. */
+/** A rolling update: the pods restart one after the other, and the leader changes once. */
 export const rolling: SeriesMap = {
   ...healthy,
   ...Object.fromEntries(
@@ -207,7 +207,7 @@ export function inShard(shard: number, series: SeriesMap): SeriesMap {
   return Object.fromEntries(entries);
 }
 
-/** A paused roll that turns sharding on or off: only one node has the label `shard`. */
+/** A paused rolling update that turns sharding on or off: only one node has the label `shard`. */
 export const partlyLabeled: SeriesMap = {
   ...healthyPod("store-0", 3),
   ...healthyPod("store-1", 3),
@@ -278,7 +278,7 @@ const backupScenarios: readonly Scenario[] = [
   firesAfter(30, "KVClusterBackupAbsent", backup({ lag_seconds: null })),
   firesAfter(6, "KVClusterBackupGap", backup({ gaps_total: "0x5 1x54" })),
   firesAfter(6, "KVClusterBackupGap", backup({ restorable_since_timestamp_seconds: "_x6 300x54" })),
-  // A change of the leader doesn't restart the wait.
+  // A leader change doesn't restart the alert's waiting period.
   firesAfter(30, "KVClusterBackupNotRestorable", {
     ...backup({ restorable: "0x19 stale" }),
     ...backup({ restorable: "_x21 0x39" }, "store-1"),
@@ -425,7 +425,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     alert: "KVClusterCertificateExpiring",
-    // It lasts 50 minutes, so a fifth is left after 40.
+    // The certificate is valid for 50 minutes, so a fifth of that is left after 40.
     ill: {
       [of("kvcluster_certificate_not_before_timestamp_seconds", "store-1")]: steady(0),
       [of("kvcluster_certificate_not_after_timestamp_seconds", "store-1")]: steady(3_000),
@@ -457,7 +457,7 @@ function condition(type: string): string {
 const degraded = condition("Degraded");
 const CONTACT = 'kvcluster_operator_watch_contact_age_seconds{pod="op-a",kind="Pod"}';
 
-/** Two operators, of which the first leads. A pass over the KVCluster succeeds every minute. */
+/** Two healthy operators, the first of which leads and reconciles the KVCluster every minute. */
 export const healthyOperator: SeriesMap = {
   'kvcluster_operator_leader{pod="op-a"}': steady(1),
   'kvcluster_operator_leader{pod="op-b"}': steady(0),
@@ -489,7 +489,7 @@ export const operatorScenarios: readonly Scenario[] = [
   },
   {
     alert: "KVClusterUnavailable",
-    // Hibernated for ten minutes, and then its pods fail.
+    // The store is hibernated for ten minutes, and then its pods fail.
     ill: { [condition("Available")]: steady(0), [degraded]: "0x9 1x50" },
     quietAt: 11,
     firesAt: 14,

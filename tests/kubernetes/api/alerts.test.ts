@@ -1,6 +1,6 @@
 /**
- * The alerts, by Prometheus' own tool: the rules are legal, each alert fires once on what it is
- * for, not before its time, and nothing fires on a healthy KVCluster or a rolling update.
+ * Tests the alerts with promtool: the rules are valid, each alert fires once in its scenario and
+ * not too early, and nothing fires on a healthy KVCluster or during a rolling update.
  */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
@@ -37,7 +37,7 @@ import {
 const directory = mkdtempSync(join(tmpdir(), "kvcluster-alerts-"));
 after(() => rmSync(directory, { recursive: true }));
 
-/** JSON is YAML. */
+/** Writes a file for promtool as JSON, which is also valid YAML. */
 function write(name: string, content: Json): string {
   const path = join(directory, name);
   writeFileSync(path, JSON.stringify(content));
@@ -58,7 +58,7 @@ const PROMTOOL_IMAGE = "quay.io/prometheus/prometheus:v2.42.0";
 /** The promtool in PATH (`lab install` installs Debian's), or else the same in a container. */
 function findPromtool(): readonly [string, ...string[]] {
   if (spawnSync("promtool", ["--version"]).status === 0) return ["promtool"];
-  // The container runs as another user.
+  // Makes the directory readable, because the container runs as another user.
   chmodSync(directory, 0o755);
   const flags = ["--rm", "--volume", `${directory}:${directory}:ro,z`, "--entrypoint", "promtool"];
   return [findEngine(), "run", ...flags, PROMTOOL_IMAGE];
@@ -120,7 +120,7 @@ async function assertFires(ruleFile: string, well: SeriesMap, scenario: Scenario
   assert.equal(code, 0, `${alert}:\n${stdout}${stderr}`);
 }
 
-test("promtool takes the rules", async () => {
+test("promtool accepts the alert rules", async () => {
   for (const [file, count] of [
     [rules, namesIn(groups).length],
     [operatorRules, operatorAlerts.length],
@@ -137,18 +137,18 @@ test("there is a scenario for every alert", () => {
 });
 
 for (const [i, scenario] of scenarios.entries()) {
-  test(`${scenario.alert} fires in its time, alone (${i + 1})`, async () => {
+  test(`${scenario.alert} fires on time, and no other alert does (${i + 1})`, async () => {
     await assertFires(rules, healthy, scenario);
   });
 }
 
 for (const scenario of operatorScenarios) {
-  test(`${scenario.alert} fires in its time, alone`, async () => {
+  test(`${scenario.alert} fires on time, and no other alert does`, async () => {
     await assertFires(operatorRules, healthyOperator, scenario);
   });
 }
 
-test("nothing fires on a healthy store, a single node, a roll, or one of five away", async () => {
+test("no alert fires for a healthy store, a single node, a rolling update, or 1 of 5 nodes down", async () => {
   const quiet = [5, 12, 20, 35, 59].map((minute) => ({ minute, firing: [] }));
   const well = [healthy, healthySingle, fourOfFive, rolling].map((series) =>
     unitTest(series, quiet),
@@ -171,7 +171,7 @@ async function assertPasses(inputs: DesiredInputs, tests: readonly Json[]): Prom
   assert.equal(code, 0, stdout + stderr);
 }
 
-test("each alert fires for one shard of several, unless it isn't part of the store", async () => {
+test("each alert fires for a single failing shard, unless that shard hasn't joined the store", async () => {
   const once = [...new Map(scenarios.map((scenario) => [scenario.alert, scenario])).values()];
   const tests = once.map((scenario) => {
     const ill = illSeries(healthy, scenario);
@@ -185,7 +185,7 @@ test("each alert fires for one shard of several, unless it isn't part of the sto
   await assertPasses(sharded("Active", "Starting"), quiet);
 });
 
-test("nothing fires while sharding is turned on or off", async () => {
+test("no alert fires while sharding is turned on or off", async () => {
   for (const inputs of [sharded("Active"), inputsWith()]) {
     await assertPasses(inputs, [unitTest(partlyLabeled, [{ minute: 20, firing: [] }])]);
   }
@@ -215,7 +215,7 @@ test("the dashboard's queries are valid, and count each selected shard once", as
   }
 });
 
-test("a failed expectation fails: promtool is really asked", async () => {
+test("promtool fails on a wrong expectation, so the alert tests can fail", async () => {
   const wrong = unitTest(healthy, [{ minute: 5, firing: ["KVClusterNoLeader"] }]);
   const file = write("wrong.json", testFile(rules, [wrong]));
   assert.equal((await testRules(file)).code, 1);

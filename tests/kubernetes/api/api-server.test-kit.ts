@@ -1,4 +1,4 @@
-/** The API server with our CRD, a namespace of the test's own, and what it says to KVClusters. */
+/** A real API server with the CRD and a test namespace, and helpers to submit KVClusters. */
 
 import { join } from "node:path";
 import { after, before } from "node:test";
@@ -54,7 +54,7 @@ export class ApiServer {
     return new ApiServer(kube, namespace, hadDefinition);
   }
 
-  /** A definition that was there stays: others may have KVClusters. */
+  /** Deletes the namespace. A CRD that existed before is kept, since others may be using it. */
   async leave(): Promise<void> {
     await this.kube.kubectl(["delete", "namespace", this.namespace, "--wait=false"]);
     this.kube.close();
@@ -66,7 +66,7 @@ export class ApiServer {
     return name === "" ? all : `${all}/${name}`;
   }
 
-  /** What the API server makes of an object, which is not kept. */
+  /** Creates a KVCluster as a dry run, and returns the API server's response. */
   tryCreate(spec: Json, name = "store"): Promise<Response> {
     const body = this.object(name, spec);
     return this.#ask({ method: "POST", path: `${this.pathOf()}?dryRun=All`, body });
@@ -76,12 +76,12 @@ export class ApiServer {
     return this.#ask({ method: "POST", path: this.pathOf(), body: this.object(name, spec) });
   }
 
-  /** A merge patch, which is not kept. */
+  /** Sends a merge patch as a dry run. */
   tryPatch(name: string, body: JsonObject): Promise<Response> {
     return this.#ask({ method: "PATCH", path: `${this.pathOf(name)}?dryRun=All`, body });
   }
 
-  /** A merge patch. */
+  /** Sends a merge patch for a KVCluster. */
   patch(name: string, body: JsonObject): Promise<Response> {
     return this.#ask({ method: "PATCH", path: this.pathOf(name), body });
   }
@@ -102,7 +102,7 @@ export class ApiServer {
   }
 }
 
-/** Sets the stage before the tests of a file and clears it afterwards. */
+/** Prepares the CRD and a namespace before a file's tests, and cleans up afterwards. */
 export function atApiServer(purpose: string): () => ApiServer {
   let server: ApiServer | undefined;
   before(async () => {

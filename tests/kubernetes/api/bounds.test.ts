@@ -1,6 +1,6 @@
 /**
- * Every bound of the schema, asked of a real API server: what is just outside is rejected at that
- * field, what is just inside is taken. The cases are made from the schema, so none is forgotten.
+ * Tests every bound of the CRD schema on a real API server: a value just outside is rejected at its
+ * field, and one just inside is accepted. The cases are generated from the schema.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -29,7 +29,7 @@ const server = atApiServer("bounds");
 interface Field {
   readonly path: Path;
   readonly schema: JsonObject;
-  /** A legal spec that has a value there. */
+  /** A valid spec that has a value at `path`. */
   readonly base: Json;
 }
 
@@ -98,7 +98,7 @@ function beyond(bound: number | null, by: number): number | null {
   return bound === null ? null : bound + by;
 }
 
-/** For each bound, a value just outside; null when the schema has no such bound. */
+/** Generators of a value just outside each kind of bound. They return null if it isn't set. */
 const outside: Readonly<Record<string, Maker>> = {
   minimum: (schema) => beyond(numberIn(schema, "minimum"), -1),
   maximum: (schema) => beyond(numberIn(schema, "maximum"), 1),
@@ -129,13 +129,13 @@ const rejections: readonly Case[] = all
     }),
   );
 
-test("the spec that uses every field is legal and is kept as it was given", async () => {
+test("the spec that uses every field is valid and is stored unchanged", async () => {
   const response = await server().tryCreate(fullSpec);
   assert.equal(response.type, "accepted", JSON.stringify(response));
   assert.deepEqual(response.type === "accepted" && response.object["spec"], fullSpec);
 });
 
-test("that spec has a value for every field of the schema", () => {
+test("the full test spec has a value for every field of the schema", () => {
   const reached = new Set(all.map(({ schema }) => schema));
   const unreached: string[] = [];
   const walk = (schema: JsonObject, path: string): void => {
@@ -151,7 +151,7 @@ test("that spec has a value for every field of the schema", () => {
   assert.deepEqual(unreached, []);
 });
 
-test("what is just outside a bound is rejected at that field", async (t) => {
+test("a value just outside a schema bound is rejected at its field", async (t) => {
   assert.ok(rejections.length > 200, `${rejections.length} cases`);
   const kinds = new Set(rejections.map(({ what }) => what));
   assert.deepEqual([...kinds].sort(), Object.keys(outside).sort(), "a kind of bound has no case");
@@ -167,7 +167,7 @@ test("what is just outside a bound is rejected at that field", async (t) => {
   t.diagnostic(`${rejections.length} illegal values rejected`);
 });
 
-test("what is required is missed at its place", async () => {
+test("a missing required field is reported with its path", async () => {
   const required = all.flatMap(({ path, schema, base }) => {
     const names = Array.isArray(schema["required"]) ? schema["required"] : [];
     return names.map((name) => ({ path, base, name: String(name) }));
@@ -180,7 +180,7 @@ test("what is required is missed at its place", async () => {
   }
 });
 
-test("the bounds of numbers are legal themselves", async () => {
+test("numbers exactly at their minimum or maximum are accepted", async () => {
   const numbers = all.filter(({ schema }) => schema["type"] === "integer");
   assert.equal(numbers.length, 37);
   for (const { path, schema, base } of numbers) {

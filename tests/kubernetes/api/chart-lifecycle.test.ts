@@ -1,6 +1,6 @@
 /**
- * Install, upgrade, uninstall: what they give the operator, and what they must leave alone. The
- * operator itself does not run here (replicas=0), so no image is needed.
+ * Tests what Helm's install, upgrade and uninstall grant the operator, and what they must not
+ * touch. The operator doesn't run here (replicas=0), so no image is needed.
  */
 
 import assert from "node:assert/strict";
@@ -28,7 +28,7 @@ const definition = ["crd", DEFINITION_NAME];
 const definitions = [...definition, "kvrestores.kvcluster.io"];
 const store = ["kvcluster", "store", "-n", namespace];
 let hadDefinition = true;
-/** Whose release the definition was before: the tests make it theirs for a while. */
+/** The annotations that name the CRD's Helm release. The tests take the CRD over temporarily. */
 const owner = ["meta.helm.sh/release-name", "meta.helm.sh/release-namespace"];
 let ownedBefore: Readonly<Record<string, string>> = {};
 
@@ -45,7 +45,7 @@ before(async () => {
 });
 
 after(async () => {
-  // A test that failed on its way has left a release, and with it roles of the whole cluster.
+  // A failed test may have left a release behind, including its ClusterRoles.
   await mustRun("helm", ["uninstall", release, "-n", namespace, "--ignore-not-found"]);
   await kubectl(["delete", "namespace", namespace, watched, "--timeout=120s"]);
   if (hadDefinition) {
@@ -60,7 +60,7 @@ after(async () => {
 
 async function helmDo(helm: string, verb: string, values: readonly string[] = []): Promise<void> {
   const chart = verb === "uninstall" ? [] : [operatorChart, "--set", "replicas=0"];
-  // The definition may be there from elsewhere, without the marks of a release.
+  // The CRD may already exist without the annotations of a Helm release.
   const adopt = verb === "uninstall" ? ["--wait"] : ["--take-ownership"];
   const given = verb === "uninstall" ? [] : [...imageValues, ...values];
   const set = given.flatMap((value) => ["--set", value]);
@@ -74,7 +74,7 @@ function uidOf(what: readonly string[]): Promise<string> {
 const clusterRole = `${namespace}-${release}-kvcluster-operator`;
 
 for (const helm of helms) {
-  test(`${helm} keeps definition and KVClusters through upgrade and uninstall`, async () => {
+  test(`${helm} keeps the CRD and the KVClusters through upgrade and uninstall`, async () => {
     await helmDo(helm, "install");
     await isServed(DEFINITION_NAME);
     const manifest = "apiVersion: kvcluster.io/v1alpha1\nkind: KVCluster\nmetadata: {name: store}";
@@ -98,7 +98,7 @@ for (const helm of helms) {
   });
 }
 
-test("a deletion waits until the operator has applied that data is retained", async () => {
+test("deleting a KVCluster is rejected until the operator has applied whenDeleted: Retain", async () => {
   await helmDo("helm", "install");
   try {
     await isServed(DEFINITION_NAME);
@@ -131,7 +131,7 @@ test("a deletion waits until the operator has applied that data is retained", as
   }
 });
 
-test("for all namespaces the operator reads Secrets by name and never lists them", async () => {
+test("a cluster-wide operator may read Secrets by name, but not list them", async () => {
   await helmDo("helm", "install");
   try {
     await getsRight(account, ["list", "kvclusters.kvcluster.io"], null);
@@ -152,7 +152,7 @@ test("for all namespaces the operator reads Secrets by name and never lists them
   }
 });
 
-test("with watchNamespaces it has rights there and nowhere else", async () => {
+test("with watchNamespaces, the operator has permissions only in those namespaces", async () => {
   await helmDo("helm", "install", [`watchNamespaces={${watched}}`]);
   try {
     const kinds = ["kvclusters.kvcluster.io", "pods", "statefulsets.apps", "configmaps"];

@@ -1,4 +1,4 @@
-/** The charts as Helm and a real API server see them: every option, and values nobody meant. */
+/** Tests the charts with Helm and a real API server, using every option and invalid values. */
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -27,7 +27,7 @@ let hadDefinition = true;
 before(async () => {
   await reachKubernetes();
   await kubectl(["create", "namespace", namespace]);
-  // A pod is admitted only with its account, and a dry run makes none.
+  // A pod is admitted only if its service account exists, and a dry run doesn't create it.
   for (const account of ["trial-kvcluster-operator", "kvc-operator", "ours"]) {
     await kubectl(["create", "serviceaccount", account, "-n", namespace]);
   }
@@ -47,7 +47,7 @@ const tolerations = ["key=a", "operator=Exists", "effect=NoExecute", "toleration
 const spread = ["maxSkew=2", "topologyKey=zone", "whenUnsatisfiable=DoNotSchedule"];
 const REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution";
 
-/** Each option of the operator's chart, away from its default. */
+/** A non-default value for each option of the operator's chart. */
 const options: readonly (readonly string[])[] = [
   [],
   ["nameOverride=kvc", "fullnameOverride=kvc-operator", "replicas=1"],
@@ -75,7 +75,7 @@ const monitoringOptions: readonly string[] = [
   ]),
 ];
 
-test("each value of the operator's chart is tried away from its default", () => {
+test("each value of the operator's chart is tested with a non-default setting", () => {
   const { schema, defaults } = readValues();
   const known = [...valuesOf(schema, defaults)].map(({ path }) => path);
   const tried = [...options.flat(), ...monitoringOptions];
@@ -129,14 +129,14 @@ for (const helm of helms) {
     }
   });
 
-  test(`${helm} asks for an account's name when it is to make none`, async () => {
+  test(`${helm} requires serviceAccount.name if serviceAccount.create is false`, async () => {
     const values = [...imageValues, "serviceAccount.create=false"].join(",");
     const said = await rejection(helm, operatorChart, values);
     assert.match(said, /serviceAccount\.name is needed/);
   });
 }
 
-test("the chart needs repositories: there is no public image of that name", async () => {
+test("the chart requires image repositories, because there is no public default image", async () => {
   for (const value of ["image", "nodeImage"]) {
     const others = imageValues.filter((one) => !one.startsWith(`${value}.`)).join(",");
     const said = await rejection("helm", operatorChart, others);
@@ -144,7 +144,7 @@ test("the chart needs repositories: there is no public image of that name", asyn
   }
 });
 
-test("the monitoring objects are accepted where their definitions are", async (t) => {
+test("the chart's monitoring objects are accepted if their CRDs are installed", async (t) => {
   if (!(await exists(["crd", "servicemonitors.monitoring.coreos.com"]))) {
     t.skip("no prometheus-operator here: `lab addon prometheus` brings it");
     return;
@@ -157,7 +157,7 @@ test("the monitoring objects are accepted where their definitions are", async (t
 
 test("the API server accepts the install manifest and every sample", async () => {
   const manifest = readFileSync(join(root, "manifests/install.yaml"), "utf8");
-  // A dry run makes no namespace for the objects that come after it.
+  // A dry run doesn't create the manifest's namespace, so use one that exists.
   const moved = manifest.replaceAll("kvcluster-system", namespace);
   await kubectl(["apply", "--dry-run=server", "--validate=strict", "-f", "-"], moved);
   const samples = join(root, "manifests/samples");

@@ -1,6 +1,6 @@
 /**
- * The children of KVClusters that no operator touches, applied as a person can see it with kubectl,
- * and repaired by the operator's own plan and executor.
+ * Applies the child objects of KVClusters that no operator manages, so that tests can inspect them
+ * with kubectl and repair them with the operator's own planner and executor.
  */
 import assert from "node:assert/strict";
 import { execute } from "../../../operator/src/kube/cluster-actions.ts";
@@ -39,7 +39,7 @@ export function pathOf({ apiVersion, kind, metadata }: KubeObject): string {
   return `${group}/namespaces/${metadata.namespace}/${plurals[kind]}/${metadata.name}`;
 }
 
-/** What we are known to have set, and when: changes with every apply that changes anything. */
+/** Returns the operator's managedFields entries, which change with every effective apply. */
 export function managedByUs({ metadata }: KubeObject): unknown {
   const fields = valueAt(metadata, "managedFields");
   assert.ok(Array.isArray(fields));
@@ -62,7 +62,7 @@ function inputsFor(cluster: KVCluster): DesiredInputs {
   return {
     cluster: { ...cluster, status: { ...cluster.status, backup } },
     image: "localhost/kvcluster/node:none",
-    // No pods: there is no image and nobody to bootstrap them.
+    // Starts no pods, because there is no image and no operator to bootstrap them.
     replicas: 0,
     voters: 3,
     issuer: { type: "known", issuers: ["https://api.example"], jwks: '{"keys":[]}' },
@@ -109,7 +109,7 @@ export class ChildrenStage {
     return this.server.leave();
   }
 
-  /** Makes a KVCluster that an operator, were there one, would leave alone. */
+  /** Creates a KVCluster that a running operator would ignore. */
   async family(name: string, spec: JsonObject): Promise<Family> {
     const response = await this.server.create({ ...spec, paused: true }, name);
     assert.equal(response.type, "accepted", JSON.stringify(response));
@@ -138,7 +138,7 @@ export class ChildrenStage {
     return await this.read(object);
   }
 
-  /** What the operator would do about the children that are there now; Secrets aside. */
+  /** Returns the operator's plan for the current child objects, except for Secrets. */
   async plan({ inputs, children }: Family): Promise<readonly KubeAction[]> {
     const live = await Promise.all(children.map((child) => this.#find(child)));
     const found = live.flatMap((child) =>

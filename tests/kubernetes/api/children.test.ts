@@ -1,6 +1,6 @@
 /**
- * Every child as the operator applies it, on a real API server: what comes back is the intent, with
- * nothing dropped; hand edits are found and put right; pods pass the strictest pod security.
+ * Applies every child object to a real API server as the operator does. Each must be stored
+ * unchanged, manual edits must be reverted, and pods must pass the restricted security standard.
  */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
@@ -48,7 +48,7 @@ before(async () => {
 after(() => arrived?.leave());
 
 for (const [name] of specs) {
-  test(`${name}: every child comes back as it was meant, and is then left alone`, async () => {
+  test(`${name}: every child object is stored as desired, and needs no further update`, async () => {
     for (const child of family(name).children) {
       const live = await stage().apply(child);
       assert.equal(differsFrom(child, live), null, childKey(child));
@@ -58,7 +58,7 @@ for (const [name] of specs) {
   });
 }
 
-test("what the API server may drop or change is there to the letter", async () => {
+test("fields that the API server might drop or change are stored exactly as desired", async () => {
   for (const [name] of specs) {
     const live = (key: string): Promise<KubeObject> => stage().read(childIn(family(name), key));
     const meant = (key: string): KubeObject => childIn(family(name), key);
@@ -74,7 +74,7 @@ test("what the API server may drop or change is there to the letter", async () =
   }
 });
 
-/** What somebody did by hand: the child and a merge patch. */
+/** Manual edits to test, each as a child object and a merge patch. */
 const edits: readonly (readonly [string, object])[] = [
   ["StatefulSet/plain", { spec: { replicas: 1 } }],
   ["StatefulSet/plain", { spec: { updateStrategy: { type: "RollingUpdate" } } }],
@@ -100,7 +100,7 @@ const edits: readonly (readonly [string, object])[] = [
   ["Service/plain", { metadata: { ownerReferences: null } }],
 ];
 
-test("a hand edit is found, named, and put right by the operator's plan", async () => {
+test("the operator's plan detects, names and reverts a manual edit", async () => {
   for (const [key, edit] of edits) {
     const child = childIn(family("plain"), key);
     await stage().server.kube.patch(pathOf(child), edit);
@@ -112,7 +112,7 @@ test("a hand edit is found, named, and put right by the operator's plan", async 
   }
 });
 
-test("what is taken out of the intent goes from the live object too", async () => {
+test("a label that is removed from the desired object is also removed from the live one", async () => {
   const { metadata, ...service } = childIn(family("full"), "Service/full");
   const { team: _, ...labels } = metadata.labels ?? {};
   const annotations = { ...metadata.annotations, "kvcluster.io/intent": "changed" };
@@ -124,7 +124,7 @@ test("what is taken out of the intent goes from the live object too", async () =
   assert.equal(live.metadata.labels?.["team"], undefined);
 });
 
-/** Plans and executes until there is nothing left to do. */
+/** Plans and executes repeatedly, until the operator has no actions left. */
 function settle(members: Family): Promise<boolean> {
   return becomes(
     "no more actions",
@@ -153,7 +153,7 @@ test("immutable fields are changed by recreating the object", async () => {
   assert.equal(valueAt(await stage().read(peers), "spec", "clusterIP"), "None");
 });
 
-test("the pods are let in where pod security is restricted", async () => {
+test("the store's pods are admitted under the restricted pod security standard", async () => {
   for (const [name] of specs) {
     const set = childIn(family(name), `StatefulSet/${name}`);
     const spec = valueAt(set, "spec", "template", "spec") as JsonObject;
@@ -169,7 +169,7 @@ test("the pods are let in where pod security is restricted", async () => {
     const pod = { apiVersion: "v1", kind: "Pod", metadata: { name: `try-${name}` }, spec: mounted };
     const response = await create(pod);
     assert.equal(response.status, 201, response.body);
-    // The entry point is shut indeed: the same pod without its security context is rejected.
+    // Shows that the policy is enforced: the same pod without its security context is rejected.
     const open = await create({ ...pod, spec: { ...mounted, securityContext: {} } });
     assert.equal(open.status, 403, open.body);
     assert.match(open.body, /violates PodSecurity/);

@@ -1,4 +1,4 @@
-/** The API server's defaulting and our own (`fillDefaults`) are one: specs with holes, compared. */
+/** Tests that `fillDefaults` and the API server apply the same defaults to incomplete specs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -26,7 +26,7 @@ function ours(spec: Json): unknown {
   return Reflect.get(Object(fillDefaults(rootStructure, { spec })), "spec");
 }
 
-test("`spec: {}` is a legal cluster of three nodes with every default", async () => {
+test("`spec: {}` is a valid cluster of three nodes with every default", async () => {
   assert.deepEqual(await acceptedSpec({}), {
     replicas: 3,
     imagePullPolicy: "IfNotPresent",
@@ -70,7 +70,7 @@ test("`spec: {}` is a legal cluster of three nodes with every default", async ()
   });
 });
 
-test("our defaulting fills in what the API server fills in", async () => {
+test("the operator fills in the same defaults as the API server", async () => {
   const whole = Object.keys(fullSpec);
   const holes: readonly Json[] = [
     {},
@@ -95,7 +95,7 @@ test("our defaulting fills in what the API server fills in", async () => {
   }
 });
 
-test("an object without any spec is that cluster too", async () => {
+test("a KVCluster without a spec gets the same defaults as one with an empty spec", async () => {
   const { kube, namespace } = server();
   const { spec: _, ...bare } = server().object("bare", {});
   const path = `${server().pathOf()}?dryRun=All`;
@@ -105,11 +105,11 @@ test("an object without any spec is that cluster too", async () => {
   assert.deepEqual(JSON.parse(response.body).spec, await acceptedSpec({}));
 });
 
-test("what the API server hands out is decoded, numbers among quantities as texts", async () => {
+test("the operator decodes objects from the API server, with numeric quantities as strings", async () => {
   for (const spec of [{}, fullSpec]) {
     const response = await server().tryCreate(spec);
     assert.equal(response.type, "accepted");
-    // A dry run has no resourceVersion; everything kept has one.
+    // A dry run returns no resourceVersion, but every stored object has one.
     const object = response.type === "accepted" ? put(response.object, RESOURCE_VERSION, "1") : {};
     const decoded = decodeKVCluster(object);
     assert.equal(decoded.type, "cluster", JSON.stringify(decoded));

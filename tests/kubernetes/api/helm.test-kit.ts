@@ -1,4 +1,4 @@
-/** Helm as the tests use it: each version there is, on a Kubernetes that may be shared. */
+/** Helpers that run each available Helm version against a Kubernetes that may be shared. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
@@ -9,7 +9,7 @@ export const root: string = join(import.meta.dirname, "../../..");
 export const operatorChart: string = join(root, "charts/kvcluster-operator");
 export const clusterChart: string = join(root, "charts/kvcluster");
 
-/** Helm of the PATH, and HELM3 when that names another one. */
+/** The Helm binaries to test: the one in PATH, and $HELM3 if it's set. */
 export const helms: readonly string[] = [
   "helm",
   ...(process.env["HELM3"] === undefined ? [] : [process.env["HELM3"]]),
@@ -24,7 +24,7 @@ export const imageValues: readonly string[] = [
   "image.repository=localhost/kvcluster/operator",
   "nodeImage.repository=localhost/kvcluster/node",
 ];
-/** Without one, a Helm that was built from source renders for Kubernetes 1.20. */
+/** Without this flag, a Helm that was built from source renders for Kubernetes 1.20. */
 const kubeVersion = ["--kube-version", "1.37.0"];
 
 export interface Rendering {
@@ -47,7 +47,7 @@ export async function render(rendering: Rendering): Promise<string> {
   ]);
 }
 
-/** As much of a rule of RBAC as is looked at. */
+/** The fields of an RBAC rule that the tests check. */
 export interface Rule {
   readonly apiGroups: readonly string[];
   readonly resources: readonly string[];
@@ -60,7 +60,7 @@ export interface Rendered {
   readonly rules?: readonly Rule[];
 }
 
-/** What belongs to rights, of the operator's chart in a namespace. */
+/** Renders the RBAC objects of the operator's chart for a namespace. */
 export async function renderRights(
   namespace: string,
   values: readonly string[] = [],
@@ -71,7 +71,7 @@ export async function renderRights(
   return objects.filter(({ kind }) => /Role|^ServiceAccount/.test(kind));
 }
 
-/** What Helm says when it rejects. */
+/** Returns the error message with which Helm rejects a value. */
 export async function rejection(helm: string, chart: string, value: string): Promise<string> {
   const { code, stderr } = await run(helm, [
     ...["template", "trial", chart, ...kubeVersion],
@@ -90,14 +90,14 @@ export async function exists(what: readonly string[]): Promise<boolean> {
   return found.trim() !== "";
 }
 
-/** The API server serves a definition that was applied just before. */
+/** Waits until the API server serves a CRD that was just applied. */
 export function isServed(definition: string): Promise<void> {
   return isEstablished(definition, async () =>
     JSON.parse(await kubectl(["get", "crd", definition, "-o", "json"])),
   );
 }
 
-/** Whether a service account may do `verb` on `what`, there or (null) in all namespaces. */
+/** Reports whether a service account may do `verb` on `what` in a namespace, or all if null. */
 export async function mayDo(
   account: string,
   [verb, what, ...flags]: readonly [string, string, ...string[]],
@@ -111,7 +111,7 @@ export async function mayDo(
   return response.startsWith("yes");
 }
 
-/** Waits for a right: the API server heeds new roles and bindings a moment after it stored them. */
+/** Waits for a permission, because new roles and bindings take a moment to become effective. */
 export function getsRight(
   account: string,
   right: readonly [string, string, ...string[]],

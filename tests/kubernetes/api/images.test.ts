@@ -1,4 +1,4 @@
-/** What is in the images: the programs, what they can't run without, and nothing else. */
+/** Tests that the images contain the programs and their runtime dependencies, and nothing else. */
 import assert from "node:assert/strict";
 import { globSync, lstatSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -11,10 +11,10 @@ import { labHome } from "../harness/lab.test-kit.ts";
 import { chooseProvider, reachKubernetes } from "../harness/provider.test-kit.ts";
 
 const root = join(import.meta.dirname, "../../..");
-/** What an image may add to its base; the binary of RocksDB is 13 MiB of the node's. */
+/** The most that each image may add to its base. RocksDB takes 13 MiB of the node's image. */
 const mebibytesMax = { node: 30, operator: 40 } as const;
 const images = ["node", "operator"] as const;
-/** Everything else is in the bundles. */
+/** The packages that are installed in each image. All other dependencies are bundled. */
 const packages = {
   node: [
     ...["cli", "client", "console", "node", "protocol"].map((one) => `@kvcluster/${one}`),
@@ -65,7 +65,7 @@ for (const image of images) {
   const files = (): string[] =>
     globSync("**/*", { cwd: app }).filter((path) => lstatSync(join(app, path)).isFile());
 
-  test(`the ${image} image has its programs, their terms and their list, and is small`, () => {
+  test(`the ${image} image has its programs, their licenses and an SBOM, and is small`, () => {
     const installed = globSync("**/node_modules/{[!@]*,@*/*}", { cwd: app }).sort();
     assert.deepEqual(
       installed,
@@ -81,7 +81,7 @@ for (const image of images) {
     assert.ok(bytes < mebibytesMax[image] * 2 ** 20, `${bytes} bytes`);
   });
 
-  test(`any user can read what is in the ${image} image, and none can change it`, () => {
+  test(`any user can read the files in the ${image} image, and none can change them`, () => {
     for (const path of globSync("**/*", { cwd: app })) {
       const stats = lstatSync(join(app, path));
       if (stats.isSymbolicLink()) continue;
@@ -91,7 +91,7 @@ for (const image of images) {
     }
   });
 
-  test(`the ${image} image reports what it is and runs as an ordinary user`, async (t) => {
+  test(`the ${image} image has descriptive labels and runs as a non-root user`, async (t) => {
     if (chooseProvider() === "external") return t.skip("the images weren't built here");
     const config = await inspect(built[image]);
     assert.equal(config.User, "10001:10001");
@@ -109,7 +109,7 @@ for (const image of images) {
   });
 }
 
-test("our packages mean their compiled code without a flag, and kv is on the path", async () => {
+test("in the node image, packages resolve to their compiled code, and kv is in PATH", async () => {
   const app = join(contextOf("node"), "app");
   const env = { PATH: `${app}/bin:${process.env["PATH"]}` };
   assert.match(await mustRun("kv", ["--help"], { env }), /Usage: kv/);

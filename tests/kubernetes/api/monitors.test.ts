@@ -1,6 +1,6 @@
 /**
- * ServiceMonitor, PrometheusRule and dashboard on a real API server: nothing of them is rejected or
- * dropped, and what is read back is the intent, so that a settled KVCluster causes no writes.
+ * Tests that a real API server stores the ServiceMonitor, PrometheusRule and dashboard unchanged,
+ * so that the operator doesn't keep updating them for a settled KVCluster.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -50,7 +50,7 @@ function inputsFor(cluster: KVCluster, areOffered: boolean): DesiredInputs {
   };
 }
 
-/** Server-side apply, as the operator does it. @returns what the API server then has */
+/** Runs a server-side apply, as the operator does. @returns the stored object */
 async function apply(object: KubeObject): Promise<KubeObject> {
   const query = `fieldManager=${FIELD_MANAGER}&force=true&fieldValidation=Strict`;
   await server().kube.text(`${pathOf(object)}?${query}`, {

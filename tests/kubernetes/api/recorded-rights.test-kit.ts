@@ -1,6 +1,6 @@
 /**
- * An API server that acts for one service account and notes which right each request needed: a
- * proxy in front of `kubectl proxy` that impersonates the account.
+ * A proxy in front of `kubectl proxy` that impersonates one service account and records which RBAC
+ * permission each request needed.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
@@ -13,7 +13,7 @@ import {
   type ServerResponse,
 } from "node:http";
 
-/** `VERB GROUP/RESOURCE`, as in a rule; the core group is empty. */
+/** An RBAC permission in the form `VERB GROUP/RESOURCE`. The core group is empty. */
 export type Right = string;
 
 const write: Readonly<Record<string, string>> = {
@@ -27,7 +27,7 @@ const PATH = new RegExp(
     "/(?<resource>[a-z]+)(?:/(?<name>[^/]+)(?:/(?<sub>[a-z]+))?)?$",
 );
 
-/** Null: no resource is asked for (discovery). */
+/** Returns the permission that a request needs, or null for a discovery request. */
 function rightOf(method: string, target: string): Right | null {
   const { pathname, searchParams } = new URL(target, "http://api");
   const { group = "", resource, name, sub } = PATH.exec(pathname)?.groups ?? {};
@@ -39,7 +39,7 @@ function rightOf(method: string, target: string): Right | null {
 
 export class RecordedRights {
   readonly used: Set<Right> = new Set();
-  /** What was rejected with 403. */
+  /** The permissions whose requests were rejected with 403. */
   readonly rejected: Set<string> = new Set();
   readonly #account: string;
   readonly #upstream: number;
@@ -102,11 +102,11 @@ export class RecordedRights {
     if (status === 403) this.rejected.add(`${method} ${url}`);
     if (status >= 300) return;
     this.used.add(right);
-    // A server-side apply of what was not there is a creation, and is authorised as both.
+    // A server-side apply that creates an object needs both `patch` and `create`.
     if (method === "PATCH" && status === 201) this.used.add(right.replace("patch ", "create "));
   }
 
-  /** What the admission plugin OwnerReferencesPermissionEnforcement, where it is on, asks for. */
+  /** Records the permission that OwnerReferencesPermissionEnforcement requires, if it's enabled. */
   #noteOwners(request: IncomingMessage): void {
     let body = "";
     request.on("data", (chunk: Buffer) => {

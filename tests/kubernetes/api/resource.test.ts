@@ -1,4 +1,4 @@
-/** What people and other controllers use of the kind: short name, columns, subresources, sample. */
+/** Tests the user-facing parts of the CRD: short name, columns, subresources and the sample. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -78,7 +78,7 @@ test("`kubectl get kvc` shows Ready, Members, Leader, Version, Shards, Move and 
   assert.match(row, /^shown 3\/3 3 shown-1 0\.1\.0 1\/2 0->1 40% \d+s/);
 });
 
-test("every field of status is kept, and only by the status subresource", async () => {
+test("every status field is stored, but only through the status subresource", async () => {
   await server().create({ paused: true }, "reported");
   const path = server().pathOf("reported");
   await server().patch("reported", { status: { ...status, leader: "stranger" } });
@@ -115,14 +115,14 @@ test("`kubectl explain` reports what a field means", async () => {
   assert.match(reported, /Size of each node's volume/);
 });
 
-test("the sample is legal as it stands", async () => {
+test("the sample KVCluster is valid without changes", async () => {
   const { kube, namespace } = server();
   const apply = ["apply", "--dry-run=server", "--validate=strict", "-n", namespace];
   const said = await kube.kubectl([...apply, "-f", sampleFile]);
   assert.match(said, /kvcluster\.kvcluster\.io\/store created/);
 });
 
-test("the live CRD carries the version of the schema, and suits the operator", async () => {
+test("the installed CRD carries the schema version, and the operator accepts it", async () => {
   const path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kvclusters.kvcluster.io";
   const { metadata } = await server().kube.get(path);
   assert.equal(metadata.annotations?.["kvcluster.io/crd-schema-version"], String(SCHEMA_VERSION));

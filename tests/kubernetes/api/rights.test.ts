@@ -1,7 +1,7 @@
 /**
- * The rights that the chart gives are those that the operator uses: fewer and something is
- * rejected, more and one is never used. The operator's own parts work here on a real API server, as
- * its account, with every kind of action; only the store is missing, which needs no rights.
+ * Tests that the chart grants exactly the RBAC permissions that the operator uses. The operator's
+ * components perform every kind of action on a real API server, as its service account. Only the
+ * store is missing, which needs no permissions.
  */
 
 import assert from "node:assert/strict";
@@ -38,14 +38,14 @@ const key = { namespace, name: "store" };
 const RELEASE = "trial-kvcluster-operator";
 const account = `system:serviceaccount:${namespace}:${RELEASE}`;
 const CRDS = "customresourcedefinitions.apiextensions.k8s.io";
-/** Kinds of others that the operator uses if they're there, with their groups. */
+/** Third-party kinds that the operator uses if they're installed, with their API groups. */
 const optional = {
   servicemonitors: ["ServiceMonitor", "monitoring.coreos.com"],
   prometheusrules: ["PrometheusRule", "monitoring.coreos.com"],
   certificates: ["Certificate", "cert-manager.io"],
 } as const;
 const life = new AbortController();
-/** What was not there before. */
+/** The CRDs that these tests installed, because they didn't exist before. */
 const ours: string[] = [];
 let rights: RecordedRights;
 let port: KubePort;
@@ -53,7 +53,7 @@ let caches: Caches;
 let events: EventRecorder;
 let connection: KubeConnection;
 
-/** As much of a definition as it takes to be served. */
+/** Returns the smallest CRD that the API server will serve for a kind. */
 function definitionOf(plural: string, [kind, group]: readonly [string, string]): string {
   const open = { type: "object", "x-kubernetes-preserve-unknown-fields": true };
   const version = { name: "v1", served: true, storage: true, schema: { openAPIV3Schema: open } };
@@ -77,7 +77,7 @@ async function provide(definition: string, name: string): Promise<void> {
   await isServed(name);
 }
 
-/** The chart's accounts, roles and bindings for one namespace. */
+/** Installs the chart's service accounts, roles and bindings for one namespace. */
 async function provideRights(): Promise<readonly Right[]> {
   const roles = await renderRights(namespace, [`watchNamespaces={${namespace}}`]);
   const list = { apiVersion: "v1", kind: "List", items: roles };
@@ -147,7 +147,7 @@ async function applyCluster(spec: object): Promise<void> {
   await kubectl(["apply", "-n", namespace, "-f", "-"], JSON.stringify(object));
 }
 
-/** Passes until one has nothing more to do to Kubernetes' objects. */
+/** Reconciles until a pass makes no more changes to Kubernetes objects. */
 async function settle(): Promise<void> {
   const defaults = {
     image: "localhost/kvcluster/none:0",
@@ -186,7 +186,7 @@ function holds(what: string, check: () => Promise<boolean>): Promise<unknown> {
   return becomes(what, async () => (await check()) || new NotYet("no"), { withinMs: 90_000 });
 }
 
-/** Everything that can be switched on and off. */
+/** Returns a spec with all optional features turned on, or all turned off. */
 function switched(enabled: boolean): object {
   return {
     replicas: 1,
@@ -200,7 +200,9 @@ function switched(enabled: boolean): object {
   };
 }
 
-test("the operator's parts work with the chart's rights", { timeout: 300_000 }, async () => {
+test("the operator can reconcile a cluster with the chart's permissions", {
+  timeout: 300_000,
+}, async () => {
   assert.equal(await checkCrd(connection), null);
   await caches.waitForSync(AbortSignal.timeout(30_000));
   await holds("prometheus-operator is known", async () => {
@@ -210,7 +212,7 @@ test("the operator's parts work with the chart's rights", { timeout: 300_000 }, 
   await applyCluster(switched(true));
   await holds("the cluster is seen", async () => (await port.cluster(key)) !== null);
   await settle();
-  // With a timeline, it gets the CronJob of the restore tests.
+  // Once the store has a backup timeline, the operator creates the CronJob for restore tests.
   await applyCluster({ ...switched(true), backup: { s3: { url: "s3://backups/store" } } });
   const patch = JSON.stringify({
     status: { backup: { timeline: "a", periods: [], keysNeeded: [] } },
@@ -234,7 +236,7 @@ test("the operator's parts work with the chart's rights", { timeout: 300_000 }, 
   const cluster = await port.cluster(key, "fresh");
   assert.ok(cluster !== null);
   await port.recordEvent(cluster, reported);
-  // Another process reports the same, and counts.
+  // A second operator process records the same Event, which increments its count.
   const restarted = new EventRecorder({ connection, clock: systemClock, instance: "other" });
   await restarted.record(cluster, reported);
 
@@ -248,8 +250,8 @@ test("the operator's parts work with the chart's rights", { timeout: 300_000 }, 
 });
 
 /**
- * Kubernetes enforces a quota once it has counted what there is. It puts that off for half a minute
- * when definitions come and go, as they do here, and a pod that is made until then stays.
+ * Reports whether a quota is enforced. Kubernetes must count existing objects first, which takes
+ * half a minute while CRDs change, as they do here. A pod that is created earlier stays.
  */
 async function isEnforced(quota: string): Promise<boolean> {
   const pod = ["run", "probe", "--image=none", "--dry-run=server", "-n", namespace];
@@ -257,13 +259,15 @@ async function isEnforced(quota: string): Promise<boolean> {
   return stderr.includes(`exceeded quota: ${quota}`);
 }
 
-test("why a quota rejects a pod is read from the Events", { timeout: 400_000 }, async (t) => {
+test("the operator reads from Events why a quota rejects a pod", {
+  timeout: 400_000,
+}, async (t) => {
   await holds("there is a pod", () => exists(["pod", "store-0", "-n", namespace]));
   const removeQuota = ["delete", "quota", "none", "--ignore-not-found", "-n", namespace];
   t.after(() => kubectl(removeQuota));
   await kubectl(["create", "quota", "none", "--hard=pods=0", "-n", namespace]);
   await holds("the quota is enforced", () => isEnforced("none"));
-  // A changed template may have deleted it already.
+  // A change of the pod template may have deleted the pod already.
   await kubectl(["delete", "pod", "store-0", "--ignore-not-found", "-n", namespace]);
   const cluster = await port.cluster(key, "fresh");
   assert.ok(cluster !== null);
@@ -275,7 +279,9 @@ test("why a quota rejects a pod is read from the Events", { timeout: 400_000 }, 
   await holds("it is made again", () => exists(["pod", "store-0", "-n", namespace]));
 });
 
-test("so do the actions that only a store gives cause for", { timeout: 120_000 }, async () => {
+test("the chart's permissions cover the actions that only a running store triggers", {
+  timeout: 120_000,
+}, async () => {
   const claim = "data-store-0";
   await holds("there is a claim", () => exists(["pvc", claim, "-n", namespace]));
   const headless = { kind: "Service", apiVersion: "v1" };
@@ -295,7 +301,7 @@ test("so do the actions that only a store gives cause for", { timeout: 120_000 }
     { type: "setOwned", kind: "Secret", name: "store-auth", isOwned: true },
     { type: "orphanStatefulSet", uid: await uidOf("statefulset/store"), object, why },
   );
-  // One that is being made again has another uid a moment later.
+  // Retries, because a pod that is being recreated gets another UID a moment later.
   await holds("the pod is deleted", async () => {
     await act({
       type: "deletePod",
@@ -314,7 +320,7 @@ test("so do the actions that only a store gives cause for", { timeout: 120_000 }
   );
 });
 
-test("so does the start of a restore", { timeout: 60_000 }, async () => {
+test("the chart's permissions cover the start of a restore", { timeout: 60_000 }, async () => {
   const metadata = { name: "restored", namespace };
   const labels = { "kvcluster.io/cluster": key.name };
   const size = { requests: { storage: "1Gi" } };
@@ -330,7 +336,9 @@ test("so does the start of a restore", { timeout: 60_000 }, async () => {
   }
 });
 
-test("so does a recovery, whose request can't be redirected", { timeout: 60_000 }, async () => {
+test("the chart's permissions cover a recovery, and a KVRestore's target is immutable", {
+  timeout: 60_000,
+}, async () => {
   const salvage = { clusterId: "a".repeat(32) };
   const kind = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVRestore" };
   const request = { ...kind, metadata: { name: "again" }, spec: { cluster: key.name, salvage } };
@@ -355,7 +363,9 @@ test("so does a recovery, whose request can't be redirected", { timeout: 60_000 
   await assert.rejects(act({ type: "supersedeClaim", ...claim, uid: "x" }), { code: "conflict" });
 });
 
-test("so does a shard's life, in which an edit is reverted", { timeout: 60_000 }, async () => {
+test("the chart's permissions cover a shard's lifecycle, including reverting an edit", {
+  timeout: 60_000,
+}, async () => {
   const parent = await port.cluster(key, "fresh");
   assert.ok(parent !== null);
   const name = "store-s1";
@@ -379,7 +389,7 @@ test("so does a shard's life, in which an edit is reverted", { timeout: 60_000 }
   }
 });
 
-test("the Lease can be taken, renewed and given back", { timeout: 60_000 }, async () => {
+test("the operator can acquire, renew and release the Lease", { timeout: 60_000 }, async () => {
   const lease = { namespace, name: RELEASE };
   const parts = { connection, clock: systemClock, random: Math.random, lease };
   for (const identity of ["first", "second"]) {
@@ -391,7 +401,7 @@ test("the Lease can be taken, renewed and given back", { timeout: 60_000 }, asyn
   assert.equal(await kubectl([...transitions, "jsonpath={.spec.leaseTransitions}"]), "1");
 });
 
-test("nothing was rejected, and every right that the chart gives was used", () => {
+test("no request was forbidden, and every permission that the chart grants was used", () => {
   assert.deepEqual([...rights.rejected], []);
   assert.deepEqual([...rights.used].sort(), [...new Set(granted)].sort());
 });

@@ -1,6 +1,6 @@
 /**
- * Every rule (CEL) of the schema, broken in front of a real API server: rejected at its field with
- * its own words. The last test fails when a rule of the CRD was broken by none of the cases.
+ * Violates every CEL rule of the CRD on a real API server, and expects the rule's message at its
+ * field. The last test fails if a rule isn't covered by any case.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -28,7 +28,7 @@ interface Reported {
   readonly message: string;
 }
 
-/** Every rejection seen, to be held against the schema. */
+/** Every rejection seen so far. The last test compares them with the schema's rules. */
 const reported: Reported[] = [];
 
 function withoutIndexes(path: string): string {
@@ -44,7 +44,7 @@ function assertRejected(response: Response, expected: { field: string; says: str
   reported.push({ path: withoutIndexes(field), message: hit.message });
 }
 
-/** [where, what is put there, how the message begins, where the message is said if elsewhere] */
+/** A test case: [path, invalid value, start of the message, path of the error if different]. */
 type Case = readonly [Path, Json | undefined, string, Path?];
 
 function labelCases(path: Path): Case[] {
@@ -250,14 +250,14 @@ const cases: readonly Case[] = [
   ...nameCases(["podTemplate", "imagePullSecrets", 0, "name"]),
 ];
 
-test("a spec against a rule is rejected at its field, with a remedy", async () => {
+test("a spec that violates a rule is rejected at its field, with advice on how to fix it", async () => {
   for (const [path, value, says, where = path] of cases) {
     const response = await server().tryCreate(put(fullSpec, path, value));
     assertRejected(response, { field: shownPath(where), says });
   }
 });
 
-test("values that look odd and are legal are taken", async () => {
+test("unusual but valid values are accepted", async () => {
   const legal: readonly (readonly [Path, Json | undefined])[] = [
     [["storage", "size"], "0.25Gi"],
     [["storage", "size"], "268435456"],
@@ -277,7 +277,7 @@ test("values that look odd and are legal are taken", async () => {
     [["replicas"], 4],
     [prefixes, ["", "/", "/registry/", "ü/", "ü/ö/"]],
     [prefixes, ["a/b/c/", "a/d/"]],
-    // The most that the rules can cost.
+    // The input for which the CEL rules are most expensive.
     [prefixes, Array.from({ length: 32 }, (_, i) => `${i}/`.padStart(128, "a"))],
     [["tls"], { mode: "CertManager", issuerRef: { name: "company" } }],
     [["monitoring", "serviceMonitor", "interval"], "2m"],
@@ -293,7 +293,7 @@ test("values that look odd and are legal are taken", async () => {
   assert.equal(response.type, "accepted", JSON.stringify(response));
 });
 
-test("a name or a value that must be unique is rejected the second time", async () => {
+test("a duplicate of a name or a value that must be unique is rejected", async () => {
   const grants = onlyNamespaces.grants;
   const verbs = ["read", "read"];
   const issuers = Array.isArray(at(["auth", "issuers"])) ? at(["auth", "issuers"]) : [];
@@ -325,7 +325,7 @@ function at(path: readonly string[]): readonly Json[] {
   return Array.isArray(value) ? value : [];
 }
 
-test("a name that pods and Services could not bear is rejected", async () => {
+test("a KVCluster name that would be invalid for its pods and Services is rejected", async () => {
   const says = "metadata.name must be at most 52 lower-case letters";
   for (const name of ["a".repeat(53), "a.b", "1st"]) {
     assertRejected(await server().tryCreate({}, name), { field: "<nil>", says });
@@ -348,7 +348,7 @@ test("a sharded store's name leaves room for the names of its shards", async () 
   assert.equal((await server().tryCreate({ shardOf }, `${name}-s15`)).type, "accepted");
 });
 
-test("a shard is named after its parent, and stays that shard", async () => {
+test("a shard must be named after its parent, and can't become another shard", async () => {
   for (const name of ["s", "other-s1", "store-s", "store-s11", "store-s1-s1"]) {
     const says = "only the operator sets spec.shardOf";
     assertRejected(await server().tryCreate(shardSpec, name), { field: "<nil>", says });
@@ -367,7 +367,7 @@ test("a shard is named after its parent, and stays that shard", async () => {
   assert.equal(adopted.type, "accepted");
 });
 
-test("a size can be corrected: the operator knows what the volumes have", async () => {
+test("the API server lets a storage size be lowered, since the operator checks the volumes", async () => {
   const created = await server().create({ paused: true, storage: { size: "1Gi" } }, "grown");
   assert.equal(created.type, "accepted", JSON.stringify(created));
   const resize = (size: string): JsonObject => ({ spec: { storage: { size } } });
@@ -378,7 +378,7 @@ test("a size can be corrected: the operator knows what the volumes have", async 
   assert.equal((await server().tryPatch("grown", resize("1Gi"))).type, "accepted");
 });
 
-test("the class of a load balancer changes only with the type", async () => {
+test("a load balancer's class can only change together with the Service type", async () => {
   const balancer = { type: "LoadBalancer", allowPlainHttp: true };
   await server().create({ paused: true, service: balancer }, "balanced");
   const change = (service: JsonObject): Promise<Response> =>
@@ -411,7 +411,7 @@ test("the key ring's Secret is immutable, and the storage class isn't", async ()
   assert.equal(unchanged.type, "accepted", JSON.stringify(unchanged));
 });
 
-test("the backup can be corrected until the store exists, and never changed later", async () => {
+test("the backup to restore can be corrected until the store exists, but not afterwards", async () => {
   const created = await server().create({ paused: true, bootstrap: { restore } }, "restored");
   assert.equal(created.type, "accepted", JSON.stringify(created));
   const corrected = { spec: { bootstrap: { restore: { persistentVolumeClaim: { path: "b" } } } } };
@@ -428,7 +428,7 @@ test("the backup can be corrected until the store exists, and never changed late
   assert.equal(scaled.type, "accepted", JSON.stringify(scaled));
 });
 
-test("an archive's location, schedules and target are checked", async () => {
+test("the CRD validates an archive's location, schedules and restore target", async () => {
   const archive = ["bootstrap", "restore", "archive"];
   const claim = { claimName: "a", path: "b" };
   const inBucket = (at: Path): Case[] => [
@@ -483,7 +483,7 @@ test("a standby's restore can be removed only after all shards are restored", as
   assert.equal((await removeWith({ sharding: { unrestored: null } })).type, "accepted");
 });
 
-/** Every rule of a schema, with the path that the API server gives its rejections. */
+/** Yields every CEL rule of a schema, with the path at which the API server reports it. */
 function* rulesIn(schema: Json | undefined, path: string): Iterable<Reported> {
   if (!isJsonObject(schema)) return;
   const rules = schema["x-kubernetes-validations"];
@@ -501,7 +501,7 @@ function* rulesIn(schema: Json | undefined, path: string): Iterable<Reported> {
   yield* rulesIn(schema["additionalProperties"], `${path}.*`);
 }
 
-test("each rule of the CRD was broken by a case above", () => {
+test("each CEL rule of the CRD is covered by a test case", () => {
   const rules = [...rulesIn(rootStructure, "")];
   assert.ok(rules.length >= 40, `${rules.length} rules`);
   const isReported = ({ path, message }: Reported): boolean =>

@@ -1,16 +1,16 @@
-/** A legal spec that uses every field, and ways to change one field of it. */
+/** A valid spec that uses every field, and helpers to change one of its fields. */
 import { isJsonObject, type Json, type JsonObject } from "../../../operator/src/model/index.ts";
 
 const quantities = { cpu: "500m", memory: "1Gi" };
 
-/** Of a container, where pod security is restricted. */
+/** A container security context that satisfies the restricted pod security standard. */
 const restricted = {
   allowPrivilegeEscalation: false,
   readOnlyRootFilesystem: true,
   capabilities: { drop: ["ALL"] },
 };
 
-/** Every field of the schema is in it or in one of the specs below: a test holds them to that. */
+/** The full spec. A test checks that it and the specs below cover every field of the schema. */
 export const fullSpec: JsonObject = {
   replicas: 5,
   image: "registry.example:5000/kvcluster/node:1.2.3",
@@ -172,10 +172,10 @@ export const fullSpec: JsonObject = {
   paused: true,
 };
 
-/** Steps into a value: names of fields and places in lists. */
+/** A path into a JSON value, made of field names and list indexes. */
 export type Path = readonly (string | number)[];
 
-/** `value` with what is at `path` put there; `undefined` takes the field out. */
+/** Returns a copy of `value` with `replacement` at `path`. `undefined` removes the field. */
 export function put(value: Json, path: Path, replacement: Json | undefined): Json {
   const [step, ...rest] = path;
   if (step === undefined) return replacement ?? null;
@@ -190,7 +190,7 @@ export function put(value: Json, path: Path, replacement: Json | undefined): Jso
   return { ...object, [step]: put(object[step] ?? {}, rest, replacement) };
 }
 
-/** Certificates by cert-manager. */
+/** A spec whose TLS certificates are issued by cert-manager. */
 export const certManagerSpec: Json = put(fullSpec, ["tls"], {
   mode: "CertManager",
   issuerRef: { name: "company", kind: "ClusterIssuer", group: "cert-manager.io" },
@@ -204,7 +204,7 @@ const webRestore = {
   timeoutSeconds: 600,
 };
 
-/** The other source of a backup, and the operator's own encryption keys. */
+/** A spec that restores a backup from a URL, and lets the operator manage the encryption keys. */
 export const webRestoreSpec: Json = put(
   put(fullSpec, ["bootstrap", "restore"], webRestore),
   ["encryption"],
@@ -234,7 +234,7 @@ function restoring(archive: JsonObject, backup: JsonObject = { s3 }): JsonObject
   return { backup, bootstrap: { restore: { archive } } };
 }
 
-/** Most fields of a restore from an archive exclude each other. */
+/** Specs that restore from an archive. There are several, as most fields exclude each other. */
 export const archiveSpecs: Readonly<
   Record<"age" | "bucket" | "claim" | "past" | "standby", JsonObject>
 > = {
@@ -263,7 +263,7 @@ export const shardSpec: JsonObject = {
   },
 };
 
-/** What is at `path`. */
+/** Returns the part of a JSON value at `path`. */
 export function at(value: Json, path: Path): Json | undefined {
   const [step, ...rest] = path;
   if (step === undefined) return value;
@@ -271,7 +271,7 @@ export function at(value: Json, path: Path): Json | undefined {
   return next === undefined ? undefined : at(JSON.parse(JSON.stringify(next)), rest);
 }
 
-/** As the API server writes a path: `spec.auth.policies[0].name`. */
+/** Formats a path as the API server does: `spec.auth.policies[0].name`. */
 export function shownPath(path: Path): string {
   return ["spec", ...path]
     .reduce<string>(

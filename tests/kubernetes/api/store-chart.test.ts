@@ -1,4 +1,4 @@
-/** Upgrades of the chart of a store after kubectl has changed the KVCluster. No operator runs. */
+/** Tests upgrades of the store's chart after kubectl changed the KVCluster. No operator runs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mustRun } from "../harness/kube.test-kit.ts";
@@ -14,7 +14,7 @@ for (const [i, helm] of helms.entries()) {
     const upgrade = (replicas: number): Promise<string> =>
       mustRun(helm, [
         ...["upgrade", "--install", name, clusterChart, ...at],
-        // No operator may create pods for it.
+        // Pauses the KVCluster, so that no operator creates pods for it.
         ...["--set", `spec.replicas=${replicas},spec.paused=true`],
       ]);
     const readReplicas = (): Promise<string> =>
@@ -25,13 +25,13 @@ for (const [i, helm] of helms.entries()) {
     await assert.rejects(upgrade(3), /was scaled to 0 outside of Helm/);
     assert.equal(await readReplicas(), "0");
 
-    // Once the values have stopped it, they can start it.
+    // After the chart's values have set replicas to 0, they can start the store again.
     await upgrade(0);
     await upgrade(3);
     assert.equal(await readReplicas(), "3");
   });
 
-  test(`${helm} installs a sharded store, but no single shard`, async () => {
+  test(`${helm} installs a sharded store, but refuses to install a shard by itself`, async () => {
     const upgrade = (values: string): Promise<string> =>
       mustRun(helm, [
         ...["upgrade", "--install", `sharded-${i}`, clusterChart, "-n", server().namespace],

@@ -32,7 +32,7 @@ function pathOf(user: string): string {
   return `/api/v1/namespaces/${server().namespace}/secrets/store-user-${user}`;
 }
 
-test("a password is generated once, rotated, and never revived", async () => {
+test("a user's password is generated once, can be rotated, and is new after re-adding the user", async () => {
   const first = await update("app", {});
   const salt = Buffer.from(first.hashes[0]?.split("$")[3] ?? "", "base64");
   assert.deepEqual(first.hashes, [await hashPassword(first.password, salt)]);
@@ -48,7 +48,7 @@ test("a password is generated once, rotated, and never revived", async () => {
   assert.equal(third.hashes.length, 1);
 });
 
-test("a malformed hash is replaced, and a stranger's Secret is left alone", async () => {
+test("a malformed password hash is replaced, and an unmanaged Secret isn't changed", async () => {
   const { kube, namespace } = server();
   await update("edited", {});
   await kube.patch(pathOf("edited"), { stringData: { hashes: "plain" } });

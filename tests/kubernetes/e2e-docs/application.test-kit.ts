@@ -8,7 +8,7 @@ const SUCCESS = /^(put 20[01]|get 200) /;
 
 export class Application {
   readonly #kube: Kube;
-  /** Path of the one pod that must last: an application must never need a restart. */
+  /** The API path of the application's pod, which must never need a restart. */
   readonly #pod: string;
   #checkedLines = 0;
 

@@ -1,4 +1,4 @@
-/** The steps of the page about buckets: an archive in a versioned bucket, and an attack on it. */
+/** Test steps for the docs page on buckets: a versioned bucket's archive, and an attack on it. */
 import { dirname } from "node:path";
 import { walk } from "../../../node/src/archive/index.ts";
 import { openStore } from "../../../node/src/backup/stores/open-store.ts";
@@ -13,7 +13,7 @@ interface Context {
   readonly terminal: Terminal;
 }
 
-/** Has the URL of the bucket's root. */
+/** The file that holds the URL of the bucket's root. */
 const URL_FILE = ".bucket-url";
 
 export async function archiveToVersionedBucket({ workspace, terminal }: Context): Promise<void> {

@@ -83,7 +83,7 @@ export class PageRun implements StepContext {
       const options = { input, interrupt: i === commands.length - 1 ? interrupt : null };
       const printed = await this.terminal.run(text, options);
       if (/port-forward .*&$/.test(text)) await this.terminal.waitFor(/Forwarding from/);
-      // kubectl succeeds if a selector matches nothing.
+      // Checks the output, because kubectl succeeds even if a selector matches nothing.
       assert.doesNotMatch(printed, /^No resources found/m, `$ ${text}\n${printed}`);
       for (const metric of metricsSearchedBy(text)) assert.match(printed, new RegExp(metric));
       output += printed;

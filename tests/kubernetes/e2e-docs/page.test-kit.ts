@@ -10,9 +10,9 @@ export type Start = "store" | "operator" | "nothing";
 export interface ShellBlock {
   readonly type: "shell";
   readonly commands: readonly string[];
-  /** The block's output must match it. */
+  /** A pattern that the block's output must match. */
   readonly expect: RegExp | null;
-  /** The last command gets a Ctrl-C once its output matches it. */
+  /** The block's last command gets a Ctrl-C once its output matches this pattern. */
   readonly interrupt: RegExp | null;
   /** A line that is typed in reply to each command's question. */
   readonly input: string | null;
@@ -28,14 +28,14 @@ type ActionBody =
 
 export type Action = ActionBody & {
   readonly line: number;
-  /** null: the action belongs to every variant of the page. */
+  /** The page variant that the action belongs to, or null if it belongs to all of them. */
   readonly variant: string | null;
 };
 
 export interface Page {
   readonly start: Start;
   readonly actions: readonly Action[];
-  /** Each is `LINE what is wrong`. A page with problems can't be run. */
+  /** Parse errors, each as a line number and a message. A page with any can't be run. */
   readonly problems: readonly string[];
 }
 
@@ -45,7 +45,7 @@ type Token = { readonly line: number } & (
   | { readonly type: "prose" }
 );
 
-/** Markers that apply to the next action, by verb. */
+/** The test markers that modify the page's next action, keyed by their verb. */
 type Modifiers = ReadonlyMap<string, string>;
 
 const SHELL_MODIFIERS = ["only", "skip", "expect", "interrupt", "input"];
@@ -76,7 +76,7 @@ function tokenize(markdown: string): readonly Token[] {
   });
 }
 
-/** Bash decides where a command ends. It only warns about an unfinished here-document. */
+/** Asks bash whether a command is complete. For an unfinished here-document, it only warns. */
 function isComplete(text: string): boolean {
   if (text.endsWith("\\")) return false;
   const { status, stderr } = spawnSync("bash", ["-n", "-c", text]);
@@ -129,7 +129,7 @@ function parseData(text: string, language: string, modifiers: Modifiers): Action
   return language === "yaml" ? { type: "yaml", text } : null;
 }
 
-/** @throws SyntaxError */
+/** Parses a code block or a marker into an action. @throws SyntaxError if it's malformed */
 function parseAction(token: Token, modifiers: Modifiers): ActionBody | null {
   if (token.type === "prose") {
     allowOnly(modifiers, []);

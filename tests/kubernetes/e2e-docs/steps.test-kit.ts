@@ -1,6 +1,6 @@
 /**
- * What `<!-- test: step NAME ARGUMENTS -->` can do: bring about the situation that a page is about,
- * or do what it describes only in prose. A step never repeats a command of a page.
+ * The steps that docs pages invoke with `<!-- test: step NAME ARGUMENTS -->`. A step sets up the
+ * page's situation, or does what it describes only in prose. It never repeats a page's command.
  */
 import assert from "node:assert/strict";
 import { join } from "node:path";
@@ -76,13 +76,13 @@ async function createEmptyClaims({ stage }: StepContext): Promise<void> {
   await stage.kube.apply(...claims);
 }
 
-/** Makes the name `fast` stand for a copy of the default storage class. */
+/** Creates a copy of the default storage class, and substitutes it for `fast` in the page. */
 async function createStorageClass({ stage, workspace }: StepContext): Promise<void> {
   const { kube, namespace } = stage;
   const isDefault = ({ metadata }: KubeItem): boolean =>
     metadata.annotations?.["storageclass.kubernetes.io/is-default-class"] === "true";
   const original = (await kube.list("/apis/storage.k8s.io/v1/storageclasses")).find(isDefault);
-  // Kubernetes deletes it with the namespace.
+  // With this owner, Kubernetes deletes the storage class together with the namespace.
   const { uid } = (await kube.get(`/api/v1/namespaces/${namespace}`)).metadata;
   const ownerReferences = [{ apiVersion: "v1", kind: "Namespace", name: namespace, uid }];
   const name = `${namespace}-fast`;
@@ -118,14 +118,14 @@ async function awaitDegraded({ stage }: StepContext, [reason]: readonly string[]
   );
 }
 
-/** Runs the sample CronJob once, and makes the sample of a restore name its file. */
+/** Runs the sample backup CronJob once, and points the sample restore to its file. */
 async function runBackupJob({ stage, terminal, workspace }: StepContext): Promise<void> {
   const { restore } = parse(workspace.read(`${SAMPLES}/restored.yaml`)).spec.bootstrap;
   const rename = `mv /backups/store-*.kvsnap /backups/${restore.persistentVolumeClaim.path}`;
   const sample = workspace.read(`${SAMPLES}/backup.yaml`).replace("10Gi", "512Mi");
   const input = sample.replace(/^( *)kv snapshot save .*$/m, `$&\n$1${rename}`);
   await stage.kube.kubectl(["apply", "-n", stage.namespace, "-f", "-"], { input });
-  // As in a Helm release or an Argo CD application that has the store's name.
+  // Labels the claim as a Helm release or an Argo CD application named after the store would.
   await terminal.run(
     `kubectl label pvc backups app.kubernetes.io/name=kvcluster app.kubernetes.io/instance=store &&
     kubectl create job --from=cronjob/store-backup now &&
@@ -170,7 +170,7 @@ async function addKeyService(context: StepContext): Promise<void> {
 async function addMonitoring(context: StepContext): Promise<void> {
   const { kube, namespace } = context.stage;
   const api = "/apis/monitoring.coreos.com/v1";
-  // Only the CRDs are needed, and they outlast Prometheus.
+  // Only Prometheus's CRDs are needed, and they remain after it's removed.
   if ((await kube.find(api)) === null) await (await Prometheus.install(kube)).remove();
   await becomes(
     "the operator has created the ServiceMonitor",

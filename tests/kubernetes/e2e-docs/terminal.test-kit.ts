@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process";
 import { EventEmitter, once } from "node:events";
 
-/** Time limit for one command. The longest wait for a rolling update or a restore. */
+/** Time limit for one command. The slowest ones wait for a rolling update or a restore. */
 const COMMAND_MS = 10 * 60_000;
 const CLOSE_MS = 30_000;
 const INTERRUPTED_CODE = 130;
@@ -31,7 +31,7 @@ function withInput(command: string, input: string): string {
 }
 
 export interface RunOptions {
-  /** Sends a Ctrl-C once the output matches it. */
+  /** The command gets a Ctrl-C once its output matches this pattern. */
   readonly interrupt?: RegExp | null;
   /** A line that is typed in reply to the command's question. */
   readonly input?: string | null;
@@ -47,7 +47,7 @@ export class Terminal {
   #command = "";
 
   constructor(cwd: string, env: NodeJS.ProcessEnv) {
-    // A process group of its own, which gets the signals as a terminal's foreground group does.
+    // Uses a new process group, which gets signals as a terminal's foreground group does.
     this.#bash = spawn("bash", [], { cwd, env, detached: true });
     this.#closed = once(this.#bash, "close");
     this.#bash.stdout.setEncoding("utf8").on("data", (text: string) => {
@@ -129,7 +129,7 @@ export class Terminal {
     try {
       process.kill(-Number(this.#bash.pid), signal);
     } catch (error) {
-      // The group has no processes left.
+      // ESRCH means that the process group has no processes left.
       if (Object(error).code !== "ESRCH") throw error;
     }
   }

@@ -1,4 +1,4 @@
-/** The pages pass only if their commands do, so the terminal must not miss a failure. */
+/** Tests that the terminal which runs the docs' commands never misses a failure. */
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
@@ -25,7 +25,7 @@ test("a failure in any part of a command is reported", async (t) => {
   await assert.rejects(terminal.run("echo $UNSET_BY_THE_PAGE"), /unbound variable/);
 });
 
-test("variables outlast a Ctrl-C and a search of a log that finds nothing", async (t) => {
+test("shell variables survive a Ctrl-C and a log search that finds nothing", async (t) => {
   const terminal = open(t);
   await terminal.run("A=1");
   await terminal.run("echo logs pod | grep error");

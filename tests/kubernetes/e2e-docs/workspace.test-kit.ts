@@ -24,7 +24,7 @@ import { Terminal } from "./terminal.test-kit.ts";
 const root = join(import.meta.dirname, "../../..");
 const LINKED = ["Makefile", "charts", "crds", "local", "node", "node_modules", "scripts"];
 
-/** Added to the sample store, so that the pages about these features need no rolling update. */
+/** Features that are enabled in the sample store, so that their pages need no rolling update. */
 const STORE_SPEC = {
   raft: TEST_SPEC.raft,
   etcd: { enabled: true },
@@ -37,7 +37,7 @@ export class Workspace {
   readonly placeholders: Map<string | RegExp, string>;
   /** The variables that choose the ports of `make run`. */
   readonly ports: Environment;
-  /** Called when it closes, after its terminals have ended. */
+  /** Cleanup functions that run when the workspace closes, after its terminals have ended. */
   readonly cleanups: (() => Promise<void>)[] = [];
   readonly #env: NodeJS.ProcessEnv;
   readonly #terminals: Terminal[] = [];
@@ -69,7 +69,7 @@ export class Workspace {
       ...ports,
       PATH: `${this.path(".bin")}:${env["PATH"]}`,
       KUBECONFIG: this.path(".kubeconfig"),
-      // The contexts of whoever runs the tests must not redirect `kv` to a real store.
+      // The developer's own `kv` contexts must not redirect it to a real store.
       XDG_CONFIG_HOME: this.path(".config"),
       npm_config_update_notifier: "false",
     };

@@ -13,7 +13,7 @@ import { Store } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 import { SHARDED_SPEC, ShardedStore, sharding } from "./sharded-store.test-kit.ts";
 
-/** This machine, as the lab's pods reach it. */
+/** The address at which the lab's pods reach this machine. */
 const HOST = "10.66.0.1";
 const LOST_MS_MAX = 10_000;
 const WAIT = { withinMs: 300_000, everyMs: 1_000 };
@@ -24,7 +24,7 @@ let recoveryKey: { readonly recipient: string; readonly identity: string };
 const stage = setStage("archive", {
   withOperator: false,
   prepare: async ({ operator }) => {
-    // For all namespaces: its Role in a watched one would be deleted with it.
+    // Installs cluster-wide, because a Role in the watched namespace would be deleted with it.
     await operator.install([]);
     s3 = await startS3Server({ host: HOST, tls: true });
     using directory = mkdtempDisposableSync(join(tmpdir(), "kv-recovery-"));
@@ -53,7 +53,7 @@ async function putSecret(
   stringData: object,
 ): Promise<void> {
   await kube.apply({ apiVersion: "v1", kind: "Secret", metadata: { name, namespace }, stringData });
-  // The kubelet refreshes the Secrets of a pod that has changed.
+  // Annotating a pod makes the kubelet refresh its Secrets.
   const mark = `e2e/secret=${Date.now()}`;
   await kube.kubectl(["-n", namespace, "annotate", "pods", "--all", "--overwrite", mark]);
 }
@@ -112,7 +112,7 @@ async function loseNamespace(context: TestContext, shards: number): Promise<Shar
   await lost.rotateKey("second");
   await lost.rotateKey("third");
   await isArchived(lost, Date.now());
-  // Not right after an upload, which would flatter the result.
+  // Waits for more writes, because a disaster right after an upload would lose too few.
   const { writes: before } = await lost.ask("/");
   const hasWritten = async (): Promise<true | NotYet> =>
     (await lost.ask("/")).writes > before + 300 || new NotYet("too few");
@@ -215,16 +215,20 @@ for (const [name, shards, promote] of [
   test(`${name}: a restore to a time undoes a range delete`, options, async () => {
     store = await undoDelete(store, shards);
   });
-  test(`${name}: the restore test passes`, options, () => runRestoreTest(store));
+  test(`${name}: the periodic restore test of the archive passes`, options, () =>
+    runRestoreTest(store),
+  );
   if (shards === 1) {
-    test(`${name}: bad credentials only stop the uploads`, options, () => breakCredentials(store));
+    test(`${name}: bad S3 credentials stop the uploads, but not the store`, options, () =>
+      breakCredentials(store),
+    );
   }
   test(`${name}: a standby takes over (${promote})`, options, () =>
     switchOver(store, shards, promote),
   );
 }
 
-test("a directory and the retained key ring restore a lost volume", {
+test("a lost volume is restored from an archive directory and the retained key ring", {
   timeout: 600_000,
 }, async () => {
   const { kube, namespace } = await newSite();

@@ -1,5 +1,5 @@
-// The controllers of cert-manager for certificates and for its CA and self-signed issuers. Its own
-// program isn't published as a Go module, and it would bring the clients of every DNS provider.
+// Runs cert-manager's controllers for certificates and for CA and self-signed issuers. Its own
+// binary isn't published as a Go module, and would pull in the clients of every DNS provider.
 package main
 
 import (

@@ -18,7 +18,7 @@ test("cert-manager issues and replaces the certificate without a failed request"
   timeout: 900_000,
 }, async (t) => {
   const { kube, namespace } = stage();
-  // After the operator has started, which has to notice.
+  // Installs the CRDs after the operator has started, so it has to notice them at run time.
   const definitions = ["-f", join(fetchModule(MODULE, VERSION), "deploy/crds")];
   await kube.kubectl(["create", ...definitions]);
   t.after(() => kube.kubectl(["delete", ...definitions]));

@@ -66,7 +66,7 @@ async function startManyKeys(store: Store): Promise<ProgramPod> {
   return program;
 }
 
-/** Each node has all of the keys, with the values that were put. */
+/** Waits until each node returns all keys with the values that were written. */
 async function areReadable(program: ProgramPod): Promise<ManyKeys> {
   await program.ask("/check");
   const checked = await becomes(
@@ -81,7 +81,7 @@ async function areReadable(program: ProgramPod): Promise<ManyKeys> {
   return checked;
 }
 
-/** No node needs a key but the active one. */
+/** Waits until no node needs any encryption key but the active one. */
 async function areReencrypted(store: Store): Promise<void> {
   const names = (await store.pods()).map(({ metadata }) => metadata.name);
   const ask = (metric: string): Promise<readonly number[]> =>
@@ -98,7 +98,7 @@ async function areReencrypted(store: Store): Promise<void> {
   );
 }
 
-test("a million values get another key under load, and the former one is deleted", {
+test("a million values are re-encrypted under load, and the old key is deleted", {
   timeout: 3_000_000,
 }, async (t) => {
   const store = stage().store("rotated");
@@ -142,7 +142,7 @@ test("a million values get another key under load, and the former one is deleted
   });
   stage().measure(t, stats);
   assert.equal(failed, 0);
-  // Only what starts again has read nothing but the new key.
+  // Restarts the nodes, so that they can't still have the old key in memory.
   await store.roll();
   const { hashes } = await areReadable(program);
   assert.equal(new Set(hashes).size, 1, hashes.join("\n"));

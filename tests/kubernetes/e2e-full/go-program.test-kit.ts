@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildOnce, cache, go } from "../../conformance/go-tests.ts";
 
-/** @param requirement a module and its version. @returns the program's path */
+/** Builds a Go program. @param requirement a module and its version. @returns its path */
 export function buildProgram(name: string, requirement: string): string {
   const source = readFileSync(join(import.meta.dirname, `${name}.go`), "utf8");
   return buildOnce(name, requirement + source, (program) => {

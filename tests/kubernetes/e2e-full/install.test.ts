@@ -1,4 +1,4 @@
-/** Both ways to install and the sample, with the documented commands. */
+/** Tests both ways to install the operator, and the sample, with the documented commands. */
 import assert from "node:assert/strict";
 import { after, test } from "node:test";
 import {
@@ -31,7 +31,9 @@ const [application = [], byHand = [], administrators = []] = shellBlocks(
   "Use the store",
 );
 
-test("helm install, the unchanged sample, and it serves", { timeout: 600_000 }, async (t) => {
+test("after helm install, the unchanged sample store serves requests", {
+  timeout: 600_000,
+}, async (t) => {
   const { seconds } = await timed(() => installWithHelm(reader, stage().operator));
   const toServe = await createSample(reader, store);
   stage().measure(t, { "operator ready after s": seconds, "sample serves after s": toServe });
@@ -52,7 +54,9 @@ test("the sample application reads and writes with its own token", {
   );
 });
 
-test("curl by hand: written, read, rejected", { timeout: 120_000 }, async () => {
+test("the documented curl commands write, read, and get a 403 without permission", {
+  timeout: 120_000,
+}, async () => {
   const printed = await reader.type(byHand);
   const codes = [...printed.matchAll(/^HTTP\/1\.1 (\d+)/gm)].map(([, code]) => code);
   assert.deepEqual(codes, ["200", "403"], printed);
@@ -60,7 +64,7 @@ test("curl by hand: written, read, rejected", { timeout: 120_000 }, async () => 
   assert.match(printed, /^blue/m);
 });
 
-test("administrators with kv and the generated secret; five nodes", {
+test("administrators can use kv with the generated secret, and scale to five nodes", {
   timeout: 480_000,
 }, async () => {
   const lines = byHand.filter((line) => /port-forward|^export/.test(line));
@@ -79,7 +83,9 @@ test("kubectl describe shows the Events of the scale-up", { timeout: 240_000 }, 
   await store.resize(3);
 });
 
-test("kubectl apply of the manifest takes over what helm left", { timeout: 600_000 }, async (t) => {
+test("kubectl apply of the manifest takes over a store after helm uninstall, without restarts", {
+  timeout: 600_000,
+}, async (t) => {
   await uninstall(stage().operator, store);
   const before = await store.uids();
   const { seconds } = await timed(async () => {

@@ -17,7 +17,7 @@ const keyID, annotation = "first", "salt.kvcluster.test"
 
 type plugin struct{ cipher.AEAD }
 
-// The client has to return the key's ID and the annotation, or nothing can be decrypted.
+// The client must pass the key ID and the annotation back, or decryption fails.
 func (p plugin) Encrypt(_ context.Context, _ string, data []byte) (*service.EncryptResponse, error) {
 	salt := rand.Text()
 	return &service.EncryptResponse{

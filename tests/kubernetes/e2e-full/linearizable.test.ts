@@ -1,6 +1,6 @@
 /**
- * The operator under the eye of the linearizability checker: one history of concurrent clients
- * while the store is scaled, rolled, drained, and loses machines.
+ * Checks one history of concurrent clients for linearizability while the operator scales and rolls
+ * the store, and machines are drained and lost.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -19,10 +19,10 @@ const stage = setStage("linearizable", {
   },
 });
 
-/** Less than that proves nothing. */
+/** The minimum number of writes for the run to be meaningful. */
 const WRITES_MIN = 3_000;
 const READS_MIN = 3_000;
-/** Longer than an election takes, by far. */
+/** The writes to wait for while a node is down. They take far longer than an election. */
 const WRITES_WITHOUT_A_NODE = 500;
 
 async function drain(node: string): Promise<void> {
@@ -42,11 +42,11 @@ async function lose(fault: "kill" | "cut", node: string, load: Load): Promise<vo
   await store.settles(240_000);
 }
 
-test("one history while scaled, rolled, drained, and with nodes lost: 0 violations", {
+test("the history stays linearizable through scaling, rolling updates, drains and node loss", {
   timeout: 1_200_000,
 }, async (t) => {
   const nodes = (await store.pods()).map(({ spec }) => spec.nodeName ?? assert.fail());
-  // The clients' own machine is spared; the leader may be on any.
+  // The clients' machine never fails. The leader may be on any machine.
   const spared = nodes[0] ?? assert.fail();
   const victims = [...new Set(nodes)].filter((node) => node !== spared);
   const load = await Load.start(store, {

@@ -1,4 +1,4 @@
-/** Machines that are cut off, never return, or take the majority with them. */
+/** Tests machines that are partitioned, are lost for good, or take the quorum with them. */
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 import { inflict, undo, undoAll } from "../harness/lab.test-kit.ts";
@@ -45,7 +45,9 @@ function isDegraded(): Promise<true> {
   );
 }
 
-test("the leader's node is cut off and plugged in again", { timeout: 480_000 }, async (t) => {
+test("the store survives a network partition of the leader's machine", {
+  timeout: 480_000,
+}, async (t) => {
   const leader = await store.leader();
   const { members } = await store.status();
   let [seconds, reported] = [0, 0];
@@ -71,7 +73,7 @@ test("the leader's node is cut off and plugged in again", { timeout: 480_000 }, 
   );
 });
 
-test("a node that never returns: its member is replaced", { timeout: 600_000 }, async (t) => {
+test("the member on a machine that never returns is replaced", { timeout: 600_000 }, async (t) => {
   await store.change({ repair: { replaceAfterSeconds: REPLACE_SECONDS } });
   const leader = await store.leader();
   const { members = [] } = await store.status();
@@ -108,7 +110,7 @@ test("a node that never returns: its member is replaced", { timeout: 600_000 }, 
   await store.settles();
 });
 
-test("two of three nodes lost: reported truthfully, nothing done, and back by themselves", {
+test("losing two of three machines is reported, changes no member, and heals when they return", {
   timeout: 600_000,
 }, async (t) => {
   await store.change({ repair: { replaceAfterSeconds: 30 } });
@@ -127,7 +129,7 @@ test("two of three nodes lost: reported truthfully, nothing done, and back by th
   assert.equal(condition.reason, "QuorumLost", condition.message);
   const events = (await store.events()).filter(({ reason }) => reason === "QuorumLost");
   assert.match(events[0]?.note ?? "", /\d/);
-  // Longer than it would wait to replace one.
+  // Waits for longer than the operator would before it replaces a member.
   await becomes(
     "the brake of a replacement has run out",
     async () => performance.now() > startedMs + 60_000 || new NotYet("waiting"),

@@ -1,8 +1,8 @@
 /**
- * Runs in a pod beside the store: puts many keys, and reads them back when it's asked to.
+ * Runs in a pod beside the store. Writes many keys, and reads them back on request.
  *
- *   GET /        how many were put, and what the last check found
- *   GET /check   begins to read all of them at every node
+ *   GET /        the number of keys written, and the result of the last check
+ *   GET /check   starts to read all keys from every node
  */
 import { KVStoreClient } from "@kvcluster/client";
 import { serveProgram } from "../harness/program-server.ts";
@@ -15,7 +15,7 @@ const PAGE = 1_000;
 
 export interface ManyKeys {
   readonly put: number;
-  /** Keys with the right value, by node; null while they're read. */
+  /** The number of keys with the right value on each node. Null while the check is running. */
   readonly found: readonly number[] | null;
   readonly hashes: readonly string[];
 }

@@ -132,7 +132,7 @@ async function assertAppContinues(): Promise<void> {
 interface Outage {
   readonly prefix: string;
   readonly survivor: string;
-  /** Runs beside the command until `isDone` is true. */
+  /** A disturbance that runs concurrently with the recovery command, until `isDone` is true. */
   readonly disturb?: (isDone: () => boolean) => Promise<void>;
 }
 
@@ -174,7 +174,9 @@ async function loseAndRecover(outage: Outage): Promise<Readonly<Record<string, n
   };
 }
 
-test("a request beside a quorum is rejected", { timeout: 120_000 }, async () => {
+test("a recovery request is rejected while the cluster has a quorum", {
+  timeout: 120_000,
+}, async () => {
   const { code, stderr } = await kv("recover", "store", "--yes");
   assert.equal(code, 1);
   assert.match(stderr, /3 of 3 voters respond, which is a quorum/);
@@ -191,11 +193,15 @@ test("a request beside a quorum is rejected", { timeout: 120_000 }, async () => 
   assert.deepEqual(await store.uids(), pods);
 });
 
-test("one command recovers every write in the survivor's log", { timeout: 900_000 }, async (t) => {
+test("kubectl kv recover recovers every write in the survivor's log", {
+  timeout: 900_000,
+}, async (t) => {
   stage().measure(t, await loseAndRecover({ prefix: "load/first/", survivor: "store-2" }));
 });
 
-test("so it does if the operator is killed at each step", { timeout: 1_200_000 }, async (t) => {
+test("a recovery keeps every write even if the operator is killed at each step", {
+  timeout: 1_200_000,
+}, async (t) => {
   const killedAt: string[] = [];
   const disturb = async (isDone: () => boolean): Promise<void> => {
     const killAtNewStep = async (): Promise<true | NotYet> => {
@@ -211,7 +217,7 @@ test("so it does if the operator is killed at each step", { timeout: 1_200_000 }
   };
   const stats = await loseAndRecover({ prefix: "load/second/", survivor: "store-1", disturb });
   stage().measure(t, { ...stats, "operator killed while": killedAt.join(", ") });
-  // Committing can be too short to see. The simulated world kills the operator at every write.
+  // The Committing step can be too short to observe. The simulation tests cover every write.
   const steps = killedAt.filter((step) => step !== "Committing");
   assert.deepEqual(steps, ["Stopping", "Inspecting", "Salvaging", "Starting"]);
   assert.equal((await store.status()).volumeGeneration, 3);

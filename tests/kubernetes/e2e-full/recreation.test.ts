@@ -19,7 +19,7 @@ function kubectl(...args: readonly string[]): Promise<string> {
   return stage().kube.kubectl(["-n", store.namespace, ...args], { timeoutMs: 150_000 });
 }
 
-/** Versions of the CA and the certificates. They change with any write. */
+/** Returns the versions of the CA and certificate Secrets, which change with any write. */
 function certificateVersions(): Promise<string> {
   return kubectl(
     ...["get", "configmap/kv-ca", "secret/kv-ca", "secret/kv-certificate"],

@@ -2,11 +2,11 @@
 import type { Store } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 
-/** Two thirds of five minutes, until the kubelets have it. */
+/** Allows for renewal at two thirds of the 5-minute lifetime, plus the kubelet's refresh delay. */
 const RENEWED_WITHIN_MS = 330_000;
 const NOT_AFTER_METRIC = 'kvcluster_certificate_not_after_timestamp_seconds{port="client"}';
 
-/** When the certificate expires that each node uses, seconds since the epoch. */
+/** Returns the expiry of each node's current certificate, in seconds since the epoch. */
 async function expiries(store: Store): Promise<readonly number[]> {
   const pods = await store.pods();
   return await Promise.all(
@@ -14,7 +14,7 @@ async function expiries(store: Store): Promise<readonly number[]> {
   );
 }
 
-/** Every node has loaded a newer certificate. */
+/** Waits until every node has loaded a newer certificate. */
 export async function areRenewed(store: Store, cause?: () => Promise<void>): Promise<void> {
   const before = Math.max(...(await expiries(store)));
   await cause?.();

@@ -27,13 +27,15 @@ async function thereAndBack(name: string): Promise<void> {
   await store.reshard(1);
 }
 
-test("1 → 3 → 2 → 1 shards, a roll and a key rotation fail no request", { timeout }, async (t) => {
+test("resharding 1 → 3 → 2 → 1, a rolling update and a key rotation fail no request", {
+  timeout,
+}, async (t) => {
   const { writes, locks, failures } = await store.underLoad(() => thereAndBack("planned"));
   stage().measure(t, { writes, locks, "failed requests": failures.length });
   assert.deepEqual(failures, []);
 });
 
-/** Powers a Kubernetes node off while a range is copied, until a move has ended without it. */
+/** Powers off a Kubernetes node during a range copy, until a move has finished without it. */
 async function loseNodeDuringMove(): Promise<void> {
   const copying = async (): Promise<number | NotYet> => {
     const { move } = await store.map();
@@ -47,9 +49,11 @@ async function loseNodeDuringMove(): Promise<void> {
   await undo(EXPENDABLE_NODE);
 }
 
-test("the same with a dying operator and a lost machine loses no write", { timeout }, async (t) => {
+test("resharding with a crashing operator and a lost machine loses no write", {
+  timeout,
+}, async (t) => {
   const { operator, kube } = stage();
-  // Waiting for the Lease would take longer than each process lives.
+  // Turns leader election off below, because a killed operator's Lease would expire too slowly.
   await operator.upgrade(["--set-json", `nodeSelector={"kubernetes.io/hostname":"node-0"}`]);
   const deployment = ["-n", operator.namespace, `deployment/${RELEASE}`];
   await operator.scale(1);

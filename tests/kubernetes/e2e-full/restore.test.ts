@@ -1,4 +1,4 @@
-/** A truncated backup is rejected, and a complete one begins a cluster of another size. */
+/** Tests that a truncated backup is rejected, and a complete one restores to another size. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { backUpAndDelete, checkRestored, restoreOf } from "../e2e/steps/backup.test-kit.ts";
@@ -19,7 +19,7 @@ const stage = setStage("restore", {
   },
 });
 
-test("a backup taken under load begins a new cluster of another size", {
+test("a backup taken under load is restored into a new cluster of another size", {
   timeout: 400_000,
 }, async (t) => {
   const setup = { stage: stage(), store, shell };

@@ -1,4 +1,4 @@
-/** Day 2 of a sharded store. Each test builds on the ones before it. */
+/** Day-2 operations on a sharded store. Each test builds on the ones before it. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";

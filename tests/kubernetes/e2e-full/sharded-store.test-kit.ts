@@ -12,11 +12,11 @@ import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 import type { ShardedLoadReport } from "./sharded-load.ts";
 
 const PROGRAM = "tests/kubernetes/e2e-full/sharded-load.ts";
-/** Nine pods roll, one after the other. */
+/** Time limit for a change, enough for nine pods to restart one after the other. */
 const CHANGE_MS = 600_000;
 const [policy] = TEST_SPEC.auth.policies;
 
-/** The Kubernetes node that the load keeps away from. */
+/** The Kubernetes node that tests may fail. The load's pod is never scheduled on it. */
 export const EXPENDABLE_NODE = "node-2";
 
 export const SHARDED_SPEC: Readonly<Record<string, unknown>> = {
@@ -90,7 +90,7 @@ export class ShardedStore {
     await this.isReady();
   }
 
-  /** Once the store is Ready, every shard must have keys, and no other shard's objects remain. */
+  /** Changes the shard count. Then each shard must have keys, and removed ones must be gone. */
   async reshard(count: number): Promise<void> {
     await this.change(sharding(count));
     const { shards, ranges } = await this.map();
@@ -120,7 +120,7 @@ export class ShardedStore {
     const keys = { ...ring.keys, [id]: randomBytes(32).toString("base64") };
     const stringData = { "key-ring.json": JSON.stringify({ ...ring, active: id, keys }) };
     await kube.patch(path, { stringData });
-    // The kubelet refreshes the Secrets of a pod that has changed.
+    // Annotating a pod makes the kubelet refresh its Secrets.
     await this.kubectl("annotate", "pods", "-l", "kvcluster.io/store=store", `e2e/${id}=added`);
     const isUsed = new RegExp(`^kvcluster_encryption_key_info\\{.*"${id}".* 1$`, "m");
     for (const { name } of (await this.pods()).map(({ metadata }) => metadata)) {

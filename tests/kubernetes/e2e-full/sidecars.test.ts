@@ -52,7 +52,9 @@ function conditionBecomes(type: Condition["type"], expected: string): Promise<Co
   );
 }
 
-test("the status reports the outage and names the container", { timeout: 720_000 }, async () => {
+test("the status reports an outage from a crashing sidecar, and names the container", {
+  timeout: 720_000,
+}, async () => {
   await setSidecarState("bad");
   await conditionBecomes("Available", "False NoEndpoints");
   await conditionBecomes("Degraded", "True PodFailing");

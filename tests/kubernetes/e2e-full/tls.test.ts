@@ -1,7 +1,6 @@
 /**
- * TLS between clients and nodes, as the operator provides it: certificates are renewed and nodes
- * restart under load, and a cluster with clients is switched to TLS and back. No request fails.
- * A pod has no peer key but its own.
+ * Tests client TLS as the operator provides it. No request may fail while certificates are renewed,
+ * nodes restart, or a cluster is switched to TLS and back. A pod must have only its own peer key.
  */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
@@ -10,16 +9,22 @@ import type { Store } from "../harness/store.test-kit.ts";
 import { underLoad } from "../harness/under-load.test-kit.ts";
 import { areRenewed } from "./renewals.test-kit.ts";
 
-// Both stores use the account, and would race to create it.
+// Both stores use this service account, and would race to create it.
 const stage = setStage("tls", { prepare: (it) => it.store("secure").createAccount("load") });
 
 const RENEWALS = 3;
 
-// The first mostly waits for its certificates to age, so the second runs at the same time.
-test("no request fails", { concurrency: true, timeout: 1_800_000 }, async (t) => {
+// The subtests run concurrently, because the first mostly waits for its certificates to age.
+test("TLS changes cause no failed request", {
+  concurrency: true,
+  timeout: 1_800_000,
+}, async (t) => {
   await Promise.all([
-    t.test("while certificates of minutes are renewed and nodes restart", renewAndRestart),
-    t.test("while a cluster with clients is switched to TLS and back", switchOnAndOff),
+    t.test(
+      "no request fails while short-lived certificates are renewed and nodes restart",
+      renewAndRestart,
+    ),
+    t.test("no request fails while a cluster is switched to TLS and back", switchOnAndOff),
   ]);
 });
 

@@ -1,4 +1,4 @@
-/** Volumes: grown while they are used, lost, and moved to another storage class. */
+/** Tests volumes that are expanded while in use, lost, or moved to another storage class. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KubeItem } from "../harness/kube.test-kit.ts";
@@ -53,7 +53,7 @@ test("volumes grow while they are written to", { timeout: 420_000 }, async (t) =
   );
 });
 
-test("a size below that of the volumes is reported with what to do", async () => {
+test("a storage size below that of the existing volumes is reported with instructions", async () => {
   await store.change({ storage: { size: "256Mi" } });
   await becomes(
     "the status names the least size",

@@ -24,14 +24,14 @@ const BUILD_MS = 15 * 60_000;
 export interface Images {
   readonly node: string;
   readonly operator: string;
-  /** For the pods of clients: the node's image with curl. */
+  /** The image for client pods, which is the node image plus curl. */
   readonly client: string;
 }
 
 export async function provideImages(kube: Kube): Promise<Images> {
   const provider = chooseProvider();
   if (provider === "external") return externalImages();
-  // The names that `make images` uses by default, and so the README and the manifests.
+  // The default image names of `make images`, which the README and the manifests also use.
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const named = (name: string): string => `localhost/kvcluster/${name}:${version}`;
   // The lab's base image already has curl.
@@ -72,7 +72,7 @@ async function buildForKind({ node, operator, client }: Images): Promise<void> {
   for (const image of [node, operator, client]) await loadIntoKind(image);
 }
 
-/** Changed and new files count, ignored ones do not. */
+/** Hashes the source files, including changed and untracked ones, but not ignored ones. */
 async function digestOfSources(): Promise<string> {
   const listing = ["ls-files", "-z", "--cached", "--others", "--exclude-standard", "--"];
   const listed = await mustRun("git", [...listing, ...sources], { cwd: root });

@@ -7,7 +7,7 @@ import { mustRun, run } from "./kube.test-kit.ts";
 import { reportDirectory } from "./report.test-kit.ts";
 
 const NAME = "kvcluster-e2e";
-/** Includes pulling kind's node image. */
+/** Time limit for kind commands, which includes pulling kind's node image. */
 const KIND_MS = 10 * 60_000;
 
 /** The container engine that runs kind's nodes and builds the images. */

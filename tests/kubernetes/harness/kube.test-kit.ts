@@ -1,12 +1,12 @@
 /**
- * The API server as the tests reach it: `kubectl` for what a person would type, plain HTTP through
- * one `kubectl proxy` for looking, because a process for every look would starve a small machine.
+ * The tests' access to the API server. Commands that a person would type use `kubectl`. Polling
+ * uses HTTP through one `kubectl proxy`, because a process per poll would overload a small machine.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 
-/** Enough of any object for the questions asked here. */
+/** The fields of a Kubernetes object that the tests use. */
 export interface KubeItem {
   readonly kind?: string;
   readonly metadata: {
@@ -55,9 +55,7 @@ export interface RunOptions {
 const RUN_MS = 120_000;
 const REQUEST_MS = 30_000;
 
-/**
- * Runs a program to its end, whatever its exit code. A timeout ends it and is reported in stderr.
- */
+/** Runs a program, whatever its exit code. A timeout kills it and is reported in stderr. */
 export async function run(
   program: string,
   args: readonly string[],
@@ -84,7 +82,7 @@ export async function run(
   return { code, ...output };
 }
 
-/** Like `run`, but a failure throws with what the program said. @returns its stdout */
+/** Like `run`, but throws with the program's output if it fails. @returns its stdout */
 export async function mustRun(
   program: string,
   args: readonly string[],
@@ -113,7 +111,7 @@ export class Kube {
     this.#base = base;
   }
 
-  /** Uses KUBECONFIG and PATH of this process. */
+  /** Connects to the API server, using this process's KUBECONFIG and PATH. */
   static async connect(): Promise<Kube> {
     const proxy = spawn("kubectl", ["proxy", "--port=0"], { stdio: ["ignore", "pipe", "pipe"] });
     let said = "";
@@ -135,12 +133,12 @@ export class Kube {
     this.#proxy.kill("SIGTERM");
   }
 
-  /** For what `send` can't do: a response that never ends. */
+  /** Returns the URL of an API path, for streaming responses that `send` can't handle. */
   urlOf(path: string): string {
     return `${this.#base}${path}`;
   }
 
-  /** The response, whatever it is. */
+  /** Sends a request to the API server, and returns the response whatever its status. */
   async send(
     path: string,
     init: RequestInit = {},
@@ -160,7 +158,7 @@ export class Kube {
     return JSON.parse(await this.text(path));
   }
 
-  /** null when there is no such object. */
+  /** Returns the object at an API path, or null if it doesn't exist. */
   async find<T = KubeItem>(path: string): Promise<T | null> {
     try {
       return await this.get<T>(path);
@@ -179,7 +177,7 @@ export class Kube {
     return await this.list<Pod>(`/api/v1/namespaces/${namespace}/pods${query}`);
   }
 
-  /** What a pod responds on one of its ports, through the API server. */
+  /** Requests a path from one of a pod's ports, through the API server's proxy. */
   async fromPod(
     pod: { readonly namespace: string; readonly name: string; readonly port: number },
     path: string,
@@ -190,7 +188,7 @@ export class Kube {
     return await this.text(proxied, { signal });
   }
 
-  /** What a person would type. @returns stdout */
+  /** Runs kubectl. @returns its stdout */
   async kubectl(args: readonly string[], options: RunOptions = {}): Promise<string> {
     return await mustRun("kubectl", args, options);
   }
@@ -218,7 +216,7 @@ export function isReady(pod: Pod): boolean {
   );
 }
 
-/** `name(phase, ready, restarts, node)`, for the message of a wait that ran out. */
+/** Formats a pod as `name(phase, ready, restarts, node)`, for timeout messages. */
 export function describePod(pod: Pod): string {
   const [container] = pod.status.containerStatuses ?? [];
   const waiting = container?.state?.waiting?.reason;
@@ -240,7 +238,7 @@ export async function deleteDefinitions(...which: readonly string[]): Promise<vo
   const found = await mustRun("kubectl", ["get", ...which, "--ignore-not-found", "-o", "name"]);
   const names = found.match(/(?<=\/)\S+/g) ?? [];
   if (names.length === 0) return;
-  // The API server would serve a paged list without waiting for the cache.
+  // Turns paging off, because the API server serves a paged list without waiting for its cache.
   await mustRun("kubectl", ["get", names.join(), "--all-namespaces", "--chunk-size=0"]);
   await mustRun("kubectl", ["delete", "crd", ...names, "--timeout=60s"]);
 }

@@ -1,4 +1,4 @@
-/** The lab as the tests' Kubernetes. It's the only provider whose machines the tests can fail. */
+/** Runs the tests on the lab, a local Kubernetes. Only its machines can be made to fail. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -10,10 +10,10 @@ const INSTALL_MS = 60 * 60_000;
 const UP_MS = 10 * 60_000;
 const FAULT_MS = 3 * 60_000;
 const NODES = 3;
-/** A node that a test before switched on again may not have reported yet that it is there. */
+/** The wait for Ready nodes. One that an earlier test powered on may not have reported yet. */
 const NODES_READY_S = 60;
 
-/** Not read once: it may be chosen while this process runs. */
+/** Returns the lab's directory. It isn't cached, because LAB_HOME may change during the run. */
 export function labHome(): string {
   return process.env["LAB_HOME"] ?? "/var/lib/kvlab";
 }
@@ -29,12 +29,12 @@ export async function reachLab(): Promise<void> {
   process.env["PATH"] = `${join(labHome(), "bin")}:${process.env["PATH"]}`;
   if (await isLabWhole()) return;
   if (!existsSync(labHome())) console.log("Installing the lab");
-  // Does nothing if it's installed, and waits if another process is installing it.
+  // Does nothing if the lab is installed, and waits if another process is installing it.
   await mustRun(lab, ["install"], { timeoutMs: INSTALL_MS });
   await bringUpLab(lab);
 }
 
-/** After a reboot or an aborted run, the files may be there without all of the processes. */
+/** Reports whether all lab processes run. A reboot or an aborted run may leave only the files. */
 async function isLabWhole(): Promise<boolean> {
   if (!existsSync(join(labHome(), "run/nodes"))) return false;
   if ((await run("kubectl", ["get", "--raw", "/readyz"])).code !== 0) return false;
@@ -51,8 +51,8 @@ export async function bringUpLab(command: string): Promise<void> {
 }
 
 /**
- * A Prometheus that finds and scrapes every monitor. The addon reads its definitions from the
- * sources of prometheus-operator, which a lab that came with finished images doesn't have yet.
+ * Installs a Prometheus that scrapes every monitor. The addon reads its CRDs from the sources of
+ * prometheus-operator, which a lab with prebuilt images doesn't have yet.
  */
 export async function addPrometheusToLab(): Promise<void> {
   const cwd = join(dirname(requireLab()), "tools/prometheus-operator");
@@ -68,7 +68,7 @@ const done: Record<Fault, readonly [string, string]> = {
   cut: ["cut-node", "heal-node"],
 };
 
-/** Nodes that were faulted and are not whole again. */
+/** The lab nodes that currently have an injected fault. */
 const faulted = new Map<string, Fault>();
 
 function indexOf(node: string): string {
@@ -82,7 +82,7 @@ export async function inflict(fault: Fault, node: string): Promise<void> {
   await labMust([done[fault][0], indexOf(node)], FAULT_MS);
 }
 
-/** Undoes what was done to a node; nothing when it is whole. */
+/** Ends the fault that was injected into a node, if there is one. */
 export async function undo(node: string): Promise<void> {
   const fault = faulted.get(node);
   if (fault === undefined) return;

@@ -33,7 +33,7 @@ import {
 import { Random } from "../../simulation/random.test-kit.ts";
 import { serveProgram } from "./program-server.ts";
 
-/** Passed as JSON in LOAD_SETTINGS. */
+/** The settings of the load program, passed as JSON in LOAD_SETTINGS. */
 export interface LoadSettings {
   readonly service: string;
   readonly tokenFile: string;
@@ -41,7 +41,7 @@ export interface LoadSettings {
   readonly seed: number;
   /** Number of writers that insert keys through the Service, unless `nodes` has entries. */
   readonly writers: number;
-  /** URLs of pods. With them, contending clients run at each pod and at the Service. */
+  /** URLs of the store's pods. If set, contending clients run against each pod and the Service. */
   readonly nodes: readonly string[];
   readonly hasOrdinaryClients: boolean;
 }
@@ -61,9 +61,9 @@ export interface LoadWindow {
 
 export interface LoadReport {
   readonly operations: number;
-  /** Reads and writes that succeeded. */
+  /** The number of reads and writes that succeeded. */
   readonly responded: number;
-  /** Acknowledged writes. */
+  /** The number of acknowledged writes. */
   readonly writes: number;
   readonly rejected: number;
   readonly unknown: number;
@@ -81,7 +81,7 @@ const VIOLATIONS_REPORTED_MAX = 5;
 
 const settings: LoadSettings = JSON.parse(process.env["LOAD_SETTINGS"] ?? "");
 const { service, tokenFile, prefix } = settings;
-/** Read for each request, because the kubelet renews it. */
+/** Reads the pod's token. It's read for each request, because the kubelet renews it. */
 function token(): string {
   return readFileSync(tokenFile, "utf8").trim();
 }
@@ -92,7 +92,7 @@ function connect(endpoints: readonly string[]): KVStoreClient {
 
 const nodes = settings.nodes.map((base) => new PlainClient(base, token));
 
-/** The pauses leave the machine to the store. */
+/** Starts the workload, whose clients pause between requests to leave CPU for the store. */
 function startWorkload(): Promise<Workload> {
   const options = { random: new Random(settings.seed), prefix: `${prefix}checked/` };
   const atService = (): ProductClient => new ProductClient(connect([service]));
@@ -118,7 +118,7 @@ function startOrdinaryClients(): readonly OrdinaryClient[] {
   ];
 }
 
-// A Service follows its ready pods a little later.
+// Retries, because a Service's endpoints lag a little behind pod readiness.
 const workload = await eventually("the store responds", startWorkload);
 const ordinary = settings.hasOrdinaryClients ? startOrdinaryClients() : [];
 let window = { fromMs: performance.now(), fromOperation: 0 };
@@ -132,7 +132,7 @@ function ordinaryRequests(): number {
   return ordinary.reduce((sum, { requests }) => sum + requests, 0);
 }
 
-/** A gap that is still open is split between this window and the next. */
+/** Ends the current measurement window. An open gap is split between it and the next one. */
 function closeWindow(): LoadWindow {
   const { fromMs, fromOperation } = window;
   window = { fromMs: performance.now(), fromOperation: workload.operations.length };

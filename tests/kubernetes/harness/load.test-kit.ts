@@ -15,21 +15,21 @@ export type { LoadReport, LoadWindow };
 
 const root = join(import.meta.dirname, "../../..");
 const PROGRAM = "tests/kubernetes/harness/load-program.ts";
-/** Tens of thousands of revisions may have to be read back. */
+/** Time limit for verification, which may read back tens of thousands of revisions. */
 const VERIFY_MS = 240_000;
 const FAILURES_SHOWN_MAX = 30;
-/** Each has one write in flight: a node that vanishes may cost each of them that one. */
+/** The number of writers. Each has one write in flight, which may fail if a node is lost. */
 export const WRITERS = 6;
 
 export interface LoadOptions {
   readonly image: string;
-  /** Nodes that are about to be lost. */
+  /** Kubernetes nodes that are about to fail, so the load's pod must avoid them. */
   readonly awayFrom?: readonly string[];
-  /** Nothing breaks: clients that never retry run as well, and none of their requests may fail. */
+  /** Whether this is planned maintenance. If so, non-retrying clients run too and must succeed. */
   readonly isPlanned?: boolean;
   /**
-   * Pods of the store. With them, clients at each pod and at the Service contend for the same
-   * keys. Without them, `WRITERS` clients insert keys through the Service.
+   * The store's pods. If set, clients at each pod and at the Service contend for the same keys.
+   * Otherwise, `WRITERS` clients insert keys through the Service.
    */
   readonly pods?: readonly string[];
 }
@@ -78,12 +78,12 @@ export class Load {
     return load;
   }
 
-  /** What happened since the load started or since the last call. */
+  /** Returns the write statistics since the last call, or since the load started. */
   async window(): Promise<LoadWindow> {
     return await this.#ask<LoadWindow>("/window");
   }
 
-  /** Waits until this many more writes are acknowledged. The window stays open. */
+  /** Waits until this many more writes are acknowledged. Doesn't reset the statistics. */
   async progresses(writes = 200): Promise<void> {
     let before: number | null = null;
     await becomes(
@@ -140,7 +140,7 @@ function assertNoFailure({ requests, failures }: LoadReport["ordinary"]): void {
   assert.equal(failures.length, 0, `${failures.length} of ${requests} requests failed:\n${shown}`);
 }
 
-/** A file and everything that it imports by a relative path. */
+/** Returns a source file and everything that it imports by relative paths. */
 export function sourcesOf(file: string, found: Set<string> = new Set()): ReadonlySet<string> {
   if (found.has(file)) return found;
   found.add(file);

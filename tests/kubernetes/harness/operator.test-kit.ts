@@ -1,4 +1,4 @@
-/** The operator as a platform engineer installs it, and what a test does to it. */
+/** Installs the operator as a platform engineer would, and lets tests kill, scale or upgrade it. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import type { Images } from "./images.test-kit.ts";
@@ -20,7 +20,7 @@ const SELECTOR = `app.kubernetes.io/instance=${RELEASE}`;
 const DEFINITION =
   "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/kvclusters.kvcluster.io";
 
-/** repository and tag of `localhost/kvcluster/node:1`. */
+/** Splits an image name such as `localhost/kvcluster/node:1` into repository and tag. */
 function splitImage(image: string): readonly [string, string] {
   const at = image.lastIndexOf(":");
   return [image.slice(0, at), image.slice(at + 1)];
@@ -30,7 +30,7 @@ export class Operator {
   readonly #kube: Kube;
   readonly namespace: string;
   readonly images: Images;
-  /** The definition was there before: it is not ours to remove. */
+  /** Whether the CRD existed before the test, in which case it must not be removed. */
   #hadDefinition = true;
 
   constructor(kube: Kube, namespace: string, images: Images) {
@@ -39,14 +39,14 @@ export class Operator {
     this.images = images;
   }
 
-  /** `helm install`, until both replicas are ready. `values` as helm's flags. */
+  /** Runs `helm install` with the flags in `values`, and waits for both replicas to be ready. */
   async install(values: readonly string[] = []): Promise<void> {
     const definition = (await this.noteDefinition()) ? ["--set", "crds.create=false"] : [];
     await this.#helm("install", [...values, ...definition, "--create-namespace"]);
     await this.isReady();
   }
 
-  /** Before an installation: whether the definition is there already. */
+  /** Records whether the CRD already exists. Call it before an installation. */
   async noteDefinition(): Promise<boolean> {
     this.#hadDefinition = (await this.#kube.find(DEFINITION)) !== null;
     return this.#hadDefinition;
@@ -79,23 +79,23 @@ export class Operator {
     await this.isReady(0);
   }
 
-  /** Nothing to do where it was applied as a manifest, or a run ended before it installed. */
+  /** Uninstalls the Helm release. Does nothing if there is none, as after a manifest install. */
   async removeRelease(): Promise<void> {
     const flags = ["-n", this.namespace, "--wait", "--ignore-not-found"];
     await mustRun("helm", ["uninstall", RELEASE, ...flags]);
   }
 
-  /** Takes away what an installation left that is in no namespace, but the definition. */
+  /** Deletes the installation's cluster-scoped objects, except for the CRD. */
   async forgetRights(): Promise<void> {
     const policies = "validatingadmissionpolicies,validatingadmissionpolicybindings";
     const kinds = `clusterroles,clusterrolebindings,${policies}`;
     const listed = await this.#kube.kubectl(["get", kinds, "-l", SELECTOR, "-o", "name"]);
-    // Releases of the same name in other namespaces have the same labels.
+    // Filters by name, because releases in other namespaces have the same labels.
     const own = listed.split("\n").filter((name) => name.includes(`/${this.namespace}-${RELEASE}`));
     if (own.length > 0) await this.#kube.kubectl(["delete", ...own]);
   }
 
-  /** Removes the definition that came with it, and so every KVCluster; leaves others' alone. */
+  /** Deletes the CRD and with it every KVCluster, unless the CRD existed before the test. */
   async forgetDefinition(): Promise<void> {
     if (this.#hadDefinition) return;
     const found = await this.#kube.find(DEFINITION);
@@ -120,7 +120,7 @@ export class Operator {
     );
   }
 
-  /** Without grace, both at once: nobody hands anything over. The Deployment makes new ones. */
+  /** Force-deletes both operator pods, without a handover. The Deployment recreates them. */
   async kill(): Promise<void> {
     const names = (await this.pods()).map(({ metadata }) => metadata.name);
     assert.ok(names.length > 0, "there is no operator to kill");
@@ -128,7 +128,7 @@ export class Operator {
     await this.#kube.kubectl(["-n", this.namespace, "delete", "pod", ...names, ...force]);
   }
 
-  /** 0 takes it away altogether. */
+  /** Scales the operator's Deployment. With 0 replicas, no operator runs. */
   async scale(replicas: number): Promise<void> {
     const deployment = (await this.#deployments())[0] ?? assert.fail("no Deployment");
     const { name } = deployment.metadata;
@@ -142,7 +142,7 @@ export class Operator {
     return this.#kube.list(`/apis/apps/v1/namespaces/${this.namespace}/deployments${query}`);
   }
 
-  /** All metrics pages of its pods. */
+  /** Returns the metrics of each operator pod. */
   async metrics(): Promise<readonly string[]> {
     const pods = (await this.pods()).filter(isReady);
     const ask = (pod: Pod): Promise<string> =>

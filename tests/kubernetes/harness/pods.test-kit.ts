@@ -27,7 +27,7 @@ export function clientContainer({
     imagePullPolicy: "IfNotPresent",
     command,
     env: Object.entries({ ...trust, ...env }).map(([name, value]) => ({ name, value })),
-    // Without a request, a busy machine leaves the client waiting for a core for seconds.
+    // Without a CPU request, a busy machine can leave the client waiting for seconds.
     resources: { requests: { cpu: "200m" } },
     securityContext: {
       allowPrivilegeEscalation: false,
@@ -41,8 +41,8 @@ export function clientContainer({
 }
 
 /**
- * The pod's token, whose audience says for which KVCluster it is, and the CAs of that
- * KVCluster if it has TLS.
+ * Returns a volume with the pod's token, whose audience names the KVCluster, and that KVCluster's
+ * CAs if it uses TLS.
  */
 export function tokenVolume(audience: string): object {
   return {
@@ -64,7 +64,7 @@ export interface ShellOptions {
   readonly image: string;
   /** Base URL of the store, for `curl`. */
   readonly url: string;
-  /** Left out: wherever there is room. */
+  /** The Kubernetes node to run on. By default, the scheduler chooses. */
   readonly nodeName?: string;
 }
 
@@ -73,7 +73,7 @@ export interface Curled {
   readonly body: string;
 }
 
-/** A pod that waits for what is typed into it. */
+/** An idle pod in which tests run shell commands. */
 export class Shell {
   readonly #options: ShellOptions;
 
@@ -113,11 +113,11 @@ export class Shell {
     return await run("kubectl", ["-n", namespace, "exec", name, "--", "sh", "-c", line]);
   }
 
-  /** Types a curl line that sends the pod's token; status 0 when there was no response. */
+  /** Runs curl in the pod with its token. The status is 0 if there was no response. */
   async curl(options: string, path: string): Promise<Curled> {
     const header = `-H "Authorization: Bearer $(cat ${tokenPath})"`;
     const url = `${this.#options.url}${path}`;
-    // A stranger to the store has no CAs to trust, and is still to be rejected.
+    // A pod without the store's CAs skips verification, so that its request reaches the store.
     const unverified = `$(test -e ${caCerts} || echo --insecure)`;
     const flags = `-sS --max-time 15 -w '\\n%{http_code}' ${unverified}`;
     const line = `curl ${flags} ${header} ${options} '${url}'`;
@@ -127,7 +127,7 @@ export class Shell {
     return { status, body: status === 0 ? stderr : stdout.slice(0, Math.max(at, 0)) };
   }
 
-  /** As `curl` of a read, once anything responds: the Service follows ready pods a little later. */
+  /** Repeats a curl read until it gets a response, because a Service lags behind pod readiness. */
   async curlResponded(path: string): Promise<Curled> {
     return await becomes(
       `${path} is served`,

@@ -7,20 +7,20 @@ import type { Store } from "./store.test-kit.ts";
 import { becomes, NotYet } from "./waiting.test-kit.ts";
 
 const PORT = 7_000;
-/** Must lie under /app, so that programs find @kvcluster/client in the image. */
+/** The programs' directory. It must be under /app to resolve @kvcluster/client in the image. */
 const DIRECTORY = "/app/load";
 const root = join(import.meta.dirname, "../../..");
 
 export interface ProgramOptions {
   readonly name: string;
-  /** The node's image: it has Node and the client. */
+  /** The image to run. It's the store's node image, which has Node.js and the client library. */
   readonly image: string;
-  /** What is run: one of `files`. It listens on PROGRAM_PORT. */
+  /** The file to run, which is one of `files`. It listens on PROGRAM_PORT. */
   readonly program: string;
-  /** Sources, relative to the repository's root; in the pod they lie as they do there. */
+  /** Source files, relative to the repository's root. They keep their relative paths in the pod. */
   readonly files: readonly string[];
   readonly env: Readonly<Record<string, string>>;
-  /** Nodes that are about to be lost. */
+  /** Kubernetes nodes that are about to fail, so the pod must avoid them. */
   readonly awayFrom: readonly string[];
 }
 
@@ -33,7 +33,7 @@ export class ProgramPod {
     this.#name = name;
   }
 
-  /** Starts it and waits until it is ready; it may not listen yet. */
+  /** Starts the pod and waits until it's ready. The program may not be listening yet. */
   static async start(store: Store, options: ProgramOptions): Promise<ProgramPod> {
     const { kube, namespace } = store;
     const { name } = options;
@@ -62,7 +62,7 @@ export class ProgramPod {
   }
 }
 
-/** A key of a ConfigMap has no slashes; the volume puts each file where it belongs. */
+/** Turns a path into a ConfigMap key, which can't have slashes. The volume restores the path. */
 function keyOf(path: string): string {
   return path.replaceAll("/", "__");
 }

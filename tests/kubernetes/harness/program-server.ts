@@ -1,11 +1,9 @@
-/**
- * How a program in a pod responds to the test that started it: JSON by path, on the pod's own port.
- */
+/** A small JSON server with which a program in a pod responds to the test that started it. */
 import { createServer } from "node:http";
 
 const port = Number(process.env["PROGRAM_PORT"] ?? "7000");
 
-/** What `response` throws is reported with status 500. */
+/** Serves `respond`'s results as JSON. If it throws, the response has status 500. */
 export function serveProgram(respond: (path: string) => Promise<object>): void {
   createServer((request, response) => {
     respond(request.url ?? "").then(

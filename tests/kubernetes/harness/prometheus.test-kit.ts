@@ -18,7 +18,7 @@ export class Prometheus {
     this.#pod = { namespace, name, port: 9_090 };
   }
 
-  /** Installs it and waits until it's ready. */
+  /** Installs Prometheus and waits until it's ready. */
   static async install(kube: Kube): Promise<Prometheus> {
     if (chooseProvider() === "lab") {
       await addPrometheusToLab();
@@ -41,12 +41,12 @@ export class Prometheus {
     return prometheus;
   }
 
-  /** The `data` of a response of the HTTP API. */
+  /** Queries the Prometheus HTTP API, and returns the response's `data`. */
   async get<T>(path: string): Promise<T> {
     return JSON.parse(await this.#kube.fromPod(this.#pod, `/api/v1${path}`)).data;
   }
 
-  /** Keeps the CRDs: tests/kubernetes/api validates our monitoring objects against them. */
+  /** Removes Prometheus, but keeps its CRDs for the monitoring tests in tests/kubernetes/api. */
   async remove(): Promise<void> {
     await this.#kube.kubectl(["delete", "namespace", this.#pod.namespace, "--wait=false"]);
   }

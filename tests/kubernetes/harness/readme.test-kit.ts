@@ -1,4 +1,4 @@
-/** A person who types what the documents say into a shell, in a namespace of a test. */
+/** Runs the commands from the documentation in a shell, in a test's namespace. */
 import assert from "node:assert/strict";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -52,7 +52,7 @@ export class Reader {
     const script = ["set -eu", "trap 'kill $(jobs -p) 2>/dev/null || true' EXIT"];
     for (const line of lines) {
       script.push(`echo ${quote(`$ ${line}`)}`, this.#adapt(line));
-      // A person does not type the next line before the port is forwarded.
+      // Waits until the port is forwarded before it runs the next line, as a person would.
       if (line.includes("port-forward")) {
         script.push("until curl -sk -o /dev/null https://127.0.0.1:5000/livez; do sleep 0.2; done");
       }
@@ -62,7 +62,7 @@ export class Reader {
     return await mustRun("bash", ["-c", `${script.join("\n")}\n`], shell);
   }
 
-  /** The README's namespace is `default`; ours is not. Who follows a log has seen enough of it. */
+  /** Adapts a README command: uses the test's namespace, and limits how long logs are followed. */
   #adapt(line: string): string {
     const sample = /-f (manifests\/samples\/\S+)/.exec(line)?.[1];
     const ours = `${this.#namespace}/store`;

@@ -1,6 +1,6 @@
 /**
- * What a run measured and what it leaves for whoever looks into a failure: stats as lines of JSON
- * and logs as files, under `.e2e/` in the repository (or E2E_DIRECTORY).
+ * Saves a run's measurements as JSON lines, and the logs of failures as files, under `.e2e/` in the
+ * repository (or E2E_DIRECTORY).
  */
 import { appendFileSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -13,11 +13,11 @@ export const measuresFile: string = join(reportDirectory, "measures.jsonl");
 export interface Measure {
   readonly area: string;
   readonly scenario: string;
-  /** Stats by what they are, unit last: `write unavailability ms`. */
+  /** Measurements by name. A name ends with its unit, as in `write unavailability ms`. */
   readonly stats: Readonly<Record<string, number | string>>;
 }
 
-/** Anything that can print below a test: node:test's context. */
+/** Anything that can print a test's diagnostics, such as node:test's context. */
 export interface Writer {
   readonly name: string;
   diagnostic(message: string): void;
@@ -31,7 +31,7 @@ export function measure(writer: Writer, area: string, stats: Measure["stats"]): 
   appendFileSync(measuresFile, `${JSON.stringify(line)}\n`);
 }
 
-/** Logs and descriptions of everything in these namespaces. @returns the directory */
+/** Saves logs and descriptions of everything in these namespaces. @returns the directory */
 export async function keepLogs(
   kube: Kube,
   area: string,

@@ -1,6 +1,6 @@
 /**
- * Where a file of scenarios plays: Kubernetes, the images, the operator and a namespace of its own.
- * Whatever happens, the stage is cleared: faults undone, namespaces deleted, the release removed.
+ * The environment of one end-to-end test file: Kubernetes, the images, the operator and a
+ * namespace. Cleanup always ends all faults, deletes the namespaces and removes the release.
  */
 import { isIPv6 } from "node:net";
 import { after, afterEach, before, type TestContext } from "node:test";
@@ -14,7 +14,7 @@ import { keepLogs, type Measure, measure, type Writer } from "./report.test-kit.
 import { API, METRICS_PORT, Store } from "./store.test-kit.ts";
 import { becomes, NotYet } from "./waiting.test-kit.ts";
 
-/** Paid by a file that is run alone: `make e2e` has started Kubernetes and built the images. */
+/** Time limit for setup. A file that runs alone must start Kubernetes and build the images. */
 const OPEN_MS = 20 * 60_000;
 const CLOSE_MS = 5 * 60_000;
 
@@ -45,7 +45,7 @@ export class Stage {
       await stage.makeNamespace(stage.namespace);
       return stage;
     } catch (error) {
-      // Its process would keep the file from ending.
+      // A running kubectl proxy would keep the test process from exiting.
       kube.close();
       throw error;
     }
@@ -89,17 +89,17 @@ export class Stage {
   async close(): Promise<void> {
     try {
       await undoAll();
-      // The operator goes last: it is what lets KVClusters go in order.
+      // The operator is removed last, because deleting a KVCluster cleanly needs it.
       await Promise.all(this.#namespaces.map((name) => emptyNamespace(this.kube, name)));
       await this.#clearOperator(emptyNamespace);
       await this.operator.forgetDefinition();
     } finally {
-      // Its process would keep the file from ending.
+      // A running kubectl proxy would keep the test process from exiting.
       this.kube.close();
     }
   }
 
-  /** Also what a run that was cut short has left. */
+  /** Removes the operator, including one that an aborted run has left behind. */
   async #clearOperator(remove: typeof removeNamespace): Promise<void> {
     const { namespace } = this.operator;
     if ((await this.kube.find(`/api/v1/namespaces/${namespace}`)) === null) return;
@@ -145,7 +145,7 @@ async function removeNamespace(kube: Kube, name: string): Promise<void> {
 async function emptyNamespace(kube: Kube, name: string): Promise<void> {
   await kube.kubectl(["delete", "namespace", name, "--wait=false", "--ignore-not-found"]);
   const lists = [`/api/v1/namespaces/${name}/pods`, `${API}/namespaces/${name}/kvclusters`];
-  // A response of 404 is fine: the definition may be gone. Any other failure shows in what is left.
+  // A 404 is fine, because the CRD may be gone. Other failures show up as leftover objects.
   const remove = (path: string): Promise<unknown> =>
     kube.send(`${path}?gracePeriodSeconds=1`, { method: "DELETE" });
   await Promise.all(lists.map(remove));
@@ -158,22 +158,22 @@ async function emptyNamespace(kube: Kube, name: string): Promise<void> {
 }
 
 export interface StageOptions {
-  /** false: the file installs the operator itself. */
+  /** Whether the setup installs the operator. If false, the test file does that itself. */
   readonly withOperator?: boolean;
-  /** Left out: one of the file's own. */
+  /** The operator's namespace. By default, each test file has its own. */
   readonly operatorNamespace?: string;
-  /** What all tests of the file begin with. */
+  /** Additional setup that runs once, before the file's tests. */
   readonly prepare?: (stage: Stage) => Promise<void>;
 }
 
 /**
- * Sets the stage for all tests of a file and clears it afterwards; keeps logs of what failed.
- * @returns how to get at it
+ * Sets up the environment for a file's tests, cleans up afterwards, and keeps logs of failures.
+ * @returns a getter for the environment
  */
 export function setStage(area: string, options: StageOptions = {}): () => Stage {
   let opened: Stage | null = null;
   let stage: Stage | null = null;
-  // One hook: node:test does not wait for one before it starts the next.
+  // Uses a single hook, because node:test doesn't wait for one before it starts the next.
   before(
     async () => {
       opened = await Stage.open(area, options.operatorNamespace);
@@ -196,7 +196,7 @@ export function setStage(area: string, options: StageOptions = {}): () => Stage 
 
 async function prepareOrReport(stage: Stage, options: StageOptions): Promise<void> {
   const { withOperator = true, prepare = (): Promise<void> => Promise.resolve() } = options;
-  // It leaves the KVClusters of whoever else uses this Kubernetes alone.
+  // Limits the operator to this namespace, so that it ignores other users' KVClusters.
   const only = ["--set", `watchNamespaces={${stage.namespace}}`];
   try {
     if (withOperator) await stage.operator.install(only);

@@ -1,4 +1,4 @@
-/** One KVCluster of a test: made, watched, measured and changed from outside, as by its owner. */
+/** A test's KVCluster, with helpers to create, watch, measure and change it as its owner would. */
 import assert from "node:assert/strict";
 import type { Condition, KVClusterStatus } from "../../../operator/src/model/index.ts";
 import { describePod, isReady, type Kube, type KubeItem, type Pod } from "./kube.test-kit.ts";
@@ -18,12 +18,12 @@ export interface StoreEvent extends KubeItem {
 
 export const API = "/apis/kvcluster.io/v1alpha1";
 export const METRICS_PORT = 8_000;
-/** Three pods start, form a cluster and catch up, on a small machine that is busy. */
+/** Time limit for three pods to start, form a cluster and catch up on a small, busy machine. */
 export const SETTLE_MS = 180_000;
-/** Pods that are made again, at most, until all stand on machines of their own. */
+/** How many pods may be recreated to get each of them onto a different machine. */
 const SPREAD_TRIES_MAX = 3;
 
-/** What the tests' stores have in common. */
+/** The spec fields that all test stores share. */
 export const TEST_SPEC = {
   replicas: 3,
   storage: { size: "512Mi" },
@@ -44,7 +44,7 @@ export class Store {
   readonly kube: Kube;
   readonly namespace: string;
   readonly name: string;
-  /** What clients use that are started from now on. */
+  /** The URL scheme for clients that are started from now on. */
   scheme: "http" | "https" = "https";
 
   constructor(kube: Kube, namespace: string, name: string) {
@@ -53,12 +53,12 @@ export class Store {
     this.name = name;
   }
 
-  /** The client Service by its DNS name. */
+  /** The URL of the client Service, with its DNS name. */
   get url(): string {
     return `${this.scheme}://${this.name}.${this.namespace}.svc:5000`;
   }
 
-  /** One pod by its DNS name, below the Service without an address. */
+  /** Returns a pod's URL, with its DNS name under the headless Service. */
   podUrl(pod: string): string {
     return `${this.scheme}://${pod}.${this.name}-peers.${this.namespace}.svc:5000`;
   }
@@ -71,7 +71,7 @@ export class Store {
     return `${API}/namespaces/${this.namespace}/kvclusters/${this.name}`;
   }
 
-  /** Makes it, with the service account `load` allowed to read and write `load/`. */
+  /** Creates the store, and lets the service account `load` read and write `load/`. */
   async create(spec: Readonly<Record<string, unknown>> = {}): Promise<void> {
     const { namespace, name } = this;
     await this.createAccount("load");
@@ -97,19 +97,19 @@ export class Store {
     await this.kube.patch(this.path, { spec });
   }
 
-  /** As a person does it. */
+  /** Scales the store with kubectl, as a user would. */
   async scale(replicas: number): Promise<void> {
     const { namespace, name } = this;
     await this.kube.kubectl(["-n", namespace, "scale", "kvc", name, `--replicas=${replicas}`]);
   }
 
-  /** Scales it and waits until it has settled. */
+  /** Scales the store and waits until it has settled. */
   async resize(replicas: number): Promise<void> {
     await this.scale(replicas);
     await this.settles();
   }
 
-  /** Changes the pod template, and waits until all pods are replaced and it has settled. */
+  /** Changes the pod template, and waits until all pods are replaced and the store has settled. */
   async roll(): Promise<void> {
     const pods = await this.uids();
     const { generation } = (await this.resource()).metadata;
@@ -154,7 +154,7 @@ export class Store {
     return await this.kube.get<Pod>(`/api/v1/namespaces/${this.namespace}/pods/${name}`);
   }
 
-  /** The pod of that name is another than `uid`, and ready. */
+  /** Waits until the named pod is ready and has a UID other than `uid`. */
   async isRecreated(name: string, uid: string, withinMs: number = SETTLE_MS): Promise<void> {
     await becomes(
       `${name} is a new pod and ready`,
@@ -167,7 +167,7 @@ export class Store {
     );
   }
 
-  /** As `isRecreated`, of every pod. @param before what `uids` gave */
+  /** Waits until every pod is recreated and ready. @param before the earlier result of `uids` */
   async areRecreated(before: ReadonlyMap<string, string>): Promise<void> {
     await becomes(
       "every pod was made again",
@@ -180,7 +180,7 @@ export class Store {
     );
   }
 
-  /** Until every pod of the store has left a node, and the store serves without it. */
+  /** Drains a Kubernetes node, and waits until the store serves without it. */
   async drain(node: string): Promise<void> {
     const flags = ["--ignore-daemonsets", "--delete-emptydir-data", "--timeout=120s"];
     const only = `--pod-selector=${this.selector}`;
@@ -197,8 +197,8 @@ export class Store {
   }
 
   /**
-   * No two pods share a machine, so that losing one leaves a majority of three. After a drain two
-   * do: the scheduler spreads pods when it places them and moves none later.
+   * Makes sure that no two pods share a machine, so that losing one leaves a quorum. After a drain,
+   * two pods do share one, because the scheduler never moves a running pod.
    */
   async isSpread(): Promise<void> {
     for (let tries = 0; tries < SPREAD_TRIES_MAX; tries += 1) {
@@ -212,7 +212,7 @@ export class Store {
     assert.equal(await this.#crowdedPod(), null, "two pods share a machine");
   }
 
-  /** The last of the pods whose machine another has too. */
+  /** Returns the last pod that shares its machine with another pod, or null. */
   async #crowdedPod(): Promise<Pod | null> {
     const pods = await this.pods();
     const isCrowded = ({ metadata, spec }: Pod): boolean =>
@@ -242,7 +242,7 @@ export class Store {
     );
   }
 
-  /** All members vote, are healthy and ready, and the operator has nothing left to do. */
+  /** Waits until all members are healthy, ready voters and the operator has nothing left to do. */
   async settles(withinMs: number = SETTLE_MS): Promise<KVClusterStatus> {
     return await becomes(
       `${this.name} is settled`,
@@ -258,7 +258,7 @@ export class Store {
     );
   }
 
-  /** Serves through at least a majority, whatever else is under way. */
+  /** Waits until the condition Available, which needs only a quorum, has the given status. */
   async becomesAvailable(status: "True" | "False", withinMs: number): Promise<Condition> {
     return await becomes(
       `${this.name} is Available=${status}`,
@@ -271,7 +271,7 @@ export class Store {
     );
   }
 
-  /** The pod that leads, by the nodes' own metrics, and the node that it runs on. */
+  /** Finds the leader's pod from the nodes' own metrics, and the machine that it runs on. */
   async leader(): Promise<{ readonly pod: string; readonly node: string }> {
     return await becomes(
       `${this.name} has a leader`,
@@ -287,7 +287,7 @@ export class Store {
     );
   }
 
-  /** The highest term that a pod knows: it grows by one with each election that is held. */
+  /** Returns the highest Raft term of any pod. It grows by one with each election. */
   async term(): Promise<number> {
     const pods = (await this.pods()).filter(isReady);
     const ask = (pod: Pod): Promise<number> =>
@@ -304,7 +304,7 @@ export class Store {
     return line === undefined ? assert.fail(`${pod} has no ${metric}`) : Number(line.split(" ")[1]);
   }
 
-  /** uid of each pod by name: a pod whose uid changed was restarted. */
+  /** Returns each pod's UID by name. A changed UID means that the pod was recreated. */
   async uids(): Promise<ReadonlyMap<string, string>> {
     return new Map((await this.pods()).map(({ metadata }) => [metadata.name, metadata.uid]));
   }
@@ -325,7 +325,7 @@ function whatIsMissing({ metadata, spec, status }: KVClusterItem): string | null
   return off === undefined ? null : `${off.name} is a ${off.health} ${off.role}`;
 }
 
-/** The operator may not have seen yet that one is gone. */
+/** Checks the pods directly, because the operator may not have noticed a missing one yet. */
 function whichPodIsMissing({ spec }: KVClusterItem, pods: readonly Pod[]): string | null {
   const ready = pods.filter(isReady).length;
   const isWhole = ready === spec.replicas && pods.length === spec.replicas;

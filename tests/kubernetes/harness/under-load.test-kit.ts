@@ -1,4 +1,4 @@
-/** A scenario under write load: what clients felt while it went on, and that nothing was lost. */
+/** Runs a scenario under write load, measures its impact on clients, and checks for lost writes. */
 import assert from "node:assert/strict";
 import { Load, WRITERS } from "./load.test-kit.ts";
 import type { Stage } from "./stage.test-kit.ts";
@@ -8,21 +8,21 @@ import { timed } from "./waiting.test-kit.ts";
 export interface UnderLoad {
   /** Writes that were rejected, or whose outcome the client doesn't know. */
   readonly failed: number;
-  /** By how much the term grew. */
+  /** The number of elections, measured as the increase of the Raft term. */
   readonly elections: number;
   readonly stats: Readonly<Record<string, number | string>>;
 }
 
 export interface Scenario {
-  /** Nodes that will be lost: the load keeps away from them. */
+  /** Kubernetes nodes that are about to fail, so the load's pod must avoid them. */
   readonly awayFrom?: readonly string[];
-  /** Nothing breaks: clients that never retry run as well, and none of their requests may fail. */
+  /** Whether this is planned maintenance. If so, non-retrying clients run too and must succeed. */
   readonly isPlanned?: boolean;
-  /** What is done; it ends when the store is as it should be again. */
+  /** The scenario's action. It must return only when the store is healthy again. */
   readonly act: (load: Load) => Promise<void>;
 }
 
-/** Another leads after one election, or after two if the votes of the first were split. */
+/** Asserts at most one failed write per writer, and two elections (one may be a split vote). */
 export function assertShortLoss({ elections, failed }: UnderLoad): void {
   assert.ok(elections <= 2, `${elections} elections`);
   assert.ok(failed <= WRITERS, `${failed} writes failed, of ${WRITERS} under way`);

@@ -1,10 +1,10 @@
 /**
- * Waiting for a cluster to get somewhere: looks until a deadline, then reports what it saw last.
+ * Polls a cluster until a condition holds or a deadline passes, and then reports the last state.
  */
 import assert from "node:assert/strict";
 import { pause } from "../../integration/harness/polling.test-kit.ts";
 
-/** Not there yet; `state` is what a reader of a failure wants to know. */
+/** A probe's result if its condition doesn't hold yet. `state` appears in the timeout message. */
 export class NotYet {
   readonly state: string;
 
@@ -18,7 +18,7 @@ export interface Patience {
   readonly everyMs?: number;
 }
 
-/** @returns what `probe` found. What it throws is "not yet" too. */
+/** Polls `probe` until it has a result, and returns that. An exception counts as "not yet". */
 export async function becomes<T>(
   what: string,
   probe: () => Promise<T | NotYet>,
@@ -42,9 +42,9 @@ interface Definition {
 }
 
 /**
- * The API server serves what the definition defines. Not by `kubectl wait`: that ends with an error
- * when it looks at a definition whose status has no conditions yet.
- * @param read gives the definition as it is now
+ * Waits until the API server serves a CRD. `kubectl wait` can't be used, because it fails on a CRD
+ * whose status has no conditions yet.
+ * @param read returns the current CRD
  */
 export async function isEstablished(name: string, read: () => Promise<Definition>): Promise<void> {
   await becomes(
@@ -58,7 +58,7 @@ export async function isEstablished(name: string, read: () => Promise<Definition
   );
 }
 
-/** Seconds that a task took, and what it gave. */
+/** Runs a task, and returns its result and its duration in seconds. */
 export async function timed<T>(task: () => Promise<T>): Promise<{ value: T; seconds: number }> {
   const startedMs = performance.now();
   const value = await task();

@@ -21,7 +21,7 @@ function readMeasures(): readonly Measure[] {
   return [...byScenario.values()];
 }
 
-/** One table for each area: a row for each scenario. */
+/** Renders the table for one area, with a row for each scenario. */
 function section(area: string, measures: readonly Measure[]): string {
   const rows = measures.map(({ scenario, stats }) => {
     const reported = Object.entries(stats).map(([what, value]) => `${what}: ${value}`);

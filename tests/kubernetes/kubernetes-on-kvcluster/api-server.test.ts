@@ -35,7 +35,7 @@ async function create(server: ApiServer, n: number): Promise<void> {
   };
   await eventually(`${nameOf(n)} is there`, async () => {
     const { status } = await server.ask("POST", PATH, document);
-    // 409: an earlier attempt, whose response got lost, has made it.
+    // 409 means that an earlier attempt created the object, but its response was lost.
     return status === 201 || status === 409;
   });
 }
@@ -53,7 +53,7 @@ async function listNames(server: ApiServer): Promise<readonly string[]> {
 }
 
 test(
-  "Kubernetes stores its objects in a KVCluster, whose leader dies",
+  "Kubernetes stores its objects in a KVCluster while the store's leader is killed",
   DEADLINE,
   onCluster(
     async (cluster, t) => {

@@ -8,9 +8,9 @@ import { TestCluster } from "../../integration/harness/cluster.test-kit.ts";
 import { CertificateDirectory } from "../../integration/security/certificates.test-kit.ts";
 import { labHome } from "../harness/lab.test-kit.ts";
 
-/** Always the same place: a run takes down what one before it has left. */
+/** A fixed directory, so that a run can clean up what an earlier run left behind. */
 const home = join(tmpdir(), "kvcluster-lab");
-/** What a running lab writes. The rest is shared with the lab that is installed. */
+/** The directories that a running lab writes to. The others are shared with the installed lab. */
 const ownDirectories = ["bin", "run", "nodes", "disks"];
 
 interface Store {
@@ -24,7 +24,7 @@ interface Store {
 export async function createStore(): Promise<Store> {
   const files = await CertificateDirectory.make();
   const caFile = files.add("ca.pem", files.ca.cert);
-  // The API server shows a certificate of this machine. Its common name is 127.0.0.1.
+  // The API server presents a certificate for this machine, with the common name 127.0.0.1.
   const policies = {
     policies: [
       {
@@ -55,13 +55,13 @@ export async function createStore(): Promise<Store> {
   return { store, caFile, etcdFlags };
 }
 
-/** From now on, the lab of this process has no etcd, and its API server has these flags. */
+/** Makes this process's lab run without etcd, and passes these flags to its API server. */
 export function useLabOn(lab: string, etcdFlags: readonly string[]): void {
   useLabWith(lab, {
-    // The lab ends what names its directory.
+    // A stand-in for etcd. The lab stops processes whose command line names its directory.
     etcd: `exec tail -f ${home}/run/nodes`,
     etcdctl: "exit 0",
-    // The first two are the lab's own `--etcd-servers`.
+    // Drops the first two arguments, which are the lab's own `--etcd-servers` and its value.
     "kube-apiserver": `exec "$original" ${etcdFlags.join(" ")} "\${@:3}"`,
   });
 }
@@ -86,7 +86,7 @@ export function useLabWith(lab: string, scripts: Readonly<Record<string, string>
   process.once("exit", () => takeLabDown(lab));
 }
 
-/** However this process ends, nothing of the lab is left. */
+/** Makes sure that the lab is taken down, however this process exits. */
 export function takeLabDown(lab: string): void {
   spawnSync(lab, ["down"], { stdio: "inherit" });
 }

@@ -1,8 +1,8 @@
 /**
- * A whole Kubernetes keeps its objects in three nodes of KVCluster
- * instead of etcd. Our own operator makes a KVCluster on it and restarts its pods, while thousands
- * of objects are made and the leader of the store is killed twice. Needs the lab, which must be
- * down. With names of end-to-end tests as arguments, those run there afterwards.
+ * Runs a whole Kubernetes on three KVCluster nodes instead of etcd. The operator creates a
+ * KVCluster on it and restarts its pods, while thousands of objects are created and the store's
+ * leader is killed twice. Needs the lab, which must be down. Any end-to-end tests that are named as
+ * arguments run afterwards.
  */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -20,7 +20,7 @@ const root = join(import.meta.dirname, "../../..");
 const OBJECTS = 5_000;
 const CREATORS_MAX = 16;
 const PER_PAGE = 500;
-/** The leader is killed when so many objects are there. */
+/** The object counts at which the store's leader is killed. */
 const KILLS_AT: readonly number[] = [1_500, 3_500];
 const PATH = "/api/v1/namespaces/default/configmaps";
 
@@ -46,12 +46,12 @@ async function create({ kube }: Stage, n: number): Promise<void> {
   const headers = { "content-type": "application/json" };
   await eventually(`${nameOf(n)} is there`, async () => {
     const { status } = await kube.send(PATH, { method: "POST", headers, body });
-    // 409: an earlier attempt, whose response got lost, has made it.
+    // 409 means that an earlier attempt created the object, but its response was lost.
     return status === 201 || status === 409;
   });
 }
 
-/** Makes all objects, with the deaths of leaders in between. */
+/** Creates all objects, and kills the store's leader along the way. */
 async function createAll(stage: Stage): Promise<void> {
   const deaths: Promise<void>[] = [];
   const numbers = Array.from({ length: OBJECTS }, (_, n) => n);
@@ -79,7 +79,7 @@ async function listInPages({ kube }: Stage): Promise<readonly string[]> {
   }
 }
 
-/** The sum of the API server's counters that begin like this. */
+/** Returns the sum of the API server's counters that start with the given text. */
 async function count({ kube }: Stage, beginning: string): Promise<number> {
   const lines = (await kube.text("/metrics")).split("\n");
   const samples = lines.filter((line) => line.startsWith(beginning));
@@ -89,7 +89,7 @@ async function count({ kube }: Stage, beginning: string): Promise<number> {
 const CACHES_FILLED = "apiserver_watch_cache_initializations_total";
 const READ_FROM_CACHE = 'apiserver_watch_cache_consistent_read_total{fallback="false"';
 
-/** Our own operator makes the sample, and restarts its pods at the same time as all the rest. */
+/** Has the operator create the sample store and restart its pods, during the other load. */
 async function play(stage: Stage): Promise<void> {
   const { kube, namespace, operator } = stage;
   await operator.install();

@@ -14,7 +14,7 @@ import { createStore, takeLabDown, useLabWith } from "./lab-on-store.ts";
 const LAB_ETCD = "http://127.0.0.1:12379";
 const CONTROLLERS = ["kube-controller-manager", "kube-scheduler"];
 const LEASES = "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases";
-/** Kubernetes' default, which the controllers keep. */
+/** Kubernetes' default duration of a leader election lease, which the controllers use. */
 const LEASE_MS = 15_000;
 
 interface Listing {
@@ -53,7 +53,7 @@ async function assertSameVersions(kube: Kube, lists: ReadonlyMap<string, Listing
   }
 }
 
-/** Waits until each controller has renewed its lease after a time, and returns the tenures. */
+/** Waits until each controller has renewed its lease after a time. Returns who holds each. */
 function tenuresAfter(kube: Kube, timeMs: number): Promise<readonly object[]> {
   const read = async (name: string): Promise<object> => {
     const { spec } = await kube.get<{ spec: { renewTime: string } }>(`${LEASES}/${name}`);
@@ -71,7 +71,7 @@ async function kill(name: string): Promise<readonly string[]> {
   const pid = Number(readFileSync(join(labHome(), "run/pid", name), "utf8"));
   const args = readFileSync(`/proc/${pid}/cmdline`, "utf8").split("\0").slice(1, -1);
   process.kill(pid, "SIGKILL");
-  // A zombie has one thread.
+  // Waits for the process to exit. A zombie that hasn't been reaped still lists one thread.
   const threads = (): Promise<readonly string[]> => readdir(`/proc/${pid}/task`).catch(() => []);
   await eventually(`${name} has ended`, async () => (await threads()).length <= 1);
   return args;
@@ -83,7 +83,7 @@ async function start(name: string, args: readonly string[]): Promise<void> {
   await mustRun("bash", ["-c", script, name, ...args], { cwd: join(labHome(), "run") });
 }
 
-/** Needs the controller manager, the scheduler and a kubelet. */
+/** Runs a Deployment, which shows that the controller manager, scheduler and kubelet work. */
 async function deploy(kube: Kube, name: string): Promise<void> {
   await kube.kubectl(["create", "deployment", name, "--image=busybox:1", "--", "sleep", "3600"]);
   await kube.kubectl(["rollout", "status", `deployment/${name}`, "--timeout=100s"]);
@@ -98,7 +98,7 @@ test("Kubernetes moves from etcd with one restart of its API server", async (t) 
   useLabWith(lab, {});
   await bringUpLab(lab);
   await reachLab();
-  // The lab runs them without leader election.
+  // Restarts the controllers with leader election, which the lab turns off.
   for (const name of CONTROLLERS) await start(name, [...(await kill(name)), "--leader-elect=true"]);
   const kube = await Kube.connect();
   t.after(() => kube.close());
@@ -112,7 +112,7 @@ test("Kubernetes moves from etcd with one restart of its API server", async (t) 
   const tenures = await tenuresAfter(kube, Date.now());
 
   const stoppedAtMs = Date.now();
-  // The lab's `--etcd-servers` and its value come first.
+  // Drops the first two arguments, which are the lab's `--etcd-servers` and its value.
   const otherFlags = (await kill("kube-apiserver")).slice(2);
   await copy.finish();
   t.diagnostic(`the copy finished ${Date.now() - stoppedAtMs} ms after the API server stopped`);

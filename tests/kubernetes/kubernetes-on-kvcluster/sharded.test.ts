@@ -36,7 +36,7 @@ async function ask(server: ApiServer, ...request: Parameters<ApiServer["ask"]>):
   return body;
 }
 
-/** The counters of the watch caches. A cache is initialized again by each relist. */
+/** Returns the API server's watch cache counters. Each relist initializes a cache again. */
 async function cacheCounts(server: ApiServer) {
   const lines = (await ask(server, "GET", "/metrics")).split("\n");
   const sum = (series: RegExp): number =>

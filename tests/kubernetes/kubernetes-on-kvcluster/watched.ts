@@ -1,4 +1,4 @@
-/** What a client that watches learns of objects: each once, in the order of their versions. */
+/** Watches Kubernetes objects, and checks that each is reported once and in version order. */
 import assert from "node:assert/strict";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
@@ -16,17 +16,17 @@ export class Watched {
   readonly #names: string[] = [];
   readonly #ended: Promise<void>;
   #last = 0n;
-  /** How it ended, other than by `close`. */
+  /** The error that ended the watch, unless `close` ended it. */
   #error: unknown = null;
 
-  /** @param url of a watch, with where it begins */
+  /** @param url the URL of a watch, including the version at which it starts */
   constructor(url: string) {
     this.#ended = this.#follow(url).catch((error: unknown) => {
       if (!this.#stop.signal.aborted) this.#error = error;
     });
   }
 
-  /** Names of all objects that were made, in the order of their events. */
+  /** The names of all created objects, in the order of their events. */
   get names(): readonly string[] {
     if (this.#error !== null) throw this.#error;
     return this.#names;

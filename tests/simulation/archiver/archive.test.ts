@@ -1,4 +1,4 @@
-/** The same seeds each time. See also ../new-seeds.long.test.ts, and the mutants. */
+/** Simulates continuous backups with fixed seeds. See also ../new-seeds.long.test.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Coverage } from "../checks/coverage.test-kit.ts";
@@ -7,7 +7,7 @@ import { ShardedSimulation } from "../sharding/simulation.test-kit.ts";
 import { Simulation } from "../simulator/simulation.test-kit.ts";
 import { loadSystem, shippedSource } from "../system.test-kit.ts";
 
-/** Short runs. The long tier draws any. */
+/** Seeds whose runs are short. The long tests use random seeds. */
 const RUNS = [
   { name: "a cluster", Simulator: Simulation, seeds: [7, 8, 11, 12, 14] },
   { name: "three shards", Simulator: ShardedSimulation, seeds: [11, 16, 19] },
@@ -42,12 +42,12 @@ for (const { name, Simulator, seeds } of RUNS) {
   }
 }
 
-test("the runs reached what they are for", () => {
+test("the archive simulations covered all the situations that they are meant to test", () => {
   const missed = REACHED.filter((what) => reached.get(what) === 0);
   assert.deepEqual(missed, []);
 });
 
-test("the same seed gives the same trace", async () => {
+test("the archive simulation is deterministic: the same seed gives the same trace", async () => {
   const play = () => new Simulation(system, 12, { isArchived: true, safetyUs: 2_000_000 }).run();
   assert.equal((await play()).traceHash, (await play()).traceHash);
 });

@@ -22,10 +22,10 @@ import { PROPERTIES, type Truth } from "./restores.test-kit.ts";
 
 const CATCH_UP_US = 60_000_000;
 
-/** What outlives a member's processes. */
+/** The state of a member that survives its restarts. */
 interface Member {
   readonly keys: MemberKeys;
-  /** The log limit or a snapshot has taken the entries up to here from it. */
+  /** The last entry that the member has dropped because of the log limit or a snapshot. */
   lostIndex: number;
 }
 
@@ -54,16 +54,16 @@ export class Archiving {
   readonly #options: ArchiverOptions;
   readonly #ring: string[];
   readonly #members = new Map<string, Member>();
-  /** By host. */
+  /** The simulated nodes, by host name. */
   readonly #nodes = new Map<string, Node>();
-  /** The entries that a leader could only skip. */
+  /** The ranges of entries that a leader couldn't archive, because its log no longer had them. */
   readonly #gaps: { readonly shard: number; readonly first: number; readonly last: number }[] = [];
   #auditor: Auditor | null = null;
   #auditAtUs = 0;
   #demoteAtUs = Number.POSITIVE_INFINITY;
   #hasFullSchedule = true;
 
-  /** @param hasKeys the model of a shard knows no key rotation */
+  /** @param hasKeys whether to rotate encryption keys, which a shard's model doesn't support */
   constructor(world: Surroundings, truth: () => Truth, hasKeys: boolean) {
     const random = world.random.fork("archive");
     this.#world = { ...world, random };
@@ -85,7 +85,7 @@ export class Archiving {
     };
   }
 
-  /** Seals a client's value as some node would. */
+  /** Simulates the encryption of a client's value, as any of the nodes might do it. */
   seal(value: Uint8Array): Uint8Array {
     const key = this.#leaders()[0]?.replica.status().state.settings.sealingKey;
     return seal(key?.id ?? "k1", value);
@@ -125,7 +125,7 @@ export class Archiving {
     return this.#world.queue.nowUs >= this.#auditAtUs;
   }
 
-  /** Call it between two events whenever it `isDue`. It takes no simulated time. */
+  /** Runs the next archive step in no simulated time. Call it between events if `isDue`. */
   async step(): Promise<void> {
     const { queue, random } = this.#world;
     const { isFaulty } = this.#bucket;
@@ -155,7 +155,7 @@ export class Archiving {
     });
   }
 
-  /** Once the clients have stopped, the archive must get all of their writes. */
+  /** Asserts that the archive receives all writes after the clients have stopped. */
   async requireCaughtUp(runFor: (spanUs: number) => Promise<unknown>): Promise<void> {
     this.#hasFullSchedule = false;
     await runFor(LATE_US_MAX);
@@ -197,7 +197,7 @@ export class Archiving {
     return this.#truth().shards[shard]?.log.model.settings.demotedAt !== undefined;
   }
 
-  /** Of the shards in the map: the leaders that could pass a read barrier. */
+  /** Returns the leader of each shard in the map, if that leader could pass a read barrier. */
   #leaders(): readonly (Node | undefined)[] {
     const { shards } = this.#truth();
     const count = shards[0]?.log.model.settings.sharding?.map.shards.length ?? 1;

@@ -1,4 +1,4 @@
-/** Picks points that a listing or the leaders advertise, and requires that they restore. */
+/** Picks restore points that the archive's listing or the leaders advertise, and restores them. */
 import { isDeepStrictEqual } from "node:util";
 import type { BackupStatus, RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
 import type { ShardReport, StoreCatalog, Timelines } from "../../../node/src/archive/index.ts";
@@ -14,7 +14,7 @@ interface AuditorSetup {
   readonly truth: Truth;
   readonly bucket: Bucket;
   readonly graceMs: number;
-  /** By shard; null if it has no leader. */
+  /** Returns each shard's backup report, or null for a shard without a leader. */
   reports(): readonly (ShardReport | null)[];
 }
 
@@ -22,9 +22,9 @@ export class Auditor {
   readonly #world: Surroundings;
   readonly #setup: AuditorSetup;
   readonly #restores: Restores;
-  /** The times of releases, by their revision. */
+  /** When each moved range was released by its source shard, by the revision of the release. */
   readonly #releases = new Map<number, number>();
-  /** It keeps its listings and its states for the whole run. */
+  /** A simulated standby, which keeps its listings and restored states for the whole run. */
   readonly #standby: { readonly timelines: Timelines; readonly states: Map<string, ArchivedState> };
   /** A restore that has listed the archive, and downloads at the next check. */
   #running: { readonly store: StoreCatalog; readonly endsAtUs: number } | null = null;
@@ -70,7 +70,7 @@ export class Auditor {
     this.#checkKeys(store);
   }
 
-  /** @returns whether a planned promotion would proceed now */
+  /** Checks a demoted store. @returns whether a planned promotion would proceed now */
   async checkDemotion(): Promise<boolean> {
     const store = await this.#list();
     if (store === null || !this.#world.system.archive.isDemoted(store)) return false;
@@ -97,7 +97,7 @@ export class Auditor {
     }
   }
 
-  /** @returns what hasn't caught up; empty if everything has */
+  /** Describes what the archive hasn't caught up with. The result is empty if there is no lag. */
   async findLag(): Promise<string> {
     const { endsInGap, summarize } = this.#world.system.archive;
     const { truth } = this.#setup;
@@ -137,7 +137,7 @@ export class Auditor {
       : null;
   }
 
-  /** Often one of the ends, or close to the commit of a move. */
+  /** Picks a restore target in a period, often at one of its ends or near the commit of a move. */
   #pick({ from, to }: RestorablePeriod): RestoreTarget {
     const { random } = this.#world;
     const { includes } = this.#world.system.archive;
@@ -159,7 +159,7 @@ export class Auditor {
       : { type: "revision", revision: within(from.revision, to.revision) };
   }
 
-  /** A leader learns only at its next listing that another one has expired a full backup. */
+  /** Checks a reported period. A leader notices an expired backup only at its next listing. */
   #checkReported(store: StoreCatalog, period: RestorablePeriod): void {
     const { includes, compareTo } = this.#world.system.archive;
     for (let count = 0; count < 8; count += 1) {

@@ -13,7 +13,7 @@ import type { Scenario } from "../simulator/scenario.test-kit.ts";
 import type { Trace } from "../simulator/trace.test-kit.ts";
 import type { System } from "../system.test-kit.ts";
 
-/** What both simulations share with their archive. */
+/** The parts of a simulation, sharded or not, that the simulated archive uses. */
 export interface Surroundings {
   readonly system: System;
   readonly scenario: Scenario;
@@ -29,14 +29,14 @@ export type BucketClient = Pick<NodeProcess, "host" | "isAlive" | "later">;
 export const LATE_US_MAX = 1_500_000;
 
 export class Bucket {
-  /** For the checks, which take no simulated time. */
+  /** Direct access to the bucket's objects, for checks that take no simulated time. */
   readonly contents: MemoryStore;
   /** Every path that was ever stored. */
   readonly history: string[] = [];
-  /** Stored although the put failed, so a leader may not know of them. */
+  /** Objects that were stored although their put failed, so a leader may not know of them. */
   readonly latePuts: Set<string> = new Set();
   isFaulty = false;
-  /** The last request that failed or was slow had ended by then. */
+  /** The time at which the last failed or slow request ended. */
   troubledUntilUs: number = Number.NEGATIVE_INFINITY;
   readonly #world: Surroundings;
   readonly #latencyUs: number;
@@ -44,7 +44,7 @@ export class Bucket {
   readonly #directories: Set<string> | null;
   readonly #untilUs = { outage: 0, slowness: 0, "denied deletes": 0 };
 
-  /** @param contents given: this is another route to them, with faults of its own */
+  /** @param contents existing objects, to which this is another route with its own faults */
   constructor(world: Surroundings, contents: MemoryStore = new MemoryStore()) {
     const { random } = world;
     this.contents = contents;

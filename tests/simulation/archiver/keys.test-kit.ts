@@ -1,4 +1,4 @@
-/** Key rotation without encryption: a sealed value or object is its key's ID and its bytes. */
+/** Simulates key rotation without encryption: a "sealed" value is a key ID and the plain bytes. */
 import type { SealingKey } from "../../../node/src/kv/index.ts";
 import type { SealingKeys } from "../../../node/src/replica/index.ts";
 
@@ -6,7 +6,7 @@ export function seal(id: string, plain: Uint8Array): Uint8Array {
   return new Uint8Array(Buffer.concat([Uint8Array.of(1, id.length), Buffer.from(id), plain]));
 }
 
-/** The ID is empty if the bytes aren't sealed. */
+/** Splits a sealed value into its key ID and plain bytes. The ID is empty if it isn't sealed. */
 export function unseal(bytes: Uint8Array): { readonly id: string; readonly plain: Uint8Array } {
   if (bytes[0] !== 1) return { id: "", plain: bytes };
   const end = 2 + (bytes[1] ?? 0);
@@ -19,7 +19,7 @@ export class MemberKeys implements SealingKeys {
   sealingId = "";
   readonly #retired = new Set<string>();
 
-  /** @param ids empty: nothing is sealed */
+  /** @param ids the key IDs of the ring. If it's empty, values aren't sealed. */
   constructor(ids: readonly string[]) {
     this.ids = ids;
   }

@@ -39,14 +39,14 @@ export const PROPERTIES = {
   demotion: "a demotion loses nothing",
 } as const;
 
-/** What the store has committed. */
+/** The reference record of what the store has committed, to compare restores with. */
 export interface Truth {
   readonly shards: readonly {
     readonly clusterId: string;
     readonly log: CommittedLog<LogModel & { readonly settings: Partial<ClusterSettings> }>;
   }[];
   keys(): readonly string[];
-  /** Oldest first. */
+  /** Returns all versions of a key, oldest first. */
   versions(
     key: string,
   ): readonly { readonly revision: number; readonly record: KvRecord | undefined }[];
@@ -65,7 +65,7 @@ export function recordsOf(engine: Engine): Map<string, KvRecord> {
 }
 
 export class Restores {
-  /** The keys of the objects and values that restores have read. */
+  /** The IDs of the encryption keys that restores have needed for objects and values. */
   readonly usedKeys: Set<string> = new Set();
   readonly #world: Surroundings;
   readonly #truth: Truth;
@@ -78,13 +78,14 @@ export class Restores {
     this.#archive = { store, cipher: { open, seal: (_, plain) => plain } };
   }
 
-  /** Otherwise, a time may be at several places in a log, and at unrelated ones in two shards. */
+  /** Whether no clock has jumped. After a jump, a time can match several positions in the logs. */
   get areClocksRight(): boolean {
     return this.#world.coverage.get("fault clockJump") === 0;
   }
 
   /**
-   * @param states by directory: those that a standby has built so far
+   * Restores a target and compares the result with the model.
+   * @param states the states that a standby has built so far, by directory
    * @returns the restored records
    */
   async check(
@@ -157,7 +158,7 @@ export class Restores {
       PROPERTIES.once,
       () => `${owners}`,
     );
-    // If no sample can be read, each shard is replayed.
+    // Makes the state samples unreadable, which forces a replay of each shard.
     const open = () => Promise.reject(new system.archive.ArchiveError("ARCHIVE_KEY_MISSING", ""));
     const { cipher } = this.#archive;
     const withoutSamples = {
@@ -187,7 +188,7 @@ export class Restores {
   ): void {
     const { owned, past } = summary.settings.sharding ?? {};
     const isOwned = target.type === "revision" || owned?.some((one) => hasKey(one, key));
-    // A source keeps a released range as of the release, except for keys whose lease has ended.
+    // A source shard keeps a moved range as of its release, except for keys whose lease has ended.
     const release = isOwned ? undefined : past?.findLast((one) => hasKey(one, key));
     const revision =
       target.type === "revision" ? target.revision : (release?.until ?? summary.revision);
@@ -199,7 +200,7 @@ export class Restores {
     if (record !== undefined) this.#open(record.value);
   }
 
-  /** The state is one that the members had. With a time, it precedes the first later entry. */
+  /** Checks that the members once had the restored state, and that it matches a target time. */
   #checkPosition(
     { machine: { summary }, directory, full }: ArchivedState["built"],
     target: RestoreTarget,
@@ -211,7 +212,7 @@ export class Restores {
     const { appliedIndex } = summary;
     const included = log.timesMs.slice(this.areClocksRight ? 0 : full.index + 1, appliedIndex + 1);
     const next = log.timesMs.slice(appliedIndex + 1).find((timeMs) => timeMs > 0);
-    // Before a gap, a backup's own time lacks the entries that weren't applied by then.
+    // Before a gap in the log, a restore to a backup's own time lacks entries applied after it.
     const isBackup = target.timeMs === full.timeMs;
     const isComplete =
       isBackup || !this.areClocksRight || next === undefined || next > target.timeMs;

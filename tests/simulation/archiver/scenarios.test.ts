@@ -1,4 +1,4 @@
-/** The shipped archiver and replicas in simulated time, where the test brings the only faults. */
+/** Tests the real archiver and replicas in simulated time, with scripted faults only. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { optionsWith } from "../../../bench/scale/timeouts.ts";
@@ -41,7 +41,7 @@ class ArchivedCluster implements Archive {
   readonly cluster: VirtualCluster;
   readonly keys: MemberKeys;
   clockErrorMs = 0;
-  /** Called after an object is stored. It delays the response. */
+  /** Called after an object is stored. The put's response waits for it. */
   onPut = (_path: string): Promise<void> => Promise.resolve();
 
   constructor(cluster: VirtualCluster, keys = new MemberKeys([])) {
@@ -49,7 +49,7 @@ class ArchivedCluster implements Archive {
     this.cluster = cluster;
   }
 
-  /** @param tickMs replaces the archiver's own, so that a day takes fewer steps */
+  /** @param tickMs overrides the archiver's tick, so that a simulated day takes fewer steps */
   start(at: number, options: Partial<ArchiverOptions> = {}, tickMs = 100): Archiver {
     const { runtime, ...parts } = this.cluster.partsOf(at);
     const archiver = new Archiver({
@@ -116,7 +116,7 @@ async function startSingle(keys = new MemberKeys([])): Promise<ArchivedCluster> 
   return new ArchivedCluster(cluster, keys);
 }
 
-test("scenario 1: two leaders' segments overlap; backups end inside or beyond one", async () => {
+test("scenario 1: the archive handles two leaders' overlapping segments, wherever a backup ends", async () => {
   const cluster = await startTrio();
   const archive = new ArchivedCluster(cluster);
   const archivers = cluster.living.map((at) => archive.start(at, { intervalMs: 200 }));
@@ -170,7 +170,7 @@ test("scenario 1: two leaders' segments overlap; backups end inside or beyond on
   assert.equal((await restore((await archive.list()).home, LATEST)).revision, 19);
 });
 
-test("scenario 12: an idle day costs a bounded number of requests", async (t) => {
+test("scenario 12: an idle archiver makes a bounded number of requests per day", async (t) => {
   const archive = await startSingle();
   const archiver = archive.start(0, {}, 5000);
   await archive.pass(DAY_MS);
@@ -182,14 +182,14 @@ test("scenario 12: an idle day costs a bounded number of requests", async (t) =>
   assert.ok(period && period.to.timeMs - period.from.timeMs > DAY_MS - 180_000);
 });
 
-test("scenario 12: the status has a bounded size after 10,000 backups", async () => {
+test("scenario 12: the backup status has a bounded size after 10,000 backups", async () => {
   const archive = await startSingle();
   for (let round = 0; round < 10; round += 1) await archive.cluster.write(1000);
   for (let index = 1; index <= 10_000; index += 1) {
     const full = { index, revision: index, timeMs: index, parts: 0, bytes: 0, id: `${index}.a` };
     await archive.store.put(fullPath("11111111", full), NO_BYTES);
   }
-  // This store would scan all of its objects for each backup.
+  // A shortcut, because the in-memory store would scan all objects for each backup.
   const list = archive.store.list.bind(archive.store);
   archive.store.list = (path) => (path.endsWith(".a") ? new MemoryStore().list(path) : list(path));
   const archiver = archive.start(0, { fullBackupsMin: 20_000 });
@@ -199,7 +199,7 @@ test("scenario 12: the status has a bounded size after 10,000 backups", async ()
   assert.ok(JSON.stringify(report).length < 3000);
 });
 
-test("retention spares a backup that runs for longer than the grace period", async () => {
+test("retention doesn't delete a backup that runs for longer than the grace period", async () => {
   const archive = await startSingle();
   const archiver = archive.start(0, { scanMs: 1000, graceMs: 1000 });
   await archive.pass(10_000);
@@ -212,7 +212,7 @@ test("retention spares a backup that runs for longer than the grace period", asy
   assert.deepEqual([fulls.length, manifests.length], [2, 2]);
 });
 
-test("a replaced key is needed until its last backup has been deleted", async () => {
+test("a replaced encryption key is needed until its last backup has been deleted", async () => {
   const ring = ["k1"];
   const archive = await startSingle(new MemberKeys(ring));
   const options = { retentionMs: 0, fullBackupsMin: 1, graceMs: 300_000, scanMs: 60_000 };
@@ -228,7 +228,7 @@ test("a replaced key is needed until its last backup has been deleted", async ()
   assert.deepEqual(archiver.status()?.keysNeeded, ["k2"]);
 });
 
-test("a demoted store gets no further shard, which would accept writes", () => {
+test("a demoted store can't add a shard, because the new shard would accept writes", () => {
   const home = new ShardMachine(0);
   const map = { ...new ShardMachine(0, 3).state.map, version: 2 };
   for (const [step, count] of [
@@ -257,7 +257,7 @@ for (const [code, withinMs] of [
   ["QuotaExceeded", 60_000],
   ["InternalError", 1_500_000],
 ] as const) {
-  test(`a bucket that rejects uploads with ${code} is freed within the grace period`, async () => {
+  test(`if a full bucket rejects uploads with ${code}, space is freed within the grace period`, async () => {
     const archive = await startSingle();
     const archiver = archive.start(0, { retentionMs: 0, fullBackupsMin: 2 }, 1000);
     await archive.pass(20_000);
@@ -287,7 +287,7 @@ test("a leader notices with its next upload that the bucket was emptied", async 
   assert.ok(home.markers.some(({ type }) => type === "confirmed"));
 });
 
-test("a full backup that doesn't fit leaves no parts behind", async () => {
+test("a full backup that doesn't fit into the bucket leaves no parts behind", async () => {
   const archive = await startSingle();
   const archiver = archive.start(0, {}, 1000);
   await archive.pass(20_000);

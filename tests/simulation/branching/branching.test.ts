@@ -8,7 +8,7 @@ import { BranchingSimulation } from "./simulation.test-kit.ts";
 import { type BranchingScenario, ORDINARY_EVENTS } from "./world.test-kit.ts";
 
 const SMALL = { shards: 1, votersWanted: 1, eventCount: 3, thinkUs: 200_000 } as const;
-/** Most runs reach what they are for with their first or second seed. */
+/** The most seeds to try. Most scenarios reach their coverage goal with one or two. */
 const SEEDS_MAX = 20;
 
 /** Each scenario, and the counters that its seeds must reach. */
@@ -44,7 +44,7 @@ for (const [run, ...wanted] of RUNS) {
   });
 }
 
-test("the same seed gives the same trace", async () => {
+test("the branching simulation is deterministic: the same seed gives the same trace", async () => {
   const events = ["rival clone", "switch", "restore"] as const;
   const play = () => new BranchingSimulation(system, 1, { ...SMALL, events }).run();
   assert.equal((await play()).traceHash, (await play()).traceHash);

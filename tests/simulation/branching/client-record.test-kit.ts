@@ -1,5 +1,5 @@
 /**
- * What the clients of one site have seen. Each write creates a key of its own, so a state shows
+ * Records what the clients of one site have seen. Each write creates a new key, so a state shows
  * exactly which writes it has, and which history it belongs to.
  */
 import type { RestoreTarget } from "@kvcluster/protocol";
@@ -9,22 +9,22 @@ import type { StateReader } from "../../../node/src/replica/index.ts";
 /** The revision of each key. */
 export type Contents = ReadonlyMap<string, number>;
 
-/** By shard. A store with one shard has them all. */
+/** The key prefix of each shard. A store with one shard has all of them. */
 export const PREFIXES = ["p/a/", "p/b/"] as const;
 
 interface Write {
   readonly revision: number;
-  /** By the site's clock. Its entry has a time between the two. */
+  /** When the write was sent and seen, by the site's clock. Its log entry's time is in between. */
   readonly sentMs: number;
   readonly seenMs: number;
 }
 
 export class ClientRecord {
   readonly writes: Map<string, Write> = new Map();
-  /** When each write was sent that may yet show up. */
+  /** The send time of each write that may still take effect. */
   readonly #expected = new Map<string, number>();
 
-  /** Of a store that begins with these keys. */
+  /** Creates the record for a store that starts with these keys. */
   static of(contents: Contents): ClientRecord {
     const record = new ClientRecord();
     for (const [key, revision] of contents)
@@ -32,7 +32,7 @@ export class ClientRecord {
     return record;
   }
 
-  /** Of a store on copies of this one's disks, which may have any of its writes. */
+  /** Creates the record for a store on copies of these disks, which may have any of the writes. */
   fork(): ClientRecord {
     const record = new ClientRecord();
     for (const [key, { sentMs }] of this.writes) record.expect(key, sentMs);
@@ -44,7 +44,7 @@ export class ClientRecord {
     this.#expected.set(key, sentMs);
   }
 
-  /** For a write that was rejected. */
+  /** Stops expecting a write, because it was rejected. */
   forget(key: string): void {
     this.#expected.delete(key);
   }
@@ -67,7 +67,7 @@ export class ClientRecord {
     return [...this.writes.keys()].filter((key) => !contents.has(key));
   }
 
-  /** @returns how the contents differ from this history at a point; empty if they don't */
+  /** Describes how the contents differ from this history at a point. Empty if they match. */
   compare(contents: Contents, target: Exclude<RestoreTarget, { type: "latest" }>): string {
     for (const [key, revision] of contents) {
       const write = this.writes.get(key);

@@ -1,4 +1,4 @@
-/** What happens to the sites, and what their administrators do. Events overlap freely. */
+/** The disasters and administrator actions that happen to simulated sites. They may overlap. */
 import type { Random } from "../random.test-kit.ts";
 import type { Volume } from "./node.test-kit.ts";
 import type { Origin, Site } from "./site.test-kit.ts";
@@ -44,7 +44,7 @@ export class Events {
     this.#random = world.random.fork("events");
   }
 
-  /** Returns when all events have ended. */
+  /** Runs the scenario's events, and returns when all of them have ended. */
   async play(): Promise<void> {
     const world = this.#world;
     const random = this.#random;
@@ -100,7 +100,7 @@ export class Events {
     site.start();
   }
 
-  /** Leaves a cold copy behind. */
+  /** Restarts a site, and copies its disks while it's down, for later rollbacks and clones. */
   async #restart(site: Site): Promise<void> {
     if (this.#random.chance(0.5)) await site.stop();
     site.crash();
@@ -124,7 +124,7 @@ export class Events {
     this.#launchCopy({ site: source.site, origin }, kind);
   }
 
-  /** A clone that starts at once can keep the timeline, if its original is idle or cut off. */
+  /** Starts a clone at once. It can keep the timeline if the original is idle or cut off. */
   async #startRival(site: Site): Promise<void> {
     const random = this.#random;
     if (random.chance(0.7)) site.bucket.beginOutage(random.between(100_000, 700_000));
@@ -144,7 +144,7 @@ export class Events {
     return this.#sites.launch(copy, `as a ${kind} of ${site.name}`);
   }
 
-  /** The other shards keep their present disks. */
+  /** Rolls one shard back to an earlier copy of its disks. The other shards keep theirs. */
   #rollBackOneShard({ site, origin: old }: Snapshot): Origin {
     const { shard } = this.#random.pick(old.volumes);
     if (this.#world.scenario.shards === 1) return old;
@@ -161,7 +161,7 @@ export class Events {
     };
   }
 
-  /** Of each shard, one member survives. It was cut off for a while, or is an earlier copy. */
+  /** Leaves one survivor per shard, which was cut off for a while or is an earlier disk copy. */
   async #loseQuorum(site: Site): Promise<void> {
     const random = this.#random;
     const survivor = random.pick(site.volumes);
@@ -205,7 +205,7 @@ export class Events {
     await this.#cancel(site);
   }
 
-  /** One administrator cancels the switch, while another one continues it. */
+  /** One administrator cancels a switchover to a standby, while another one continues it. */
   async #cancelSwitch(site: Site): Promise<void> {
     await this.#demote(site);
     await this.#world.sleep(this.#world.scenario.archiver.intervalMs * 1000);
@@ -213,7 +213,7 @@ export class Events {
     await Promise.all([later(() => this.#cancel(site)), later(() => this.#promote("planned"))]);
   }
 
-  /** A primary that is down comes back afterwards, with or without its disks. */
+  /** Forces a promotion. If the primary is down, it returns later, with or without its disks. */
   async #force(site: Site): Promise<void> {
     const isDown = this.#random.chance(0.5);
     if (isDown) site.crash();
@@ -231,7 +231,7 @@ export class Events {
     }
   }
 
-  /** Sometimes two standbys at almost the same moment. */
+  /** Promotes a standby, or sometimes two standbys at almost the same moment. */
   async #promote(mode: "planned" | "forced"): Promise<void> {
     const chosen = this.#standbys.splice(0, this.#random.pick([1, 1, 2]));
     const promotions = chosen.map(async (standby, at) => {
@@ -242,7 +242,7 @@ export class Events {
     await Promise.all(promotions);
   }
 
-  /** Each kind of object is equally likely, and recent ones are more likely. */
+  /** Deletes a random object from the bucket. All kinds are equally likely, recent objects more. */
   #loseObject(): void {
     const { contents, lost } = this.#world;
     const kinds = Map.groupBy(contents.objects.keys(), (path) => /\/(\w+)\//.exec(path)?.[1]);

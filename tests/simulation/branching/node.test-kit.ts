@@ -14,7 +14,7 @@ import { NodeProcess, type ProcessWatch } from "../simulator/process.test-kit.ts
 import { Trace } from "../simulator/trace.test-kit.ts";
 import { NO_CIPHER, type World } from "./world.test-kit.ts";
 
-/** The other simulations check the rules of Raft, which copies of disks break. */
+/** Turns off the Raft checks, which copied disks would violate. Other simulations run them. */
 const NO_CHECKS: ProcessWatch = { sending: () => undefined, stepped: () => undefined };
 const FULL_EVERY_MS = 5000;
 const ORIGIN_MAX = 2 ** 48 - 1;
@@ -33,7 +33,7 @@ export interface NodeSite {
   readonly network: Network;
   readonly links: Links;
   readonly wallMs: number;
-  /** null: backups are off. */
+  /** Connects to the bucket. Returns null if backups are turned off. */
   connect(client: BucketClient, shard: number): ObjectStore | null;
   onApplied(node: Node): void;
 }
@@ -43,7 +43,7 @@ export class Node {
   readonly clusterId: string;
   readonly nodeProcess: NodeProcess<ProcessWatch>;
   readonly replica: Replica;
-  /** The replica behind the archiver's hold on writes. */
+  /** The replica, wrapped so that the archiver can hold back writes. */
   readonly service: GuardedReplica;
   readonly archiver: Archiver;
   readonly shards: Shards | null;
@@ -59,11 +59,11 @@ export class Node {
     this.#site = site;
     const nodeProcess = new NodeProcess({
       ...{ host: volume.host, nodeId: toNodeId(volume.nodeId), queue, random, failed },
-      // The messages of Raft would crowd everything else out of the run's trace.
+      // Uses its own trace, because Raft messages would crowd everything else out of the run's.
       ...{ trace: new Trace(), watch: NO_CHECKS, clockRate: 1, wallMs: () => site.wallMs },
     });
     this.nodeProcess = nodeProcess;
-    // It's called from promises, where nothing would catch an exception.
+    // `fatal` must not throw here: it's called from promises, where nothing would catch that.
     this.#runtime = { ...nodeProcess.runtime, fatal: failed as Runtime["fatal"] };
     const origin = random.integer(0, ORIGIN_MAX);
     const { storage, recovered } = volume.disk.open({ nodeProcess, origin, system });
@@ -111,7 +111,7 @@ export class Node {
     });
   }
 
-  /** Whether it leads, and has applied all entries of earlier terms. */
+  /** Whether the node is the leader and has applied all entries of earlier terms. */
   get isLeader(): boolean {
     const { raft, state } = this.replica.status();
     return raft.role === "leader" && state.appliedTerm === raft.term;

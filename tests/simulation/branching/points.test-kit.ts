@@ -1,4 +1,4 @@
-/** Checks the points that a listing or a site's status advertises: they restore, and they stay. */
+/** Checks that the restore points in a listing or a site's status are and stay restorable. */
 import type { RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
 import type { StoreCatalog } from "../../../node/src/archive/index.ts";
 import { codeOf } from "../../../node/src/shards/index.ts";
@@ -21,10 +21,10 @@ export class Points {
   readonly #world: World;
   readonly #random: Random;
   readonly #sites: readonly Site[];
-  /** By timeline, as of the last check. */
+  /** The catalog of each timeline, as of the last check. */
   readonly #listed = new Map<string, StoreCatalog>();
   #restored: Restored[] = [];
-  /** What `kv backup list` would have shown of a listing. */
+  /** The restorable periods that `kv backup list` would have shown for each listing. */
   readonly #settled = new WeakMap<StoreCatalog, readonly RestorablePeriod[]>();
 
   constructor(world: World, sites: readonly Site[]) {
@@ -33,7 +33,7 @@ export class Points {
     this.#sites = sites;
   }
 
-  /** Requires that the listings and the leaders advertise nothing that is gone. */
+  /** Asserts that the listings and the leaders advertise no restore point that is gone. */
   async checkListings(): Promise<readonly StoreCatalog[]> {
     const { system, contents } = this.#world;
     const stores = await new system.archive.Timelines(contents).readAll();
@@ -58,7 +58,7 @@ export class Points {
     return stores;
   }
 
-  /** Like `checkListings`, for one timeline. */
+  /** Asserts that one timeline's listing advertises no restore point that is gone. */
   async checkListing(id: string): Promise<void> {
     const { system, contents } = this.#world;
     const timeline = (await system.archive.listTimelines(contents)).find((one) => one.id === id);
@@ -70,7 +70,7 @@ export class Points {
         this.#requireListed(store, period, PROPERTIES.restorable);
   }
 
-  /** Restores a listed point, a reported one, and one that was restored before. */
+  /** Restores three points: a listed one, one that a leader reports, and one restored before. */
   async checkSome(): Promise<void> {
     const random = this.#random;
     const stores = (await this.checkListings()).filter((one) => this.#advertised(one).length > 0);
@@ -85,7 +85,7 @@ export class Points {
     if (earlier !== undefined && this.#includes(earlier, point)) await this.#check(earlier, point);
   }
 
-  /** Restores the end of every period. */
+  /** Restores the end of every restorable period. */
   async checkAll(): Promise<void> {
     for (const store of await this.checkListings())
       for (const { to } of this.#advertised(store))
@@ -106,7 +106,7 @@ export class Points {
     return [...latest.keys()].filter((key) => record.writes.has(key));
   }
 
-  /** Requires that a store is about to begin with a state that its timeline has had. */
+  /** Asserts that the state which a restored store starts with once existed in its timeline. */
   checkRestored(timeline: string, contents: Contents): void {
     const point = { type: "revision", revision: Math.max(0, ...contents.values()) } as const;
     this.#compare(contents, { timeline, point }, this.#sitesOn(timeline));
@@ -139,7 +139,7 @@ export class Points {
     this.#world.coverage.count("reported points restored");
   }
 
-  /** @param sites one of them must have had this state */
+  /** Restores a point and checks it. @param sites one of them must have had the restored state */
   async #check(
     store: StoreCatalog,
     point: Point,
@@ -148,7 +148,7 @@ export class Points {
     const what = `${JSON.stringify(point)} of ${store.id}`;
     const built = await new Replay(this.#world).build(store, point).catch((error: unknown) => {
       if (codeOf(error) === "") throw error;
-      // Names don't show that a state sample is missing. A restore notices it, and fails.
+      // A listing can't show that a state sample is lost, so the restore is allowed to fail.
       if (this.#world.hasLost(store, /\/states\//)) return null;
       throw new Violation(PROPERTIES.restorable, `${what}: ${error}`);
     });
@@ -208,7 +208,7 @@ export class Points {
     return this.#advertised(store).some((one) => this.#world.system.archive.includes(one, point));
   }
 
-  /** Often the end, where histories part. */
+  /** Picks a point in a period. It's often the end, where histories diverge. */
   #pick({ from, to }: RestorablePeriod): Point {
     const random = this.#random;
     const within = (min: number, max: number): number =>

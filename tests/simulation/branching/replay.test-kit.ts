@@ -1,4 +1,4 @@
-/** Builds a store's shards from the archive, as the backup tool does. Call it in a pause. */
+/** Builds a store's shards from the archive like the backup tool. Pause simulated time first. */
 import type { RestoreTarget } from "@kvcluster/protocol";
 import type { Catalog, StoreCatalog } from "../../../node/src/archive/index.ts";
 import type { ShardState } from "../../../node/src/kv/index.ts";
@@ -10,7 +10,7 @@ import { NO_CIPHER, type World } from "./world.test-kit.ts";
 
 export interface BuiltShard {
   readonly engine: MemoryEngine;
-  /** undefined: the store isn't sharded. */
+  /** The shard's sharding state, or undefined if the store isn't sharded. */
   readonly sharding: ShardState | undefined;
 }
 
@@ -24,17 +24,17 @@ export function toStore(shards: readonly BuiltShard[]): BuiltStore {
   return { shards, contents: new Map(records.map(([key, one]) => [key, one.modRevision])) };
 }
 
-/** It keeps its states, so that a standby continues with them. */
+/** Replays an archive. It keeps the states that it has built, so that a standby can continue. */
 export class Replay {
   readonly #world: World;
-  /** By shard number. */
+  /** The replayed state of each shard, by shard number. */
   readonly #states: ArchivedState[] = [];
 
   constructor(world: World) {
     this.#world = world;
   }
 
-  /** @throws ArchiveError */
+  /** Builds the store's state at a restore target. @throws ArchiveError */
   async build(store: StoreCatalog, wanted: RestoreTarget): Promise<BuiltStore> {
     const { pinTarget, readLayout, checkLayout } = this.#world.system.archive;
     const target = pinTarget(store, wanted);
@@ -52,7 +52,7 @@ export class Replay {
     return toStore(shards);
   }
 
-  /** @throws ArchiveError */
+  /** Advances one shard's replayed state to a restore target. @throws ArchiveError */
   async advance(
     shard: number,
     catalog: Catalog,

@@ -1,4 +1,4 @@
-/** Whole stores in simulated time, where the test brings the only faults. */
+/** Tests whole stores and their archive in simulated time, with scripted faults only. */
 import assert from "node:assert/strict";
 import { posix } from "node:path";
 import { test } from "node:test";
@@ -14,7 +14,7 @@ const system = await loadSystem(shippedSource);
 interface Stage {
   readonly world: World;
   readonly sites: Sites;
-  /** It has a full backup. */
+  /** The original site, which has already uploaded a full backup. */
   readonly first: Site;
 }
 
@@ -29,7 +29,7 @@ function pathsOf({ contents }: World, part: string): readonly string[] {
   return [...contents.objects.keys()].filter((path) => path.includes(part));
 }
 
-test("a copy's shard 0 uploads nothing to a timeline in which another shard is ahead", () =>
+test("a cloned store's shard 0 uploads nothing to a timeline in which another shard is ahead", () =>
   play({ shards: 2 }, async ({ world, sites, first }) => {
     const log = `${first.leader(0)?.archiver.report()?.directory}/log/`;
     first.crash(first.nodes.filter(({ volume }) => volume.shard === 0));
@@ -50,7 +50,7 @@ test("a copy's shard 0 uploads nothing to a timeline in which another shard is a
     assert.deepEqual(pathsOf(world, log), before);
   }));
 
-test("a leader stores its state sample again after the bucket has lost it", () =>
+test("a leader uploads its state sample again after the bucket has lost it", () =>
   play({ shards: 2 }, async ({ world, sites, first }) => {
     const states = `${first.leader(1)?.archiver.report()?.directory}/states/`;
     await sites.require(

@@ -12,7 +12,7 @@ import { Sites } from "./sites.test-kit.ts";
 import { type BranchingScenario, World } from "./world.test-kit.ts";
 
 const STOPPED = ["TIMELINE_REPLACED", "TIMELINE_DEMOTED"];
-/** By then, a leader usually reports what it has uploaded. */
+/** The time within which a leader usually reports what it has uploaded. */
 const RESPONSE_US = 50_000;
 const RESTORE_EVERY_US = 1_500_000;
 
@@ -27,7 +27,7 @@ export class BranchingSimulation {
     this.#sites = new Sites(this.#world);
   }
 
-  /** Plays the seed to its end, or to the first violation. */
+  /** Runs the simulation to its end, or to the first violation. */
   async run(): Promise<Outcome> {
     const world = this.#world;
     const { queue, trace, coverage, scenario } = world;
@@ -56,7 +56,7 @@ export class BranchingSimulation {
     world.coverage.count(`runs with ${world.scenario.shards} shards`);
   }
 
-  /** While two copies compete for a timeline, a reader may come between any two uploads. */
+  /** Checks the listing after each upload while two clones compete for one timeline. */
   #checkRivals(path: string): void {
     const timelines = this.#sites.running.map(({ lineage }) => lineage.at(-1));
     const contested = timelines.find((id, at) => timelines.indexOf(id) < at);
@@ -76,7 +76,7 @@ export class BranchingSimulation {
     }
   }
 
-  /** After the faults, a store accepts writes unless it's demoted, and archives them all. */
+  /** Asserts that after the faults, a store accepts and archives writes, unless it's demoted. */
   async #requireArchived(site: Site): Promise<void> {
     const world = this.#world;
     site.isWriting = false;
@@ -85,7 +85,7 @@ export class BranchingSimulation {
     if (!site.origin.isArchived) return;
     await this.#sites.require(site, "the archive", async () => {
       const status = site.status();
-      // An outdated copy that must not take over says so, and uploads nothing.
+      // An outdated clone that must not take over reports a problem, and uploads nothing.
       const problems = status?.shards.flatMap((shard) => shard.problems) ?? [];
       if (site.isDemoted && problems.some(({ code }) => STOPPED.includes(code))) return true;
       const written = Math.max(0, ...[...site.record.writes.values()].map((one) => one.revision));

@@ -1,6 +1,6 @@
 /**
- * A store with its own network, clock, clients and route to the bucket. A copy of its disks, a
- * restore or a recovery is another site, with a record of its own.
+ * A site is a simulated store with its own network, clock, clients and route to the bucket. A copy
+ * of its disks, a restore or a recovery becomes another site, with its own client record.
  */
 import type { BackupStatus } from "@kvcluster/protocol";
 import type { BackupAction, ObjectStore, ShardReport } from "../../../node/src/archive/index.ts";
@@ -20,24 +20,24 @@ export const DEADLINE_MS = 2000;
 const GROW_EVERY_US = 200_000;
 const WRITER = { issuer: "simulation", subject: "client" };
 
-/** One read-only period of a shard, and the sites that have been in it. */
+/** One period in which a shard was demoted to read-only, and the sites that shared it. */
 export interface Demotion {
   readonly shard: number;
   readonly sites: Set<Site>;
 }
 
-/** Everything that a site begins with. */
+/** The disks and the history that a new site starts with. */
 export interface Origin {
   readonly volumes: readonly Volume[];
   readonly record: ClientRecord;
-  /** The name in its timelines. */
+  /** The store's name, as it appears in its timelines. */
   readonly store: string;
   readonly clockErrorMs: number;
-  /** Clients had seen this revision before its restore or recovery began. */
+  /** The highest revision that clients had seen before the site's restore or recovery began. */
   readonly revisionMin: number;
-  /** The timelines that it continues as a copy or by a recovery, or whose fence it has to obey. */
+  /** The timelines that the site continues as a clone or by recovery, or whose fence binds it. */
   readonly ancestors: readonly string[];
-  /** By shard: the one that its disks may be in. */
+  /** For each shard, the demotion that its disks may have recorded. */
   readonly demotions: readonly (Demotion | undefined)[];
   readonly isCopy: boolean;
   readonly isArchived: boolean;
@@ -71,27 +71,27 @@ export class Site implements NodeSite {
   readonly network: Network;
   readonly links: Links;
   readonly bucket: Bucket;
-  /** Those that it has been on, oldest first. */
+  /** The timelines that the site has been on, oldest first. */
   readonly timelines: string[] = [];
-  /** By shard: the latest one, which may have ended. */
+  /** Each shard's latest demotion, which may have ended. */
   readonly demotions: (Demotion | undefined)[] = [];
-  /** The highest revision that it has acknowledged on each timeline. */
+  /** The highest revision that the site has acknowledged on each timeline. */
   readonly revisions: Map<string, number> = new Map();
-  /** Whether another site runs, or has run, on copies of its disks. */
+  /** Whether another site runs, or has run, on copies of this site's disks. */
   isCopied = false;
   readonly createdUs: number;
   destroyedUs: number = Number.POSITIVE_INFINITY;
   isWriting = false;
-  /** When all of its nodes were last started. */
+  /** When all of the site's nodes were last started. */
   startedUs = 0;
-  /** The last crash or partition had ended by then. */
+  /** The time at which the last crash or partition ended. */
   disturbedUntilUs = 0;
   readonly #world: World;
   readonly #events: SiteEvents;
   readonly #random: Random;
   readonly #volumes: Volume[];
   readonly #nodes = new Map<Volume, Node>();
-  /** By shard: what its leaders have last applied. */
+  /** For each shard, the last index and demotion state that its leaders have applied. */
   readonly #latest: { readonly index: number; readonly isDemoted: boolean }[] = [];
   #writes = 0;
 
@@ -153,7 +153,7 @@ export class Site implements NodeSite {
       if (!this.#nodes.has(volume)) this.#nodes.set(volume, new Node(this.#world, this, volume));
   }
 
-  /** Cuts the power. */
+  /** Crashes nodes as if they had lost power. */
   crash(nodes: readonly Node[] = this.nodes): void {
     this.disturbedUntilUs = Math.max(this.disturbedUntilUs, this.#world.queue.nowUs);
     for (const { volume, nodeProcess } of nodes) {
@@ -163,7 +163,7 @@ export class Site implements NodeSite {
     }
   }
 
-  /** Uploads the last segment first, as a shutdown does. */
+  /** Stops the site gracefully, after it has uploaded its last log segment. */
   async stop(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.ask(() => node.archiver.flush())));
     this.crash();
@@ -186,7 +186,7 @@ export class Site implements NodeSite {
     this.network.heal();
   }
 
-  /** Copies of all disks at this moment. */
+  /** Returns copies of all of the site's disks at this moment. */
   snapshot(): Origin {
     return {
       ...this.origin,
@@ -202,7 +202,7 @@ export class Site implements NodeSite {
     };
   }
 
-  /** As the API does it. @returns null unless the leaders of all shards have responded */
+  /** Runs a backup action as the API does. @returns null unless all shards' leaders respond */
   async execute(action: BackupAction): Promise<BackupStatus | null> {
     const asked = this.#shardNumbers.map(async (shard) => {
       const leader = this.leader(shard);
@@ -213,7 +213,7 @@ export class Site implements NodeSite {
     return status;
   }
 
-  /** Like `execute("status")`, but it takes no time. */
+  /** Returns the backup status like `execute("status")`, but in no simulated time. */
   status(): BackupStatus | null {
     return this.#combine(
       this.#shardNumbers.map((one) => this.leader(one)?.archiver.report() ?? null),
@@ -227,13 +227,13 @@ export class Site implements NodeSite {
       void queue.schedule(this.#random.exponential(meanUs), () => {
         if (this.isDestroyed || !this.isWriting) return;
         this.write(this.#random.pick(PREFIXES)).catch(failed);
-        // The first moments after a start matter most.
+        // Uses a fixed short pause right after a start, because those moments matter most.
         next(queue.nowUs < this.startedUs + 500_000 ? 60_000 : scenario.thinkUs);
       });
     next(10_000);
   }
 
-  /** @returns whether the store has acknowledged it */
+  /** Writes a new key under a prefix. @returns whether the store acknowledged the write */
   async write(prefix: string): Promise<boolean> {
     if (this.#nodes.size === 0) return false;
     const node = this.#random.pick(this.nodes);

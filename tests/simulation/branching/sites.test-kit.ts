@@ -1,4 +1,4 @@
-/** All sites that a run has had, and the checks that watch them. */
+/** Tracks all sites of a simulation run, and the checks that apply to them. */
 import { fromBound } from "../../../node/src/kv/index.ts";
 import { isSettled } from "../../../node/src/shards/index.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
@@ -9,7 +9,7 @@ import { DEADLINE_MS, type Origin, Site } from "./site.test-kit.ts";
 import { Takeovers } from "./takeovers.test-kit.ts";
 import { PROPERTIES, type World } from "./world.test-kit.ts";
 
-/** Beyond this, a new site takes the place of a running one. */
+/** The most sites that run at once. Beyond that, a new site replaces a running one. */
 const RUNNING_MAX = 3;
 const PROGRESS_US = 30_000_000;
 
@@ -30,8 +30,8 @@ export class Sites {
   }
 
   /**
-   * The highest revision that a client has seen. If clocks are wrong, only the archive can tell a
-   * restore of a timeline's revisions, so a timeline that it doesn't list is left out.
+   * Returns the highest revision that a client has seen. With wrong clocks, a restore can learn a
+   * timeline's revisions only from the archive, so timelines that it doesn't list are left out.
    */
   highestRevision(): number {
     const { scenario, contents } = this.#world;
@@ -42,7 +42,7 @@ export class Sites {
     return Math.max(0, ...seen.flatMap(([id, revision]) => (counts(id) ? revision : [])));
   }
 
-  /** Starts its nodes. */
+  /** Creates a site and starts its nodes. */
   add(origin: Origin): Site {
     const { running } = this;
     if (running.length >= RUNNING_MAX) this.#world.random.pick(running).destroy();
@@ -81,14 +81,14 @@ export class Sites {
     return site;
   }
 
-  /** Waits for progress that nothing prevents. */
+  /** Waits until a condition holds, and reports a liveness violation if it never does. */
   async require(site: Site, what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
     assertProperty(await this.#world.waitUntil(holds, PROGRESS_US), PROPERTIES.catchesUp, () => {
       return `${what} of ${site.name}: ${JSON.stringify(site.status())}`;
     });
   }
 
-  /** @returns whether shard 1 has its prefix */
+  /** Takes a step toward a two-shard layout. @returns whether shard 1 owns its prefix */
   async #placeShards(site: Site): Promise<boolean> {
     const [home, other] = [site.leader(0), site.leader(1)];
     const admin = home?.shards?.admin;

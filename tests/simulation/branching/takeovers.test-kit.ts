@@ -1,4 +1,4 @@
-/** Checks what must hold once a store has taken over from another: its claims and its fence. */
+/** Checks a standby's takeover: that no write is lost if it says so, and that its fence holds. */
 import type { StoreCatalog } from "../../../node/src/archive/index.ts";
 import { segmentName } from "../../../node/src/archive/names.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
@@ -6,7 +6,7 @@ import { type Contents, PREFIXES } from "./client-record.test-kit.ts";
 import type { Demotion, Site, SiteEvents } from "./site.test-kit.ts";
 import { PROPERTIES, type World } from "./world.test-kit.ts";
 
-/** An undisturbed leader finds a fence within this time. */
+/** The time within which a healthy leader notices a fence in the archive. */
 const FENCE_US = 3_000_000;
 
 interface Fence {
@@ -18,12 +18,12 @@ interface Fence {
 interface Claim {
   readonly store: StoreCatalog;
   readonly contents: Contents;
-  /** Those that the archive ended with. */
+  /** The demotions that were in effect at the end of the archive. */
   readonly demotions: readonly Demotion[];
 }
 
 export class Takeovers implements SiteEvents {
-  /** Restored from a replaced timeline, and not made writable by their administrator since. */
+  /** Sites that were restored from a replaced timeline, and haven't been made writable since. */
   readonly readOnly: Set<Site> = new Set();
   readonly #world: World;
   readonly #sites: readonly Site[];
@@ -59,7 +59,7 @@ export class Takeovers implements SiteEvents {
     return this.#fencesOf(this.#ancestryOf(timeline)).length > 0;
   }
 
-  /** Call it when a promotion has succeeded, and has reported no problem with its fence. */
+  /** Records a fence. Call it after a promotion that reported no problem with its fence. */
   addFence(store: StoreCatalog, standby: string): void {
     for (const earlier of this.#fences.filter(
       (one) => one.standby !== standby && this.#isIntact(one),
@@ -74,7 +74,7 @@ export class Takeovers implements SiteEvents {
     this.#fences.push({ store, standby, atUs: this.#world.queue.nowUs });
   }
 
-  /** Call it when a promotion has reported that no write was lost. */
+  /** Records a promotion's claim that no write was lost, for `checkClaims`. */
   addClaim(store: StoreCatalog, contents: Contents): void {
     const { contents: objects } = this.#world;
     const demotions: Demotion[] = [];
@@ -95,7 +95,7 @@ export class Takeovers implements SiteEvents {
     this.checkClaims();
   }
 
-  /** The demoted store must have no other writes than the standby, neither then nor later. */
+  /** Checks that the standby has every write of the demoted store, including any later ones. */
   checkClaims(): void {
     for (const { store, contents, demotions } of this.#claims) {
       if (this.#world.hasLost(store, /\/(log\/|markers\/promoted)/)) continue;
@@ -111,7 +111,7 @@ export class Takeovers implements SiteEvents {
     }
   }
 
-  /** The timeline, and those that it continues by branches and recoveries. */
+  /** Returns the timeline, and those that it continues through branches and recoveries. */
   #ancestryOf(timeline: string): readonly string[] {
     const { lineage = [] } = this.#sites.find((one) => one.timelines.includes(timeline)) ?? {};
     return lineage.slice(0, lineage.lastIndexOf(timeline) + 1);

@@ -1,6 +1,6 @@
 /**
- * One run of the backup tool: a restore, a recovery or a standby. It lists and writes over a faulty
- * route to the bucket, and lets the shipped code decide. Only its replays take no time.
+ * Simulates one run of the backup tool: a restore, a recovery or a standby. The real code makes the
+ * decisions, over a faulty route to the bucket. Only its replays take no simulated time.
  */
 import type { RestoreTarget } from "@kvcluster/protocol";
 import type { History, ObjectStore, Promotion } from "../../../node/src/archive/index.ts";
@@ -19,7 +19,7 @@ import { NO_CIPHER, PROPERTIES, type World } from "./world.test-kit.ts";
 const LATEST = { type: "latest" } as const;
 const FOLLOW_EVERY_US = 1_000_000;
 const POLL_US = 200_000;
-/** Then the administrator gives up a planned promotion. */
+/** The number of polls after which the administrator gives up a planned promotion. */
 const POLLS_MAX = 10;
 
 export class Tool {
@@ -50,7 +50,7 @@ export class Tool {
     });
   }
 
-  /** As when a store starts without its data. @returns null if that is rejected or fails */
+  /** Restores as a store does that starts without its data. @returns null if that fails */
   restoreImplicitly({ origin }: Site): Promise<Site | null> {
     return this.#attempt("an implicit restore", () => this.#restore(null, LATEST, origin.store));
   }
@@ -67,7 +67,7 @@ export class Tool {
     });
   }
 
-  /** @param survivors one member of each shard of `site` */
+  /** Recovers a site from a lost quorum. @param survivors one member of each shard of `site` */
   recover(site: Site, survivors: Origin): Promise<Site | null> {
     const world = this.#world;
     return this.#attempt("a recovery", async () => {
@@ -93,7 +93,7 @@ export class Tool {
     });
   }
 
-  /** Keeps a state at the latest point, until `end` or a promotion. */
+  /** Follows the archive as a standby, until `end` is called or it's promoted. */
   async follow(): Promise<void> {
     const world = this.#world;
     const timelines = new world.system.archive.Timelines(this.#store);
@@ -177,8 +177,8 @@ export class Tool {
   }
 
   /**
-   * Those of the site, and of each copy that has run beside it since the survivors' timeline.
-   * Survivors can't tell which of several such histories is their own.
+   * Returns the archived writes of the site, and of each clone that shared the survivors' timeline
+   * with it. Survivors can't know which of these histories is their own.
    */
   async #archivedWrites(
     site: Site,
@@ -216,7 +216,7 @@ export class Tool {
     return { engine, sharding, firstRevision };
   }
 
-  /** Lists the timeline again, as each shard's restore does with its plan. */
+  /** Builds the store from a fresh listing of the timeline, as each shard's restore does. */
   #build(timeline: string, target: RestoreTarget): Promise<BuiltStore> {
     const world = this.#world;
     return world.pause(async () => {
@@ -250,7 +250,7 @@ export class Tool {
     return new this.#world.system.archive.Timelines(this.#store).readAll();
   }
 
-  /** An expected error ends the attempt. */
+  /** Runs an attempt of the backup tool. An expected error ends it without failing the run. */
   async #attempt(what: string, work: () => Promise<Site | null>): Promise<Site | null> {
     const world = this.#world;
     world.record(`tool ${this.#id}`, `begins ${what}`, this.#timeline ?? "");

@@ -27,7 +27,7 @@ export const PROPERTIES = {
   catchesUp: "every store gets archived in the end",
 } as const;
 
-/** These happen to any cluster, and must never make it branch. */
+/** Events that happen to any cluster, and must never make its history branch. */
 export const ORDINARY_EVENTS = [
   "leader crash",
   "restart",
@@ -54,7 +54,7 @@ export interface BranchingScenario extends Scenario {
   /** The kinds of events that the run picks from. */
   readonly events: readonly EventName[];
   readonly eventCount: number;
-  /** The clock of a restored store, and of the tool that restores it, is off by at most this. */
+  /** The maximum clock error of a restored store, and of the tool that restores it. */
   readonly clockErrorMs: number;
   readonly archiver: Omit<ArchiverOptions, "name" | "namespace">;
 }
@@ -137,12 +137,12 @@ export class World implements Surroundings {
     this.scenario = { ...drawBranchingScenario(this.random.fork("scenario")), ...change };
   }
 
-  /** Ends the run. */
+  /** Records an error as a violation, which ends the run. */
   readonly failed = (error: unknown): void => {
     this.violation ??= toViolation(error);
   };
 
-  /** The true time. */
+  /** The simulated wall-clock time, without any clock error. */
   get wallMs(): number {
     return EPOCH_MS + Math.floor(this.queue.nowUs / 1000);
   }
@@ -151,12 +151,12 @@ export class World implements Surroundings {
     this.trace.record({ atUs: this.queue.nowUs, who, what, details });
   }
 
-  /** Whether the bucket has lost an object of a timeline whose path matches. */
+  /** Reports whether the bucket has lost an object of this timeline whose path matches. */
   hasLost({ catalogs }: StoreCatalog, pattern: RegExp): boolean {
     return this.lost.some((path) => catalogs.has(path.slice(0, 8)) && pattern.test(path));
   }
 
-  /** 32 hexadecimal digits. */
+  /** Returns a random ID of 32 hexadecimal digits. */
   createId(): string {
     const words = Array.from({ length: 4 }, () => this.random.uint32());
     return words.map((word) => word.toString(16).padStart(8, "0")).join("");
@@ -166,7 +166,7 @@ export class World implements Surroundings {
     return new Promise((resolve) => this.queue.schedule(us, resolve));
   }
 
-  /** @returns false if the condition doesn't hold within the time */
+  /** Waits for a condition in simulated time. @returns false if it doesn't hold in time */
   async waitUntil(holds: () => boolean | Promise<boolean>, withinUs: number): Promise<boolean> {
     const endUs = this.queue.nowUs + withinUs;
     while (!(await holds())) {
@@ -191,7 +191,7 @@ export class World implements Surroundings {
       const pause = this.#pauses.shift();
       if (pause === undefined) this.queue.step();
       else await pause();
-      // Chains of promises have no fixed length. This waits for all of them.
+      // Promise chains can have any length. `nextTick` waits until all of them have settled.
       await new Promise((resolve) => process.nextTick(resolve));
       assertProperty(this.queue.steps <= STEPS_MAX, "bounded work", () => "the run doesn't end");
     }

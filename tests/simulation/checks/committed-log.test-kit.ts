@@ -15,7 +15,7 @@ import { assertProperty } from "./violation.test-kit.ts";
 interface KnownEntry {
   readonly entry: Entry;
   readonly digest: number;
-  /** Term of the entry before it; null where no node showed it. */
+  /** The term of the previous entry, or null if no node has revealed it. */
   previousTerm: number | null;
 }
 
@@ -23,22 +23,22 @@ interface Milestone {
   readonly revision: number;
   readonly compactRevision: number;
   readonly keys: number;
-  /** The nodes' rolling hash, from the first node that applied up to here. */
+  /** The rolling state hash at this entry, as reported by the first node that applied it. */
   hash: number | null;
   readonly result: CommandResult | null;
-  /** `origin/sequence` of the command. */
+  /** The ID of the entry's proposal, as `origin/sequence`. */
   readonly proposal: string;
 }
 
 const TERMS_MAX = 2 ** 20;
 
-/** What predicts the results and the stats of the members. */
+/** The reference model that predicts the members' command results and statistics. */
 export type LogModel = Pick<Model, "apply" | "revision" | "compactRevision" | "keys"> &
   Partial<Pick<Model, "configured">>;
 
 export class CommittedLog<M extends LogModel = Model> {
   readonly model: M;
-  /** By index: the leader's time in a command, and 0 for other entries. */
+  /** The leader's timestamp in each command, by log index. It's 0 for other entries. */
   readonly timesMs: number[] = [0];
   readonly #kv: System["kv"];
   readonly #raft: System["raft"];
@@ -46,7 +46,7 @@ export class CommittedLog<M extends LogModel = Model> {
   readonly #known = new Map<number, KnownEntry>();
   #configuration: Configuration = { members: [] };
   readonly #configurations = new Map<number, Configuration>();
-  /** Terms by index; index 0 is before the log. */
+  /** The term of each entry, by log index. Index 0 is before the first entry. */
   readonly #terms: number[] = [0];
   readonly #milestones: Milestone[] = [
     { revision: 0, compactRevision: 0, keys: 0, hash: null, result: null, proposal: "" },
@@ -60,7 +60,7 @@ export class CommittedLog<M extends LogModel = Model> {
     this.#coverage = coverage;
   }
 
-  /** The members by the last committed change. */
+  /** The membership after the last committed configuration change. */
   get configuration(): Configuration {
     return this.#configuration;
   }
@@ -73,7 +73,7 @@ export class CommittedLog<M extends LogModel = Model> {
     return this.#terms[index];
   }
 
-  /** A node wrote or sent `entry` after an entry of `previousTerm` (log matching, §5.3). */
+  /** Checks log matching (§5.3) for an entry that a node wrote or sent after `previousTerm`. */
   written(entry: Entry, previousTerm: number | null): void {
     const key = entry.index * TERMS_MAX + entry.term;
     const known = this.#known.get(key);
@@ -94,7 +94,7 @@ export class CommittedLog<M extends LogModel = Model> {
     known.previousTerm = previousTerm;
   }
 
-  /** A node holds the entry (`index`, `term`) as committed. */
+  /** Records and checks that a node considers the entry (`index`, `term`) committed. */
   committed(index: number, term: number, who: string): void {
     const agreed = this.#terms[index];
     if (agreed !== undefined) {
@@ -114,7 +114,7 @@ export class CommittedLog<M extends LogModel = Model> {
     this.#apply(known.entry);
   }
 
-  /** A node acts by these members: where they are committed, they are what the log says. */
+  /** Checks that a node's committed configuration matches the one in the committed log. */
   follows(status: RaftStatus, who: string): void {
     const { configuration, configurationIndex, commitIndex } = status;
     if (configurationIndex === 0 || configurationIndex > commitIndex) return;
@@ -125,7 +125,7 @@ export class CommittedLog<M extends LogModel = Model> {
     });
   }
 
-  /** A node's stats after it applied up to `summary.appliedIndex`. */
+  /** Checks a node's state summary against the model at `summary.appliedIndex`. */
   applied(summary: StateSummary, who: string): void {
     const { appliedIndex: index } = summary;
     const milestone = this.#milestones[index];
@@ -152,7 +152,7 @@ export class CommittedLog<M extends LogModel = Model> {
     });
   }
 
-  /** A node returned the result of a command to its own client. */
+  /** Checks the command result that a node returned to its client against the model. */
   checkResult(origin: number, sequence: number, result: CommandResult): void {
     const proposal = `${origin}/${sequence}`;
     const index = this.#proposals.get(proposal);

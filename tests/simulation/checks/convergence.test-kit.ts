@@ -10,7 +10,7 @@ import type { CommittedLog } from "./committed-log.test-kit.ts";
 import type { History } from "./history.test-kit.ts";
 import { assertProperty } from "./violation.test-kit.ts";
 
-/** Who leads what, as each process sees it: changes only with an election. */
+/** Describes each process's view of the leadership, which changes only with an election. */
 export function describeLeaders(machines: readonly Machine[]): string {
   return machines
     .map(({ name, nodeProcess }) => {
@@ -20,7 +20,7 @@ export function describeLeaders(machines: readonly Machine[]): string {
     .join(", ");
 }
 
-/** @throws Violation when there was an election since `before` */
+/** Checks that the leader is unchanged. @throws Violation after an election since `before` */
 export function checkCalm(machines: readonly Machine[], before: string, when: string): void {
   const now = describeLeaders(machines);
   assertProperty(now === before, "a quiet cluster keeps its leader", () => {
@@ -38,7 +38,7 @@ export interface ConvergenceSetup {
 
 export interface Convergence {
   isReached(): boolean;
-  /** What is missing, in words. */
+  /** Describes why the cluster hasn't converged yet. */
   describe(): string;
   compareStates(history: History): Promise<void>;
 }

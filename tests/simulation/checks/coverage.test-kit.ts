@@ -1,4 +1,4 @@
-/** Counts what a run reached, so that a run that did too little is seen. */
+/** Counts the situations that a run has covered, to detect runs that tested too little. */
 
 export class Coverage {
   readonly #counts = new Map<string, number>();
@@ -22,7 +22,7 @@ export class Coverage {
     return sum;
   }
 
-  /** `name count` lines, by name. */
+  /** Formats the counters as `name count` lines, sorted by name. */
   lines(): readonly string[] {
     return [...this.#counts]
       .sort(([a], [b]) => (a < b ? -1 : 1))

@@ -16,9 +16,9 @@ import type { Coverage } from "./coverage.test-kit.ts";
 import { keyText, type Model, sameRecord } from "./model.test-kit.ts";
 import { assertProperty } from "./violation.test-kit.ts";
 
-/** A question as it was asked. */
+/** What clients had seen at the moment when a request started. */
 export interface Asked {
-  /** The highest revision in any response so far. */
+  /** The highest revision in any response before the request started. */
   readonly floor: number;
 }
 
@@ -32,7 +32,7 @@ export class History {
   readonly #nowUs: () => number;
   /** When each new highest revision was first returned, oldest first. */
   readonly #reported: { readonly atUs: number; readonly revision: number }[] = [];
-  /** By member, the latest entry whose state it has served without a barrier. */
+  /** For each member, the highest applied index at which it has served a stale read. */
   readonly #served = new Map<number, number>();
   #floor = 0;
 
@@ -51,7 +51,7 @@ export class History {
     return { floor: this.#floor };
   }
 
-  /** A command was returned with a result. */
+  /** Checks the result that a client received for a write. */
   wrote(asked: Asked, command: Command, result: CommandResult): void {
     const { revision } = result;
     const what = (): string => `${describe(result)} for ${describe(command)}`;
@@ -84,24 +84,24 @@ export class History {
     this.#raise(revision);
   }
 
-  /** A command was rejected as never proposed: it must never take effect. */
+  /** Records that a command was rejected before it was proposed, so it must never take effect. */
   rejected(command: Command): void {
     const { type } = command;
     if (type === "put" || type === "batch" || type === "transaction") this.#rejected.push(command);
   }
 
-  /** A linearizable read of the current record of a key. */
+  /** Checks the result of a linearizable read of a key's current record. */
   read(asked: Asked, key: Uint8Array, record: KvRecord | undefined): void {
     const versions = this.#model.versions(keyText(key));
     const what = (): string =>
       `${keyText(key)} = ${record?.modRevision ?? "absent"} since ${asked.floor}, ` +
       `history ${versions.map((version) => version.revision).join(" ")}`;
-    assertProperty(this.#wasSo(versions, record, asked.floor), "linearizable reads", what);
+    assertProperty(this.#hadRecord(versions, record, asked.floor), "linearizable reads", what);
     this.#coverage.count("completed read");
     if (record !== undefined) this.#raise(record.modRevision);
   }
 
-  /** A member serves a stale read. Whatever happened to its process, it must not go back. */
+  /** Checks that a member's stale reads never go back in time, even after a restart. */
   served(member: number, appliedIndex: number): void {
     const before = this.#served.get(member) ?? 0;
     assertProperty(appliedIndex >= before, "stale reads are of the past", () => {
@@ -111,22 +111,22 @@ export class History {
   }
 
   /**
-   * A read without a barrier: never invented, and never older than the node says.
-   * @param ageUs true time; null: the node doesn't know
+   * Checks that a stale read returns a real version that is no older than the node claims.
+   * @param ageUs the claimed age in true time, or null if the node doesn't know it
    */
   readStale(key: Uint8Array, record: KvRecord | undefined, ageUs: number | null): void {
     const versions = this.#model.versions(keyText(key));
     const what = (): string =>
       `${keyText(key)} = ${record?.modRevision ?? "absent"}, said to be ${ageUs} µs old; ` +
       `history ${versions.map((version) => version.revision).join(" ")}`;
-    assertProperty(this.#wasSo(versions, record, 0), "stale reads are of the past", what);
+    assertProperty(this.#hadRecord(versions, record, 0), "stale reads are of the past", what);
     const floor = ageUs === null ? 0 : this.#floorAt(this.#nowUs() - ageUs);
-    assertProperty(this.#wasSo(versions, record, floor), "linearizable reads", what);
+    assertProperty(this.#hadRecord(versions, record, floor), "linearizable reads", what);
     if (floor > 0) this.#coverage.count("completed stale read of known age");
     this.#coverage.count("completed stale read");
   }
 
-  /** A linearizable read at a revision. */
+  /** Checks the result of a linearizable read at a given revision. */
   readAt(
     asked: Asked,
     { key, revision }: { key: Uint8Array; revision: number },
@@ -152,7 +152,7 @@ export class History {
     this.#coverage.count(`completed read at a revision${got.type === "failed" ? " rejected" : ""}`);
   }
 
-  /** A linearizable scan. */
+  /** Checks the result of a linearizable range scan. */
   scanned(asked: Asked, request: ScanRequest, result: ScanResult): void {
     const at = request.revision;
     if (result.type === "failed") {
@@ -187,7 +187,7 @@ export class History {
     if (at === null) this.#raise(result.revision);
   }
 
-  /** At the end: nothing that was rejected took effect. */
+  /** Checks, at the end of a run, that no rejected command took effect. */
   finish(): void {
     const committed = new Set<string>();
     for (let revision = 1; revision <= this.#model.revision; revision += 1) {
@@ -220,8 +220,8 @@ export class History {
     }
   }
 
-  /** Whether `record` was the key's at some revision from `floor` on. */
-  #wasSo(
+  /** Reports whether the key had this record at some revision at or after `floor`. */
+  #hadRecord(
     versions: ReturnType<Model["versions"]>,
     record: KvRecord | undefined,
     floor: number,
@@ -231,7 +231,7 @@ export class History {
     for (let position = versions.length - 1; position >= 0; position -= 1) {
       const version = versions[position];
       if (version !== undefined && sameRecord(version.record, record)) return true;
-      // Older versions ended before the floor.
+      // All older versions were overwritten before `floor`, so they can't match.
       if (version !== undefined && version.revision <= floor) return false;
     }
     return false;
@@ -281,7 +281,7 @@ function describe(what: Command | CommandResult | undefined): string {
   });
 }
 
-/** Their fields may be in another order. */
+/** Reports whether two commands are equal, ignoring the order of their fields. */
 function sameCommand(a: Command | undefined, b: Command): boolean {
   const [one, other] = [describe(a), describe(b)];
   return one === other || isDeepStrictEqual(JSON.parse(one), JSON.parse(other));

@@ -9,14 +9,14 @@ import { assertProperty } from "./violation.test-kit.ts";
 interface PendingWrite {
   readonly hardState: HardState | null;
   readonly entries: readonly Entry[];
-  /** Term of the entry before the first one. */
+  /** The term of the entry that precedes the write's first entry. */
   readonly previousTerm: number | null;
-  /** Index of its last entry, lowered when a later write replaces it; 0: none. */
+  /** The index of the write's last entry, or 0 for none. Lowered if a later write replaces it. */
   upTo: number;
 }
 
 export class LogMirror {
-  /** Everything up to here was dropped; its term is kept. */
+  /** The log is compacted up to this index. Only the term of that entry is kept. */
   #base = 0;
   #baseTerm = 0;
   #terms: number[] = [];
@@ -33,7 +33,7 @@ export class LogMirror {
   get durableHardState(): HardState | null {
     return this.#durableHardState;
   }
-  /** The latest term that the node is about to make durable, or has. */
+  /** The latest term that the node has made durable, or is about to. */
   get writtenTerm(): number {
     const latest = this.#pending.findLast(({ hardState }) => hardState !== null)?.hardState;
     return (latest ?? this.#durableHardState)?.currentTerm ?? 0;
@@ -44,13 +44,13 @@ export class LogMirror {
     return this.#terms[index - this.#base - 1] ?? null;
   }
 
-  /** The entry (`index`, `term`) would survive a loss of power now. */
+  /** Reports whether the entry (`index`, `term`) would survive a power loss now. */
   holdsDurably(index: number, term: number): boolean {
     if (index <= this.#base) return true;
     return index <= this.#durableIndex && this.termAt(index) === term;
   }
 
-  /** @returns how many entries were replaced */
+  /** Records a log write that the node has issued. @returns how many entries it replaced */
   write(write: LogWrite, who: string): number {
     const [first] = write.entries;
     const previousTerm = first === undefined ? null : this.termAt(first.index - 1);
@@ -67,7 +67,7 @@ export class LogMirror {
     return replaced;
   }
 
-  /** The oldest write under way is durable. @returns what it wrote */
+  /** Records that the oldest pending write is durable. @returns its entries */
   wrote(): Pick<PendingWrite, "entries" | "previousTerm"> {
     const done = this.#pending.shift();
     if (done === undefined) throw new Error("a write ended that was not under way");
@@ -76,7 +76,7 @@ export class LogMirror {
     return done;
   }
 
-  /** The store dropped its log up to `index`. */
+  /** Records that the storage has dropped its log up to `index`. */
   compacted(index: number): void {
     if (index <= this.#base) return;
     const term = this.termAt(index);
@@ -87,7 +87,7 @@ export class LogMirror {
     this.#durableIndex = Math.max(this.#durableIndex, index);
   }
 
-  /** A snapshot replaced the log up to `index`. */
+  /** Records that a snapshot has replaced the log up to `index`. */
   installed(index: number, term: number): void {
     if (this.termAt(index) === term) {
       this.compacted(index);
@@ -101,8 +101,8 @@ export class LogMirror {
   }
 
   /**
-   * A new life found `recovered`; it must hold all that was durable.
-   * @returns what was written by chance, but never acknowledged
+   * Checks that the log which a restarted node recovered holds everything that was durable.
+   * @returns the entries that reached the disk but were never acknowledged
    */
   restarted({ restore }: Recovered, who: string): readonly Entry[] {
     assertProperty(restore.lastIndex >= restore.appliedIndex, "state not ahead of the log", () => {

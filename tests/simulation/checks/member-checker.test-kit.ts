@@ -9,16 +9,16 @@ import type { Coverage } from "./coverage.test-kit.ts";
 import { LogMirror } from "./log-mirror.test-kit.ts";
 import { assertProperty } from "./violation.test-kit.ts";
 
-/** What all members share. */
+/** The cluster-wide facts that the checkers of all members share. */
 export interface ClusterFacts<M extends LogModel = LogModel> {
   readonly log: CommittedLog<M>;
   readonly coverage: Coverage;
   readonly leaders: Map<number, NodeId>;
-  /** By id, also of members that are gone for ever. */
+  /** The checker of each member by ID, including members that are gone for good. */
   readonly watches: Map<NodeId, MemberChecker>;
 }
 
-/** A member keeps its checker across restarts. */
+/** Returns a member's checker, which it keeps across restarts. */
 export function checkerOf(facts: ClusterFacts, id: NodeId): MemberChecker {
   const checker = facts.watches.get(id) ?? new MemberChecker(id, facts);
   facts.watches.set(id, checker);
@@ -55,10 +55,10 @@ export class MemberChecker {
   restarted(recovered: Recovered, origin: number): void {
     this.#nodeProcess += 1;
     this.#origin = origin;
-    // The entry that a bootstrap wrote was never seen on its way to the disk.
+    // Records the bootstrap entry, which was written before the checks could observe it.
     for (const entry of recovered.restore.configurationEntries)
       this.#facts.log.written(entry, null);
-    this.#showed(this.#mirror.restarted(recovered, this.#who()), null);
+    this.#recordVisible(this.#mirror.restarted(recovered, this.#who()), null);
     this.#status = null;
     this.#appliedIndex = recovered.summary.appliedIndex;
     this.#facts.log.applied(recovered.summary, this.#who());
@@ -77,7 +77,7 @@ export class MemberChecker {
 
   wrote(): void {
     const { entries, previousTerm } = this.#mirror.wrote();
-    this.#showed(entries, previousTerm);
+    this.#recordVisible(entries, previousTerm);
   }
 
   compacted(index: number): void {
@@ -100,14 +100,14 @@ export class MemberChecker {
     this.#summarised(summary);
   }
 
-  /** A message leaves: it may promise only what is durable. */
+  /** Checks that an outgoing message promises only what is durable. */
   sending(message: Message): void {
     switch (message.type) {
       case "requestVote":
         this.#voted(message.term, this.id);
         return;
       case "appendEntries":
-        this.#showed(message.entries, message.prevLogTerm);
+        this.#recordVisible(message.entries, message.prevLogTerm);
         return;
       case "requestVoteResponse":
         if (message.voteGranted) this.#voted(message.term, message.to);
@@ -125,8 +125,8 @@ export class MemberChecker {
     }
   }
 
-  /** Entries that others may know of now: durable, or sent. Before that they may be forgotten. */
-  #showed(entries: readonly Entry[], previousTerm: number | null): void {
+  /** Records entries once they're durable or sent. Before that, the node may still lose them. */
+  #recordVisible(entries: readonly Entry[], previousTerm: number | null): void {
     let before = previousTerm;
     for (const entry of entries) {
       this.#facts.log.written(entry, before);
@@ -134,7 +134,7 @@ export class MemberChecker {
     }
   }
 
-  /** The core after something happened to it. */
+  /** Checks the status of the Raft core after each step. */
   stepped(status: RaftStatus): void {
     const before = this.#status;
     this.#status = status;
@@ -182,7 +182,7 @@ export class MemberChecker {
     }
   }
 
-  /** §5.4.2 and Figure 2: a majority of the voters holds it, and it is of the leader's term. */
+  /** Checks that a new commit is on a majority and of the leader's term (§5.4.2, Figure 2). */
   #commitsFirst(status: RaftStatus): void {
     const { commitIndex, term, configuration } = status;
     assertProperty(
@@ -241,8 +241,8 @@ export class MemberChecker {
   }
 
   #acknowledges(term: number, matchIndex: number): void {
-    // It waited for its write while a later leader replaced the entry: true when it was accepted,
-    // and harmless, because a node that accepted it does not vote for a log without it (§5.4.1).
+    // The acknowledgement waited for its write while a later leader replaced the entry. That is
+    // harmless, because a node that accepted an entry doesn't vote for a log without it (§5.4.1).
     if (term < this.#mirror.writtenTerm) return;
     const held = this.#mirror.termAt(matchIndex);
     const isHeld =

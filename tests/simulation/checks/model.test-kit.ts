@@ -34,12 +34,12 @@ export class Model {
     const { demotedAt } = this.#state;
     return demotedAt === null ? {} : { demotedAt };
   }
-  /** Keys that exist. */
+  /** The number of keys that currently exist. */
   get keys(): number {
     return this.#state.keys.size;
   }
 
-  /** The entry at `index` has changed the members. */
+  /** Records that the entry at `index` changed the membership. */
   configured(index: number): void {
     this.#state.configurationIndex = index;
   }
@@ -49,7 +49,7 @@ export class Model {
     return this.#commands[revision];
   }
 
-  /** What the latest revision has put and deleted, in order. */
+  /** The puts and deletes of the latest revision, in order. */
   get latestChanges(): readonly {
     readonly key: Uint8Array;
     readonly record: KvRecord | undefined;
@@ -100,7 +100,7 @@ export class Model {
   }
 }
 
-/** Equal but for the encryption key. @param valuesToo false when a scan asked for keys only */
+/** Compares records, ignoring the encryption key. @param valuesToo false for keys-only scans */
 export function sameRecord(
   a: KvRecord | undefined,
   b: KvRecord | undefined,

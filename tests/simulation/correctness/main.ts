@@ -1,6 +1,5 @@
 /**
- * Runs every mutant and some seeds, and writes what came of it into
- * docs/correctness.md. Minutes.
+ * Runs every mutant and some seeds, and writes the results to docs/correctness.md. Takes minutes.
  *
  *   node tests/simulation/correctness/main.ts [mutants] [simulation]
  */
@@ -14,7 +13,7 @@ import { loadSystem, shippedSource } from "../system.test-kit.ts";
 import { printMutants } from "./mutant-table.test-kit.ts";
 import { printTable, type SectionName, writeSection } from "./report-section.test-kit.ts";
 
-/** Twice as many as `make test` plays. */
+/** The number of seeds, which is twice as many as `make test` runs. */
 const SEEDS = 60;
 
 async function huntAll(): Promise<string> {

@@ -1,11 +1,11 @@
-/** The table of mutants: what is known without a run, and what a run adds. */
+/** Builds the table of mutants in docs/correctness.md from their definitions and results. */
 import type { Caught, Mutant } from "../mutants/mutant.test-kit.ts";
 import { mutants } from "../mutants/mutants.test-kit.ts";
 import { printTable } from "./report-section.test-kit.ts";
 
 const HEAD = ["Bug", "Where it happened", "Suite", "Caught by", "After"] as const;
 
-/** The columns that do not depend on a run. */
+/** Returns the columns of a mutant's row that don't depend on a test run. */
 export function knownColumns({ bug, seenIn, caughtBy }: Mutant): readonly string[] {
   return [bug, seenIn, caughtBy.suite];
 }
@@ -18,7 +18,7 @@ export function printMutants(caught: ReadonlyMap<Mutant, Caught>): string {
   return printTable([HEAD, ...rows]);
 }
 
-/** The known columns of a printed table, row by row. */
+/** Parses a printed table of mutants, and returns the columns that don't depend on a run. */
 export function readKnownColumns(table: string): readonly (readonly string[])[] {
   return table
     .split("\n")

@@ -1,4 +1,4 @@
-/** The parts of docs/correctness.md that commands write: between markers, the rest is by hand. */
+/** Updates the generated sections of docs/correctness.md, which are delimited by markers. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -10,7 +10,7 @@ function markers(name: SectionName): readonly [string, string] {
   return [`<!-- generated: ${name} -->\n`, `<!-- end: ${name} -->`];
 }
 
-/** @throws Error when the page has no such section */
+/** Splits a page into the text before, in and after a section. @throws Error if it's missing */
 function cut(text: string, name: SectionName): readonly [string, string, string] {
   const [start, end] = markers(name);
   const from = text.indexOf(start);
@@ -29,7 +29,7 @@ export function writeSection(name: SectionName, content: string): void {
   writeFileSync(path, `${before}\n${content.trim()}\n\n${after}`);
 }
 
-/** A table as biome and people like it: cells padded to the widest of their column. */
+/** Formats a Markdown table, with each cell padded to the width of its column. */
 export function printTable(rows: readonly (readonly string[])[]): string {
   const [head = []] = rows;
   const widths = head.map((_, at) => Math.max(...rows.map((row) => (row[at] ?? "").length)));

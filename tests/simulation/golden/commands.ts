@@ -20,7 +20,7 @@ export class ScriptRunner {
   readonly #lines: string[] = [];
   readonly #cluster = new TestCluster((line) => this.#lines.push(line));
 
-  /** @throws Error naming the command that failed; an assertion that fails is such an error. */
+  /** Runs one script command. @throws Error that names it, if it or its assertion fails */
   run(text: string): readonly string[] {
     this.#lines.length = 0;
     const words = text.trim().split(/\s+/);
@@ -51,13 +51,13 @@ export type Command = (
 
 const encoder = new TextEncoder();
 
-/** `1,2`, `all` or `1`. */
+/** Parses a list of node IDs: `1,2`, `all` or `1`. */
 function idsOf(cluster: TestCluster, text: string | undefined): readonly number[] {
   if (text !== undefined && text !== "all") return text.split(",").map(Number);
   return [...cluster.nodes.values()].filter((node) => node.raft !== null).map(({ id }) => id);
 }
 
-/** `1->2`, `1<->2`, `1->*` or `*->1`, several by comma. */
+/** Parses a comma-separated list of links: `1->2`, `1<->2`, `1->*` or `*->1`. */
 function linksOf(cluster: TestCluster, text: string): readonly string[] {
   const links: string[] = [];
   for (const one of text.split(",")) {
@@ -74,7 +74,7 @@ function linksOf(cluster: TestCluster, text: string): readonly string[] {
   return links;
 }
 
-/** Positions on the network of what is under way on the links. */
+/** Returns the positions in the network's queue of the packets in flight on these links. */
 function packetsOn(cluster: TestCluster, links: readonly string[]): readonly number[] {
   const isOn = (at: number): boolean => {
     const packet = cluster.packets[at];
@@ -127,7 +127,7 @@ function tickUntilCampaign(cluster: TestCluster, id: number): void {
   }
 }
 
-/** `options name=value …`, before the first node. */
+/** `options name=value …` sets the Raft options. It must come before the first node. */
 const setOptions: Command = (cluster, parameters) => {
   for (const parameter of parameters) {
     const [name = "", value = ""] = parameter.split("=");
@@ -136,7 +136,7 @@ const setOptions: Command = (cluster, parameters) => {
   }
 };
 
-/** `add-node 4 joining` (blank log) or `add-node 1 of=3 terms=1,1,4`. */
+/** Adds a node: `add-node 4 joining` with a blank log, or `add-node 1 of=3 terms=1,1,4`. */
 const addNode: Command = (cluster, [id = "", ...rest]) => {
   const values = new Map(rest.map((one) => one.split("=") as [string, string]));
   const count = Number(values.get("of") ?? 0);
@@ -153,7 +153,7 @@ const addNode: Command = (cluster, [id = "", ...rest]) => {
 
 const propose: Command = (cluster, [id, ...texts]) => {
   const inputs = texts.map((text): Input => {
-    // `x*1000` is a thousand times x.
+    // `x*1000` stands for x repeated a thousand times.
     const [piece = "", times = "1"] = text.split("*");
     const data = encoder.encode(piece.repeat(Number(times)));
     return { type: "propose", id: cluster.nextRequest(), data };
@@ -162,7 +162,7 @@ const propose: Command = (cluster, [id, ...texts]) => {
 };
 
 const deliver: Command = (cluster, [links = "*->*", count = "all"]) => {
-  // Only what is under way now, not what it causes.
+  // Delivers only the packets that are in flight now, not the responses that they cause.
   const wanted = packetsOn(cluster, linksOf(cluster, links)).map((at) => cluster.packets[at]);
   const chosen = count === "all" ? wanted : wanted.slice(0, Number(count));
   for (const packet of chosen) {
@@ -180,7 +180,7 @@ const compact: Command = (cluster, [id, index]) => {
   ]);
 };
 
-/** `request-vote 3->2 term=9`: a RequestVote out of the blue, with a log that is long enough. */
+/** `request-vote 3->2 term=9` injects a RequestVote that claims an up-to-date log. */
 const requestVote: Command = (cluster, [link = "", term = ""]) => {
   const [from = "", to = ""] = link.split("->");
   cluster.send({
@@ -194,7 +194,7 @@ const requestVote: Command = (cluster, [link = "", term = ""]) => {
   });
 };
 
-/** `misdeliver 1->3 7`: what is under way for 3 reaches the process that is 7 now. */
+/** `misdeliver 1->3 7` delivers the packets in flight from node 1 to node 3 to node 7 instead. */
 const misdeliver: Command = (cluster, [link = "", id], print) => {
   for (const at of [...packetsOn(cluster, [link])].reverse()) {
     const [packet] = cluster.packets.splice(at, 1);
@@ -218,14 +218,14 @@ const isolate: Command = (cluster, [ids]) => {
   }
 };
 
-/** All commands by name. */
+/** All commands of the golden scripts, by name. */
 export const commands: Readonly<Record<string, Command>> = {
   options: setOptions,
   "add-nodes": (cluster, [voters, learners]) => {
     cluster.addNodes(Number(voters), Number(learners?.split("=")[1] ?? 0));
   },
   "add-node": addNode,
-  /** A process without an identity: it has no core at all. */
+  /** Adds a blank node, which has no identity and no Raft core yet. */
   "add-blank": (cluster, parameters) => {
     for (const id of idsOf(cluster, parameters[0])) {
       addNode(cluster, [String(id)], () => {});
@@ -265,7 +265,7 @@ export const commands: Readonly<Record<string, Command>> = {
   "request-vote": requestVote,
   misdeliver,
   stabilize: (cluster) => cluster.stabilize(),
-  /** `run 5`: five times a tick of every node, each followed by `stabilize`. */
+  /** `run 5` ticks every node five times, with `stabilize` after each tick. */
   run: (cluster, [count = "1"]) => {
     for (let n = 0; n < Number(count); n += 1) {
       for (const id of idsOf(cluster, "all")) cluster.step(id, [{ type: "tick" }]);
@@ -279,12 +279,12 @@ export const commands: Readonly<Record<string, Command>> = {
   drop: (cluster, [links = "*->*"]) => {
     for (const at of [...packetsOn(cluster, linksOf(cluster, links))].reverse()) cluster.drop(at);
   },
-  /** What is under way on the links is delivered twice. */
+  /** Duplicates the packets in flight on the links. */
   duplicate: (cluster, [links = "*->*"]) => {
     const copies = packetsOn(cluster, linksOf(cluster, links)).map((at) => cluster.packets[at]);
     for (const packet of copies) if (packet !== undefined) cluster.packets.push(packet);
   },
-  /** What is under way on the links arrives in the opposite order. */
+  /** Reverses the order of the packets in flight on the links. */
   reorder: (cluster, [links = "*->*"]) => {
     const at = packetsOn(cluster, linksOf(cluster, links));
     const packets = at.map((position) => cluster.packets[position]).reverse();

@@ -58,7 +58,7 @@ function one(start: Uint8Array) {
 const none = { comparisons: [], success: [], failure: [] };
 const putKey = { type: "put", key: KEY, value: KEY, returnsPrevious: true } as const;
 
-/** Has every kind of comparison and operation. Its nested transaction puts `b`. */
+/** A transaction with every kind of comparison and operation. Its nested one puts `b`. */
 const transaction: Command = {
   type: "transaction",
   keysMax: 2 ** 32 - 1,
@@ -82,7 +82,7 @@ const transaction: Command = {
   ],
 };
 
-/** Of the entry that begins it. */
+/** The log index of the entry that starts the re-encryption. */
 const REENCRYPTION_INDEX = 26;
 
 const mark = { id: Buffer.from("id of a request."), fingerprint: Buffer.from("its fingerprint.") };
@@ -146,7 +146,7 @@ const commands: readonly Command[] = [
   },
 ];
 
-/** Hexadecimal digits; a byte that is repeated often is written once, with its count. */
+/** Formats bytes as hexadecimal. A long run of one byte is written once, with its count. */
 function toHex(bytes: Uint8Array): string[] {
   const lines: string[] = [];
   let line = "";
@@ -216,11 +216,13 @@ function diskAfter(applied: readonly Command[]): string {
   return found.join("\n");
 }
 
-test("what a node writes to its disk", () => compare("disk.txt", diskAfter(commands)));
+test("the bytes that a node writes to its disk match the golden file", () =>
+  compare("disk.txt", diskAfter(commands)));
 
-test("what an import writes to the disk", () => compare("import.txt", diskAfter(SAMPLE_IMPORT)));
+test("the bytes that an import writes to the disk match the golden file", () =>
+  compare("import.txt", diskAfter(SAMPLE_IMPORT)));
 
-test("what continuous backups write to the disk", () => {
+test("the bytes that continuous backups write to the disk match the golden file", () => {
   const progress = {
     ...{ index: 2 ** 40, revision: 2 ** 52, timeMs: 2 ** 42, inheritedKeys: ["k0"] },
     keys: [
@@ -245,7 +247,7 @@ test("what continuous backups write to the disk", () => {
   compare("archive.txt", diskAfter(steps.map((step) => ({ type: "archive", step }))));
 });
 
-test("what nodes send to each other", () => {
+test("the bytes that nodes send to each other match the golden file", () => {
   const [member] = CONFIGURATION.members;
   assert.ok(member !== undefined);
   const { incarnation } = member;

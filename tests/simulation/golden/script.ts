@@ -8,7 +8,7 @@ export interface Block {
   readonly preface: readonly string[];
   readonly commands: readonly string[];
   readonly output: readonly string[];
-  /** Line of the first command, from 1. */
+  /** The line number of the block's first command, starting at 1. */
   readonly line: number;
 }
 

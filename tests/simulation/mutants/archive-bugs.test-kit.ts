@@ -1,4 +1,4 @@
-/** Each breaks one rule of continuous backups. */
+/** Mutants that each break one rule of continuous backups. */
 import { PROPERTIES } from "../archiver/restores.test-kit.ts";
 import { PROPERTIES as BRANCHING, type BranchingScenario } from "../branching/world.test-kit.ts";
 import { calmConditions } from "../simulator/scenario.test-kit.ts";
@@ -65,7 +65,7 @@ export const archiveBugs: readonly Mutant[] = [
     edits: [{ file: "archive/read/layout.ts", find: ": finishMoves(states)", replace: ": states" }],
     caughtBy: byUnit(
       "node/src/archive/read/layout.test.ts",
-      "a forgotten release goes to its target, not to a canceled or a later copy",
+      "a released range is restored on its move's target, not that of a canceled or later move",
     ),
   },
   {

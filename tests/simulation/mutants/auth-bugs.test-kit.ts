@@ -32,7 +32,9 @@ export const authBugs: readonly Mutant[] = [
         replace: "",
       },
     ],
-    caughtBy: byVerifier("the clock skew is allowed to the second, and no more"),
+    caughtBy: byVerifier(
+      "a token's times may be off by the allowed clock skew, but not a second more",
+    ),
   },
   {
     bug: "a token that was verified once is accepted after its expiry",
@@ -44,7 +46,7 @@ export const authBugs: readonly Mutant[] = [
         replace: "    if (known !== undefined) return known;",
       },
     ],
-    caughtBy: byVerifier("a remembered token still expires, and is not valid before its time"),
+    caughtBy: byVerifier("a cached token still expires, and is rejected before its nbf time"),
   },
   {
     bug: "a token for another audience is accepted",
@@ -58,7 +60,7 @@ export const authBugs: readonly Mutant[] = [
         replace: '  return named.some((name) => typeof name === "string" && audiences.length > 0);',
       },
     ],
-    caughtBy: byVerifier("issuer, audience and times are required and exact"),
+    caughtBy: byVerifier("a token needs the exact issuer and audience, and valid times"),
   },
   {
     bug: "a token without a signature is accepted (alg none)",
@@ -74,7 +76,7 @@ export const authBugs: readonly Mutant[] = [
           "  const candidates = candidatesOf(token, keys);\n",
       },
     ],
-    caughtBy: byForgery("a token without signature is rejected, however alg spells none"),
+    caughtBy: byForgery("an unsigned token is rejected for every spelling of the algorithm 'none'"),
   },
   {
     bug: "a public key is taken for an HMAC secret",
@@ -105,7 +107,7 @@ export const authBugs: readonly Mutant[] = [
         replace: 'import { createHmac, verify as verifyBytes } from "node:crypto";',
       },
     ],
-    caughtBy: byForgery("a public key is never taken for an HMAC secret"),
+    caughtBy: byForgery("a public key is never used as an HMAC secret"),
   },
   {
     bug: "the right to a prefix reaches an adjacent key",
@@ -119,7 +121,7 @@ export const authBugs: readonly Mutant[] = [
     ],
     caughtBy: byAuth(
       `${AUTH}/policies/grants.test.ts`,
-      "a key is allowed by its own prefix and verb only",
+      "a grant allows a key only if both its prefix and its verb match",
     ),
   },
   {
@@ -159,7 +161,7 @@ export const authBugs: readonly Mutant[] = [
       },
     ],
     caughtBy: byVerifier(
-      "only a trusted key's tokens grant themselves rights; policies add to both",
+      "only tokens of a trusted key grant themselves rights; policies apply to all",
     ),
   },
   {
@@ -172,6 +174,8 @@ export const authBugs: readonly Mutant[] = [
         replace: "",
       },
     ],
-    caughtBy: byVerifier("other rules apply to the very next request of a remembered token"),
+    caughtBy: byVerifier(
+      "changed auth rules apply to the next request, even if its token is cached",
+    ),
   },
 ];

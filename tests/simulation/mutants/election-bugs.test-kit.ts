@@ -50,7 +50,7 @@ export const electionBugs: readonly Mutant[] = [
         replace: "  }\n  node.votedFor = null;\n  if (node.leadership",
       },
     ],
-    caughtBy: byPaper("§5.2: stepping down within a term keeps its vote"),
+    caughtBy: byPaper("§5.2: a server that steps down within a term keeps its vote"),
   },
   {
     bug: "a vote is given to a log that lacks entries",
@@ -62,7 +62,7 @@ export const electionBugs: readonly Mutant[] = [
         replace: "  const voteGranted = isVoteFree(node, message);\n",
       },
     ],
-    caughtBy: byPaper("§5.4.1: no vote for a log that is less up to date"),
+    caughtBy: byPaper("§5.4.1: a candidate with a less up-to-date log gets no vote"),
   },
   {
     bug: "the longer log wins an election, whatever its last term",
@@ -181,7 +181,7 @@ export const electionBugs: readonly Mutant[] = [
     ],
     caughtBy: byUnit(
       "node/src/replica/snapshots/transfer.test.ts",
-      "a snapshot that was opened too late for its leader never leaves (seed 5095)",
+      "a snapshot that opens after its sender has lost leadership is never sent (seed 5095)",
     ),
   },
 ];

@@ -1,4 +1,4 @@
-/** Runs what must notice a mutant, and says what did and when. */
+/** Runs the suite that must detect a mutant, and reports what detected it and when. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -10,10 +10,10 @@ import { loadSystem } from "../system.test-kit.ts";
 import type { BySimulation, ByTests, Caught, Mutant } from "./mutant.test-kit.ts";
 import { withMutatedCopy } from "./mutated-copy.test-kit.ts";
 
-/** A copy whose tests take longer hangs, and that is no way to be caught. */
+/** Time limit for a mutant's tests. A hang doesn't count as detecting the mutant. */
 const TESTS_MS_MAX = 120_000;
 
-/** @throws AssertionError when nothing notices, or something else than was expected does */
+/** Runs a mutant's suite. @throws AssertionError unless the expected check detects the mutant */
 export function hunt({ edits, caughtBy }: Mutant): Promise<Caught> {
   return caughtBy.suite === "simulation"
     ? withMutatedCopy(edits, "simulated", (root) => simulate(root, caughtBy))
@@ -55,7 +55,7 @@ async function runTests(root: string, { files, test: wanted }: ByTests): Promise
   const results = await readResults(root, files);
   const at = results.findIndex(({ name, isOk }) => !isOk && name === wanted);
   const failed = results.filter(({ isOk }) => !isOk).map(({ name }) => name);
-  // A copy that does not even load has no such test, and proves nothing.
+  // A mutated copy that fails to load runs no such test, which doesn't count as detection.
   assert.ok(at >= 0, `not noticed by "${wanted}"; of ${results.length}, failed: ${failed}`);
   return { by: wanted, after: `test ${at + 1} of ${results.length}` };
 }
@@ -65,7 +65,7 @@ export interface TestResult {
   readonly isOk: boolean;
 }
 
-/** Runs test files of a copy. */
+/** Runs test files in a mutated copy of the source, and returns their results. */
 export function readResults(
   root: string,
   files: readonly string[],

@@ -4,7 +4,7 @@ import { byUnit, type Mutant } from "./mutant.test-kit.ts";
 const LESSOR = "replica/leases/lessor.ts";
 const byLessor = byUnit(
   "node/src/replica/leases/lessor.test.ts",
-  "a renewal counts once the leader has proved that it still leads",
+  "a renewal succeeds only after the leader has confirmed its leadership",
 );
 
 export const leaseBugs: readonly Mutant[] = [
@@ -21,7 +21,7 @@ export const leaseBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/write/leases.test.ts"],
-      test: "an expiry does nothing in a later term than that of the leader which decided it",
+      test: "a lease expiry is ignored if it's committed in a later term than it was decided",
     },
   },
   {

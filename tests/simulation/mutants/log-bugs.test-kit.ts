@@ -4,8 +4,8 @@ import { byGolden, byPaper, FIVE, type Mutant, ROUGH, THREE } from "./mutant.tes
 
 const STALE_READS = ["linearizable reads", "responses follow real time"] as const;
 /**
- * Clocks that run apart, which is what a lease would rely on: a leader that is cut off believes in
- * itself for long, and busy clients ask it meanwhile.
+ * A scenario with drifting clocks, which break lease-based reads: an isolated leader keeps assuming
+ * that it leads for a long time, while busy clients read from it.
  */
 const APART = {
   ...THREE,
@@ -170,7 +170,7 @@ export const logBugs: readonly Mutant[] = [
         "acknowledge only what is durable",
         "commit what a majority holds durably",
         "leader completeness",
-        // The core's own assertion: a leader's commit index is after the end of the log.
+        // An assertion in the Raft core fails: a leader's commit index is past the end of the log.
         "no crash without a cause",
       ],
       scenario: { ...THREE, faults: ["storm"], conditions: ROUGH },

@@ -8,7 +8,7 @@ const byRandomRuns = byUnit(
   "random runs keep every safety property, and every healthy majority makes progress",
 );
 
-/** A node that loses its vote takes part in elections with its whole log. */
+/** Edits that let a node which has lost its vote take part in elections with its whole log. */
 const wholeLog: readonly Edit[] = [
   {
     file: "raft/election/vote.ts",
@@ -92,7 +92,7 @@ export const membershipBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      // The members of a new cluster are such a change: it is not born.
+      // Forming a new cluster is such a membership change too, so the cluster may never form.
       properties: ["progress", "members by the log", "commit what a majority holds durably"],
       scenario: { ...CHURN, faults: ["crash", "crashAll"], faultEveryUs: 200_000 },
       seedsMax: 30,

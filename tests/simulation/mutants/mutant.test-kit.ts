@@ -1,59 +1,59 @@
 /**
- * A historic bug, put back into a copy of the shipped source: the shipped code has no switch for
- * any of it. Every mutant says which suite must notice it.
+ * The types of a mutant: a historic bug that is put back into a copy of the source, so that the
+ * shipped code needs no switch for it. Every mutant names the suite that must detect it.
  */
 import type { BranchingScenario } from "../branching/world.test-kit.ts";
 
 export interface Edit {
-  /** Below node/src. */
+  /** The file to edit, relative to node/src. */
   readonly file: string;
-  /** Occurs exactly once. */
+  /** The text to replace, which must occur exactly once in the file. */
   readonly find: string;
   readonly replace: string;
 }
 
-/** The simulation plays seeds until it objects. */
+/** The mutant is detected by the simulation, which runs seeds until it finds a violation. */
 export interface BySimulation {
   readonly suite: "simulation";
-  /** It plays three shards instead of one cluster. */
+  /** Whether to simulate three shards instead of one cluster. */
   readonly isSharded?: boolean;
   /** One of these properties must be violated within `seedsMax` seeds. */
   readonly properties: readonly string[];
-  /** What the runs must play, beside what their seed draws. */
+  /** Scenario parameters that override the ones drawn from the seed. */
   readonly scenario: Partial<BranchingScenario>;
   readonly seedsMax: number;
-  /** Where a bug shows seldom: a seed that showed it soon. Default 1. */
+  /** The first seed to try, 1 by default. For a rare bug, it's a seed that shows the bug early. */
   readonly firstSeed?: number;
 }
 
-/** Test files that run against the copy: at least the named test must fail. */
+/** The mutant is detected by test files, of which at least the named test must fail. */
 export interface ByTests {
   readonly suite: "golden" | "paper" | "unit" | "storage" | "auth";
-  /** Below the repository's root. */
+  /** The test files, relative to the repository's root. */
   readonly files: readonly string[];
   readonly test: string;
 }
 
 export interface Mutant {
   readonly bug: string;
-  /** Project and number as in raft-pitfalls, or where the rule stands. */
+  /** The bug's source: a project and issue as in raft-pitfalls, or where the rule is stated. */
   readonly seenIn: string;
   readonly edits: readonly Edit[];
   readonly caughtBy: BySimulation | ByTests;
 }
 
 export interface Caught {
-  /** A property of the simulation, or the name of a test. */
+  /** What detected the mutant: a property of the simulation, or the name of a test. */
   readonly by: string;
-  /** Seed and steps, or how many tests ran before it. */
+  /** When the mutant was detected: the seed and steps, or how many tests ran before. */
   readonly after: string;
 }
 
-/** Members and clients of most runs. */
+/** The cluster size and client load that most mutants are simulated with. */
 export const THREE = { votersWanted: 3, machines: 3, clients: 4, thinkUs: 5_000 } as const;
 export const FIVE = { votersWanted: 5, machines: 5, clients: 3, thinkUs: 20_000 } as const;
 
-/** Nothing arrives when it should. */
+/** A very unreliable network that loses, duplicates, delays and reorders messages. */
 export const ROUGH = {
   loss: 0.1,
   duplication: 0.3,
@@ -67,12 +67,12 @@ export const ROUGH = {
 const GOLDEN = "tests/simulation/golden/golden.test.ts";
 const PAPER = "node/src/raft/paper.test.ts";
 
-/** @param test the script, as golden.test.ts names it */
+/** Expects a golden script to detect the mutant. @param test its name in golden.test.ts */
 export function byGolden(test: string): ByTests {
   return { suite: "golden", files: [GOLDEN], test };
 }
 
-/** @param test a rule of the paper, as paper.test.ts words it */
+/** Expects a test of a Raft paper rule to detect the mutant. @param test as in paper.test.ts */
 export function byPaper(test: string): ByTests {
   return { suite: "paper", files: [PAPER], test };
 }

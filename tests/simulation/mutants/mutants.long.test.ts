@@ -1,4 +1,4 @@
-/** Historic bugs, put back: each must be noticed, and a copy without a bug must pass. */
+/** Tests that every mutant is detected, and that an unchanged copy of the source passes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assertCaught, readResults, titleOf } from "./hunt.test-kit.ts";
@@ -9,7 +9,7 @@ for (const mutant of mutants) {
   test(titleOf(mutant), (t) => assertCaught(t, mutant));
 }
 
-test("the tests that catch them pass on a copy without edits", async () => {
+test("the tests that detect mutants pass on an unchanged copy of the source", async () => {
   const byTests = mutants.flatMap(({ caughtBy }) =>
     caughtBy.suite === "simulation" ? [] : [caughtBy],
   );

@@ -7,7 +7,7 @@ import { shippedSource } from "../system.test-kit.ts";
 import type { Edit } from "./mutant.test-kit.ts";
 
 const root = join(shippedSource, "../..");
-/** What the simulation loads. */
+/** The source directories that the simulation loads. */
 const SIMULATED = [
   ...["archive", "codec", "raft", "kv", "mvcc", "replica", "shards", "storage", "transport"].map(
     (layer) => `node/src/${layer}`,
@@ -15,7 +15,7 @@ const SIMULATED = [
   "node/testing/mvcc",
   "node/testing/storage",
 ];
-/** What the tests of a copy load. */
+/** The source directories that tests load when they run in a mutated copy. */
 const TESTED = [
   "node/src",
   "node/testing",

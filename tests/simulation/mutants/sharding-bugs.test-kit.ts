@@ -1,4 +1,4 @@
-/** Each breaks one rule of a move (docs/internals/sharding.md), or of the storage below it. */
+/** Mutants that each break one rule of a move (docs/internals/sharding.md) or of its storage. */
 import { PROPERTIES } from "../sharding/oracle.test-kit.ts";
 import { calmConditions } from "../simulator/scenario.test-kit.ts";
 import type { BySimulation, Edit, Mutant } from "./mutant.test-kit.ts";
@@ -7,11 +7,11 @@ const STEPS = "kv/apply/shard.ts";
 const FENCE = "kv/shard/fence.ts";
 const PLAN = "shards/moves/plan.ts";
 const PROTOCOL = "the move protocol";
-/** The first design had another mechanism for the same promise. */
+/** For rules whose guarantee the first design provided with a different mechanism. */
 const REPLACED = "the move protocol, ADR 13";
 const STORAGE = "ranges that return, ADR 13";
 
-/** Single nodes get through the most moves. Steps are still followed by crashes and duplicates. */
+/** Expects a violation in a simulation with single-node shards, which complete the most moves. */
 function violates(...names: readonly (keyof typeof PROPERTIES)[]): BySimulation {
   return {
     suite: "simulation",

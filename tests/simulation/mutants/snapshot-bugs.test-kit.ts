@@ -1,7 +1,7 @@
 /** Historic bugs of snapshots and of trimming the log. */
 import { byGolden, byUnit, type Mutant } from "./mutant.test-kit.ts";
 
-/** Members that fall behind until only a snapshot helps. */
+/** A scenario in which members fall so far behind that they need a snapshot. */
 const SNAPSHOTS = {
   votersWanted: 3,
   machines: 4,
@@ -77,7 +77,10 @@ export const snapshotBugs: readonly Mutant[] = [
         replace: '    this.#loop.input({ type: "snapshotInstalled", snapshot });',
       },
     ],
-    caughtBy: byUnit(INSTALL_RACE, "what waited is judged by the log that the snapshot left"),
+    caughtBy: byUnit(
+      INSTALL_RACE,
+      "appends that waited during a snapshot install are checked against the new log",
+    ),
   },
   {
     bug: "a snapshot that the log already holds throws the entries after it away",
@@ -91,7 +94,7 @@ export const snapshotBugs: readonly Mutant[] = [
     ],
     caughtBy: byUnit(
       "node/src/raft/raft.test.ts",
-      "an installed snapshot that the log contains leaves what follows it",
+      "installing a snapshot whose last entry is in the log keeps the later entries",
     ),
   },
   {
@@ -101,7 +104,7 @@ export const snapshotBugs: readonly Mutant[] = [
       {
         file: "mvcc/snapshot/export.ts",
         find: "end: Uint8Array.of(TAG_END),",
-        // TAG_IDEMPOTENCY: the snapshot ends before these records.
+        // 0x09 is TAG_IDEMPOTENCY, so the snapshot omits the idempotency records.
         replace: "end: Uint8Array.of(0x09),",
       },
     ],
@@ -155,7 +158,7 @@ export const snapshotBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/storage/power-cuts.test.ts"],
-      test: "is there whole or not at all, wherever the power fails",
+      test: "a snapshot is installed completely or not at all, whenever the power fails",
     },
   },
   {

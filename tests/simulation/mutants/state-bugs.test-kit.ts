@@ -80,7 +80,7 @@ export const stateBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/history/compaction.test.ts"],
-      test: "a compaction takes the segments that hold nothing it leaves to be read",
+      test: "a compaction deletes the history segments that no remaining revision needs",
     },
   },
   {
@@ -96,7 +96,7 @@ export const stateBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/history/compaction.test.ts"],
-      test: "a segment ends by its bytes, goes on after a restart, and holds revisions whole",
+      test: "a history segment has a size limit, survives restarts, and never splits a revision",
     },
   },
   {
@@ -166,7 +166,7 @@ export const stateBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/state-machine.test.ts"],
-      test: "every replica notes its hash at the same entries, and the last ones are kept",
+      test: "every replica records its state hash at the same indexes, and keeps the latest",
     },
   },
   {
@@ -198,7 +198,7 @@ export const stateBugs: readonly Mutant[] = [
     ],
     caughtBy: byUnit(
       "node/src/replica/checks/hash-comparison.test.ts",
-      "a corrupt leader and the copy that it sent can't outvote a healthy replica",
+      "a corrupt leader and a member restored from its snapshot can't outvote a healthy replica",
     ),
   },
 ];

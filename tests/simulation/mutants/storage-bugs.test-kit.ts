@@ -91,7 +91,7 @@ export const storageBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: [LOG_TEST],
-      test: "cuts a torn last frame off, says so, and goes on",
+      test: "a torn last frame is truncated with a notice, and the log stays usable",
     },
   },
   {
@@ -107,7 +107,7 @@ export const storageBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: [LOG_TEST],
-      test: "finds a write that landed on an earlier frame",
+      test: "a misdirected write that overwrote an earlier frame is detected",
     },
   },
   {
@@ -123,7 +123,7 @@ export const storageBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/storage/engine/rocksdb-wal.test.ts"],
-      test: "a power cut that loses the end of an older log leaves no gap",
+      test: "a power cut that loses the end of an older write-ahead log leaves no gap in the state",
     },
   },
   {
@@ -145,7 +145,7 @@ export const storageBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/corruption.test.ts"],
-      test: "with any one row corrupt, every read is right or rejected",
+      test: "with any one row corrupt, every read returns correct data or fails",
     },
   },
   {

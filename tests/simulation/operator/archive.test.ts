@@ -14,7 +14,7 @@ function archiving(archive?: object): Partial<KVClusterSpec> {
   return { backup, bootstrap, replicas: 1 };
 }
 
-/** @param shards in the archive */
+/** Creates a store that restores from an archive. @param shards how many the archive has */
 function begin(shards: number, spec: Partial<KVClusterSpec>, seed = 1): ShardedStage {
   const stage = new ShardedStage({ seed });
   stage.parent.restore.archive.shards = shards;
@@ -27,7 +27,7 @@ function reaches(stage: ShardedStage, pattern: RegExp): Promise<void> {
   return stage.until(() => pattern.test(condition(stage.parent, "Progressing")));
 }
 
-/** The first shards were restored with the recorded plan, and no others. */
+/** Asserts that exactly the first `count` shards were restored, with the recorded plan. */
 async function assertRestored(stage: ShardedStage, count: number, pattern: RegExp): Promise<void> {
   await stage.settle();
   const { plan } = stage.parent.cluster.status?.restore ?? {};
@@ -76,7 +76,7 @@ test("a sharded archive needs spec.sharding", async () => {
   await assertRestored(stage, 2, /^latest/);
 });
 
-test("another target discards the unfinished restore and its claim", async () => {
+test("changing the restore target discards the unfinished restore and its claim", async () => {
   const stage = begin(1, archiving({ toRevision: 5 }));
   const { restore, kubernetes } = stage.parent;
   await stage.until(() => restore.observe() !== null);
@@ -89,7 +89,7 @@ test("another target discards the unfinished restore and its claim", async () =>
   assert.notEqual(kubernetes.claimAt(0)?.uid, claim);
 });
 
-test("retained volumes win over the archive, and don't need the bucket", async () => {
+test("retained volumes take precedence over the archive, and don't need the bucket", async () => {
   const stage = begin(0, { ...archiving(), ...sharded(2) });
   await stage.settle();
   const { parent } = stage;
@@ -112,7 +112,7 @@ test("blank volumes that already exist are bootstrapped only over an empty archi
   }
 });
 
-test("a standby follows with every shard, and a promotion keeps its pods' work", async () => {
+test("a standby follows with every shard, and a promotion reuses its restore pods", async () => {
   const stage = begin(3, { ...archiving({ follow: true }), ...sharded(3) });
   const [parent, , last] = stage.world.shards;
   await reaches(stage, /^False Standby/);

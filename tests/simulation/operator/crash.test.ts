@@ -1,4 +1,4 @@
-/** Stopped before, in or after a write, started again: the end is that of the undisturbed run. */
+/** Tests that killing the operator before, during or after a write doesn't change the result. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { draw } from "../../budget.test-kit.ts";
@@ -6,7 +6,7 @@ import type { Kill, Moment } from "./operator-process.test-kit.ts";
 import { endState, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
 import { loseVolume, scenarios } from "./scenarios.test-kit.ts";
 
-/** Every crash point of a run. Only `addMember` has two parts, and so a middle. */
+/** Returns every crash point of a run. Only `addMember` has two parts, and so one in the middle. */
 function killsAround(writes: readonly string[]): readonly Kill[] {
   return writes.flatMap((what, write) => {
     const middle: readonly Moment[] = what.startsWith("addMember") ? ["middle"] : [];
@@ -15,7 +15,7 @@ function killsAround(writes: readonly string[]): readonly Kill[] {
 }
 
 for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
-  test(`${name}: killed around a write, it ends as if nothing had happened`, async (t) => {
+  test(`${name}: killing the operator around any write doesn't change the result`, async (t) => {
     const undisturbed = await runUndisturbed(steps);
     assert.equal(undisturbed.world.store.bootstraps, 1);
     const wanted = endState(undisturbed.world);
@@ -33,7 +33,7 @@ for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
   });
 }
 
-/** One replacement a day is allowed, and two volumes are lost. @returns the writes until the end */
+/** Loses two volumes when one replacement a day is allowed. @returns the operator's writes */
 async function loseTwo(kill: Kill | null): Promise<readonly string[]> {
   const repair = { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 1 };
   const stage = new Stage({ kill });
@@ -48,12 +48,12 @@ async function loseTwo(kill: Kill | null): Promise<readonly string[]> {
   return stage.writes;
 }
 
-test("the brake of repair holds, wherever in a replacement the operator is killed", async () => {
+test("the daily replacement limit holds wherever in a replacement the operator is killed", async () => {
   const writes = await loseTwo(null);
   const removal = writes.findIndex((write) => write.startsWith("removeMember"));
   assert.ok(removal > 0);
   const crashPoints = [...writes.keys()].slice(removal - 2);
-  // The writes around the removal always run: that is where the brake could lose count.
+  // Always tests the writes around the removal, where the replacement could go uncounted.
   for (const write of [...crashPoints.slice(0, 4), ...draw(crashPoints.slice(4), 4)]) {
     await loseTwo({ write, moment: "after" });
   }

@@ -1,4 +1,4 @@
-/** A roll and a drain at once: one budget counts both, so that never two voters are away. */
+/** Tests a rolling update during a drain. The disruption budget must allow only one voter down. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
@@ -24,7 +24,7 @@ function awayFrom({ world }: Stage): number {
   );
 }
 
-test("a drain in the moment of a restart has the restart rejected, which comes later", async () => {
+test("the budget rejects a restart during a node drain, and the operator retries it later", async () => {
   const stage = await installed();
   const { world } = stage;
   world.beforeEviction = () => {
@@ -53,7 +53,7 @@ test("a drain in the moment of a restart has the restart rejected, which comes l
 });
 
 for (const replicas of [1, 2, 3, 5]) {
-  test(`the budget of a cluster of ${replicas} lets it be rolled by evictions`, async () => {
+  test(`the disruption budget of a ${replicas}-node cluster allows a rolling update by evictions`, async () => {
     const stage = await installed({ replicas });
     const before = stage.writes.length;
     stage.world.editSpec({ image: "kv:2" });

@@ -21,7 +21,7 @@ function degradedOf({ world }: Stage): Condition | undefined {
   return world.cluster.status?.conditions?.find(({ type }) => type === "Degraded");
 }
 
-test("a forbidden LoadBalancer stops neither repairs, scaling nor rolls", async () => {
+test("a forbidden LoadBalancer doesn't block repairs, scaling or rolling updates", async () => {
   const stage = new Stage();
   const { world } = stage;
   world.create();

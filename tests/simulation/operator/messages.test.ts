@@ -1,6 +1,6 @@
 /**
- * The messages that docs/operations quotes are those that users see: each situation happens to a
- * simulated cluster, and one of the quotes must be what its conditions then say.
+ * Tests that docs/operations quotes the messages that users really see. Each situation is
+ * simulated, and one of the quotes must match the resulting conditions.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -23,7 +23,7 @@ function oneLine(text: string): string {
   return text.replaceAll(/\s+/g, " ").trim();
 }
 
-/** Code, blocks of code and quoted paragraphs, each on one line. */
+/** Returns a page's inline code, code blocks and block quotes, each as one line. */
 function quotesIn(page: string): readonly string[] {
   const blocks = [...page.matchAll(/^```\n(.*?)^```$/gms)].map(([, text = ""]) => text);
   const paragraphs = [...page.matchAll(/(?:^> .*\n)+/gm)].map(([text]) =>
@@ -36,7 +36,7 @@ function quotesIn(page: string): readonly string[] {
 const pages = ["conditions", "volumes"].map((name) => read(`docs/operations/${name}.md`));
 const quotes = pages.flatMap(quotesIn);
 
-/** Numbers differ, the cluster is called `store`, and `…` stands for anything. */
+/** Reports whether a quote matches a message, with any numbers and with `…` as a wildcard. */
 function isQuoted(quote: string, messages: readonly string[]): boolean {
   const pattern = quote
     .replaceAll(/[.*+?^${}()|[\]\\]/g, "\\$&")
@@ -47,10 +47,10 @@ function isQuoted(quote: string, messages: readonly string[]): boolean {
 }
 
 interface Situation {
-  /** Words of the quote that is meant. */
+  /** Words that identify the quote in the documentation. */
   readonly about: string;
   readonly spec?: Partial<KVClusterSpec>;
-  /** Before there is a store. */
+  /** Setup that runs before the store is created. */
   readonly before?: (world: World) => void;
   readonly happens?: (world: World) => void;
 }
@@ -179,7 +179,7 @@ for (const [name, situation] of Object.entries(situations)) {
   });
 }
 
-test("the documentation quotes what an operator says about a cluster of another one", () => {
+test("the documentation quotes the Event about a cluster that another operator manages", () => {
   const world = new Stage().world;
   world.create();
   const cluster = world.cluster;

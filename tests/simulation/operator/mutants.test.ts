@@ -1,4 +1,4 @@
-/** That these tests can fail: planners with a bug are caught by them. */
+/** Shows that the operator simulation can fail, by running it with deliberately buggy planners. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Action, type Observed, plan } from "../../../operator/src/model/index.ts";
@@ -7,7 +7,7 @@ import { run, Stage, type Step } from "./scenario.test-kit.ts";
 
 const install: Step = (world) => world.create();
 
-/** The planner without some of its actions. */
+/** Returns a planner that omits some of the real planner's actions. */
 function without(isLeftOut: (action: Action, observed: Observed) => boolean): Planner {
   return (observed, defaults) => {
     const planned = plan(observed, defaults);
@@ -16,7 +16,7 @@ function without(isLeftOut: (action: Action, observed: Observed) => boolean): Pl
   };
 }
 
-test("a planner that leaves a learner which never joined is caught", async () => {
+test("a buggy planner that never removes a learner which failed to join is caught", async () => {
   const faulty = without(
     ({ type }, { cluster }) => type === "removeMember" && cluster.spec.replicas === 3,
   );
@@ -26,7 +26,7 @@ test("a planner that leaves a learner which never joined is caught", async () =>
   await assert.rejects(killed, /does not settle|not deeply equal/);
 });
 
-test("a planner that forgets a child after a crash is caught", async () => {
+test("a planner that forgets a child object after a crash is caught", async () => {
   const faulty = without(
     (action, { secrets }) =>
       action.type === "apply" && action.object.kind === "Service" && secrets.size > 0,
@@ -35,7 +35,7 @@ test("a planner that forgets a child after a crash is caught", async () => {
   await assert.rejects(killed, /does not settle/);
 });
 
-test("a planner that makes the store whenever the first node is blank is caught", async () => {
+test("a planner that bootstraps the store whenever the first node is blank is caught", async () => {
   const eager: Planner = (observed, defaults) => {
     const planned = plan(observed, defaults);
     const first = observed.nodes.find(({ pod }) => pod === "demo-0");

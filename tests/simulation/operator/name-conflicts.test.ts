@@ -1,4 +1,4 @@
-/** Secrets and volume claims of others that have the name of one of ours. */
+/** Tests unmanaged Secrets and volume claims that have a name which the operator needs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Stage } from "./scenario.test-kit.ts";
@@ -10,7 +10,7 @@ function degradedIn({ world }: Stage): string {
 }
 
 for (const unmanagedObject of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]) {
-  test(`no pod starts with ${unmanagedObject} of somebody else, until it is gone`, async () => {
+  test(`no pod starts while an unmanaged ${unmanagedObject} exists`, async () => {
     const stage = new Stage();
     const { world } = stage;
     world.unmanaged.add(unmanagedObject);
@@ -26,7 +26,7 @@ for (const unmanagedObject of ["Secret/demo-auth", "PersistentVolumeClaim/data-d
   });
 }
 
-test("a store goes on while somebody else's claim has the name that a new node needs", async () => {
+test("a store keeps running while an unmanaged claim has the name that a new node needs", async () => {
   const stage = new Stage();
   const { world } = stage;
   world.create();

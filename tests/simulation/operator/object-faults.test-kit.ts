@@ -12,7 +12,7 @@ const generated = [
   { name: "demo-peer", key: "peer-secret" },
 ];
 
-/** `kubectl delete`: of a StatefulSet with its pods left alone. */
+/** Deletes a random child object with kubectl. A StatefulSet's pods are orphaned, not deleted. */
 const deleteChild: Fault = (world, random) => {
   const keys = [...world.children.keys()];
   if (keys.length > 0) world.deleteChild(random.pick(keys));
@@ -52,11 +52,11 @@ export function disturb(world: World, random: Random): void {
   random.pick(faults)(world, random);
 }
 
-/** Quotas are raised, webhooks are gone, and lost Secrets are put back as the messages advise. */
+/** Ends the faults: raises quotas, removes webhooks and restores lost Secrets as advised. */
 export function repairObjects(world: World, random: Random): void {
   allow(world, random);
   removeWebhook(world, random);
-  // Without a volume, the operator makes them again.
+  // If there is no volume, the operator recreates the Secrets itself.
   if (world.kubernetes.claims.length === 0) return;
   for (const { name, key } of generated) {
     if (world.secrets.has(name)) continue;

@@ -1,7 +1,7 @@
 /**
- * The operator's process over the model: its ports count every write, may be killed right before,
- * after or in the middle of one (from then on nothing it does has any effect), and its caches may
- * be late, each kind by itself, as if events were lost until the next list.
+ * The operator's process in the simulation. Its ports count every write, and can kill it before,
+ * during or after one, after which it has no more effects. The cache of each kind can lag
+ * independently, as if events were lost until the next list.
  */
 import { MutationMemory } from "../../../operator/src/kube/cache/mutation-memory.ts";
 import type { KVCluster, OperatorDefaults } from "../../../operator/src/model/index.ts";
@@ -25,7 +25,7 @@ import type { World } from "../../../operator/testing/world/world.ts";
 export type Moment = "before" | "middle" | "after";
 
 export interface Kill {
-  /** Number of the write, from 0. */
+  /** The number of the write at which the operator is killed, starting at 0. */
   readonly write: number;
   readonly moment: Moment;
 }
@@ -38,14 +38,14 @@ export function randomKill(random: Random): Kill | null {
 
 export interface ProcessOptions {
   readonly kill?: Kill | null;
-  /** Caches are behind by up to so many looks. */
+  /** The maximum lag of the caches, in observations. */
   readonly lateBy?: number;
   readonly random?: Random;
   readonly plan?: Planner;
   readonly operatorClass?: string;
 }
 
-/** Everything at one moment. A cache shows an older one. */
+/** All simulated objects at one moment. A lagging cache shows an older snapshot. */
 interface Snapshot {
   readonly cluster: KVCluster | null;
   readonly view: Omit<KubeView, "cluster">;
@@ -58,7 +58,7 @@ const defaults: OperatorDefaults = {
   runbookBaseUrl: "",
 };
 
-/** A killed process never hears of anything again. */
+/** Returns a promise that never settles, because a killed process gets no more responses. */
 function never(): Promise<never> {
   return new Promise(() => {});
 }
@@ -68,7 +68,7 @@ export class OperatorProcess {
   readonly #world: World;
   readonly #options: ProcessOptions;
   readonly #history: Snapshot[] = [];
-  /** By kind of cache: how many snapshots it has seen. It never goes back. */
+  /** How many snapshots the cache of each kind has seen. A cache never goes back in time. */
   readonly #seen = new Map<string, number>();
   #taken = 0;
   readonly #mutations = new MutationMemory();
@@ -81,7 +81,7 @@ export class OperatorProcess {
     this.#remember();
   }
 
-  /** One pass, or as much of it as the process lives through. */
+  /** Runs one reconciliation, or as much of it as happens before the process is killed. */
   async pass(): Promise<ReconcileResult | "killed"> {
     this.#remember();
     const parts = {
@@ -110,10 +110,10 @@ export class OperatorProcess {
     while (this.#history.length > kept) this.#history.shift();
   }
 
-  /** What the cache of one kind shows: never older than before, at worst `lateBy` behind. */
+  /** Returns the snapshot in one kind's cache. It never goes back, and lags by at most `lateBy`. */
   #cached(kind: string): Snapshot {
     const { lateBy = 0, random } = this.#options;
-    // Half of the time nothing has arrived for as long as may be: an event was lost.
+    // Half of the time, the cache has the maximum lag, as if an event had been lost.
     const behind = random === undefined || random.chance(0.5) ? lateBy : random.below(lateBy + 1);
     const at = Math.max(this.#seen.get(kind) ?? 0, this.#taken - 1 - behind);
     this.#seen.set(kind, at);
@@ -202,7 +202,7 @@ export class OperatorProcess {
     return {
       ...(certificates === undefined ? {} : { certificates }),
       secrets,
-      // Claims are looked for on a fresh read only.
+      // Unmanaged claims are only detected by a fresh read.
       unmanaged: new Set([...unmanaged].filter((key) => key.startsWith("Secret/"))),
       configMaps,
       issuer,

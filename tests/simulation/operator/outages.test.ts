@@ -1,6 +1,6 @@
 /**
- * The status shows what clients see. Whole operators run in worlds with outages that Raft doesn't
- * notice. After a grace period, a write that fails always shows in Available or Degraded.
+ * Tests that the status reflects what clients see, with simulated outages that Raft doesn't notice.
+ * After a grace period, a failing write must always show in Available or Degraded.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -20,7 +20,7 @@ import { Stage } from "./scenario.test-kit.ts";
 import { loseVolume } from "./scenarios.test-kit.ts";
 
 const PASS_MS = 5_000;
-/** The longest grace period of something that fails writes, and time for Kubernetes to notice. */
+/** The longest grace period before the status reports an outage, plus Kubernetes' own delay. */
 const GRACE_MS = 90_000;
 
 function get({ cluster }: World, type: Condition["type"]): Condition {
@@ -66,7 +66,7 @@ async function watch(stage: Stage, ms: number): Promise<void> {
   }
 }
 
-/** `SEED=17 WALKS=1 node …` replays one world. */
+/** `SEED=17 WALKS=1 node …` replays one random run. */
 const walks = Number(process.env["WALKS"] || (isLong ? 400 : Object.keys(outages).length));
 
 test("a write that keeps failing shows in Available or Degraded, with its cause", async () => {
@@ -113,7 +113,7 @@ test("sidecars that crash in every pod are reported, and a correction is rolled 
   assert.equal(brief(world, "Ready"), "True AsSpecified");
 });
 
-test("a full disk degrades the cluster, and on the leader it makes it unavailable", async () => {
+test("a full disk makes the cluster Degraded, or unavailable if it's the leader's", async () => {
   const stage = await installed();
   const { world } = stage;
   const diskAt = (ordinal: number) => world.kubernetes.claimAt(ordinal)?.disk ?? assert.fail();
@@ -135,7 +135,7 @@ const { storage, service } = makeSpec();
 interface Case {
   readonly begin: (world: World) => void;
   readonly afterMs: number;
-  /** Available, Degraded and Stalled. */
+  /** The expected conditions Available, Degraded and Stalled. */
   readonly expected: readonly [string, string, string];
   readonly message: RegExp;
 }

@@ -1,7 +1,7 @@
 /**
- * Whole operators in random worlds. Users change their minds, machines and volumes fail, people
- * delete objects, quotas forbid them, webhooks change them, caches are late, clocks jump and the
- * operator is killed. Whatever came before, the end is that of the last spec.
+ * Runs the whole operator through random events. Users edit the spec and delete objects, machines
+ * and volumes fail, quotas and webhooks interfere, caches lag, clocks jump and the operator is
+ * killed. In the end, the cluster must match the last spec.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -14,11 +14,11 @@ import { disturb, repairObjects } from "./object-faults.test-kit.ts";
 import { randomKill } from "./operator-process.test-kit.ts";
 import { endState, run, Stage } from "./scenario.test-kit.ts";
 
-/** `SEED=17 WALKS=1 node …` replays one walk. */
+/** `SEED=17 WALKS=1 node …` replays one random run. */
 const walks = Number(process.env["WALKS"] || (isLong ? 300 : 8));
 const seeds = Array.from({ length: walks }, (_, i) => firstSeed + i);
 const EDITS = 6;
-/** Some don't start, until the next edit. */
+/** The images to pick from. Pods with a broken one don't start until the next spec edit. */
 const IMAGES = ["kv:1", "kv:2", "kv:3", "kv:1", "kv:2", "broken:1", "huge:1", "mute:1"];
 
 function enabled(random: Random): { enabled: boolean; labels: Record<string, string> } {
@@ -28,7 +28,7 @@ function enabled(random: Random): { enabled: boolean; labels: Record<string, str
   };
 }
 
-/** Any legal spec of this cluster; the image stands in it, because a cluster keeps the last one. */
+/** Returns a random valid spec. It always sets the image, because a cluster keeps its last one. */
 function randomSpec(random: Random): KVClusterSpec {
   const whenDeleted = random.pick(["Retain", "Delete"] as const);
   return makeSpec({
@@ -66,7 +66,7 @@ function lastSpec(random: Random): KVClusterSpec {
   };
 }
 
-test("after any walk the cluster is that of a fresh install of the last spec", async () => {
+test("after random events, the cluster equals a fresh install of the last spec", async () => {
   for (const seed of seeds) {
     const random = createRandom(seed);
     const stage = new Stage({ lateBy: random.below(6), seed });

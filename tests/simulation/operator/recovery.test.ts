@@ -38,7 +38,7 @@ async function lose(stage: Stage, ...ordinals: readonly number[]): Promise<void>
   await passes(stage, 12);
 }
 
-/** `PHASE REASON` of a KVRestore. */
+/** Returns the state of a KVRestore as `PHASE REASON`. */
 function stateOf({ recovery }: World, name?: string): string {
   const { phase, conditions = [] } = recovery.get(name).status ?? {};
   return `${phase} ${conditions[0]?.reason}`;
@@ -109,13 +109,13 @@ test("the survivor's data becomes a new cluster, and the old volumes are kept", 
   assert.deepEqual(world.recovery.pods, []);
 });
 
-test("killed around any write, the operator ends the same recovery", async () => {
+test("killing the operator around any write doesn't change the result of a recovery", async () => {
   const { stage, from } = await loseTwoAndRecover();
   const wanted = endState(stage.world);
   const all = [...stage.writes.keys()]
     .slice(from)
     .flatMap((write) => (["before", "after"] as const).map((moment) => ({ write, moment })));
-  // The writes around the commit always run.
+  // Always tests the crash points around the recovery's commit.
   const commit = stage.writes.findIndex((write) => write.startsWith("commitRecovery"));
   const isClose = ({ write }: { write: number }): boolean => write >= commit && write < commit + 4;
   for (const kill of [...all.filter(isClose), ...draw(all, 11)]) {
@@ -127,7 +127,7 @@ test("killed around any write, the operator ends the same recovery", async () =>
   }
 });
 
-test("late caches change nothing but the time that it takes", async () => {
+test("lagging caches only delay a recovery", async () => {
   const wanted = endState((await loseTwoAndRecover()).stage.world);
   for (const offset of [0, 1, 2]) {
     const { stage } = await loseTwoAndRecover({ lateBy: 8, seed: seed + offset });
@@ -148,7 +148,7 @@ for (const best of [1, 3]) {
   });
 }
 
-test("a request beside a quorum fails, and doesn't run in a later outage", async () => {
+test("a recovery request fails while there is a quorum, and doesn't run in a later outage", async () => {
   const stage = await install();
   const { world } = stage;
   await lose(stage, 0);
@@ -160,7 +160,7 @@ test("a request beside a quorum fails, and doesn't run in a later outage", async
   assert.equal(world.kubernetes.statefulSet?.replicas, 3);
 });
 
-test("a request for another ID, a second one and a repeated one change nothing", async () => {
+test("a recovery request for another cluster ID, a second one or a repeated one has no effect", async () => {
   const stage = await install();
   const { world } = stage;
   await lose(stage, 0, 1);
@@ -172,7 +172,7 @@ test("a request for another ID, a second one and a repeated one change nothing",
   await stage.settle("the recovery");
   assert.equal(stateOf(world, "other"), "Failed ClusterIdMismatch");
   assert.equal(stateOf(world, "second"), "Failed AnotherRestoreRunning");
-  // A GitOps tool creates it again during the next outage.
+  // A GitOps tool recreates the KVRestore during the next outage.
   await lose(stage, 0, 1);
   world.recovery.cancel();
   world.recovery.request("recovery", { clusterId });
@@ -186,7 +186,7 @@ test("a request for another ID, a second one and a repeated one change nothing",
   assert.equal(world.cluster.status?.volumeGeneration, 3);
 });
 
-test("deleting the request at any point cancels the recovery or lets it finish", async () => {
+test("deleting a KVRestore at any point either cancels the recovery or lets it finish", async () => {
   const outcomes = new Set<number>();
   for (const after of draw([...Array(24).keys()], 3)) {
     const stage = await install();
@@ -206,7 +206,7 @@ test("deleting the request at any point cancels the recovery or lets it finish",
   assert.deepEqual([...outcomes], [0, 1]);
 });
 
-test("a volume on a machine that is gone is awaited until it is skipped", async () => {
+test("a recovery waits for a volume on a lost machine until its member is skipped", async () => {
   const stage = await install();
   const { world } = stage;
   const { kubernetes } = world;
@@ -242,7 +242,7 @@ test("a log that can't be replayed stalls the recovery until its member is skipp
   assert.equal(world.recovery.get().status?.source, "demo-4");
 });
 
-test("without a usable volume the request fails, and the nodes start again", async () => {
+test("without a usable volume, the recovery fails and the nodes start again", async () => {
   const stage = await install();
   const { world } = stage;
   const { disk } = world.kubernetes.claimAt(2) ?? {};
@@ -292,7 +292,7 @@ test("a recreated KVCluster uses the recovered volumes, never the superseded one
   assert.equal(world.kubernetes.claimAt(0)?.name, "data2-demo-0");
 });
 
-test("a request older than the KVCluster's status doesn't run while nodes start", async () => {
+test("a KVRestore older than the KVCluster's status doesn't run while nodes start", async () => {
   const stage = await install();
   const { world } = stage;
   const clusterId = world.store.clusterId ?? "";
@@ -307,7 +307,7 @@ test("a request older than the KVCluster's status doesn't run while nodes start"
   assert.equal(world.recovery.commits, 0);
 });
 
-test("a request beside ready nodes that reject the operator never runs", async () => {
+test("a recovery never runs while nodes are ready but reject the operator's requests", async () => {
   const stage = await install();
   const { world } = stage;
   world.nodes.rejectsOperator = true;
@@ -320,7 +320,7 @@ test("a request beside ready nodes that reject the operator never runs", async (
   assert.equal(world.kubernetes.statefulSet?.replicas, 3);
 });
 
-test("an accepted request doesn't stop a quorum that returned during a pause", async () => {
+test("an accepted recovery doesn't stop a quorum that returned during a pause", async () => {
   const stage = await install();
   const { world } = stage;
   const { kubernetes } = world;
@@ -338,7 +338,7 @@ test("an accepted request doesn't stop a quorum that returned during a pause", a
   assert.equal(kubernetes.statefulSet?.generation, 1);
 });
 
-test("the volume that a scale-down left long ago is no survivor", async () => {
+test("a recovery doesn't use a volume that an earlier scale-down left behind", async () => {
   const retention = { whenDeleted: "Retain", whenScaled: "Retain" } as const;
   const stage = await install({}, { replicas: 5, storage: { size: "1Gi", retention } });
   const { world } = stage;
@@ -351,7 +351,7 @@ test("the volume that a scale-down left long ago is no survivor", async () => {
   assert.match(messageOf(world), /demo-3, demo-4 .*no longer members/);
 });
 
-test("old members that somebody starts around the commit are stopped", async () => {
+test("old members that are started around a recovery's commit are stopped", async () => {
   const stage = await install();
   const { world } = stage;
   const { kubernetes } = world;
@@ -376,7 +376,7 @@ test("a recovery continues when the machine of its own pod dies", async () => {
   await until(stage, isRecovered);
 });
 
-test("a recovery says so when a quota rejects its volume claim", async () => {
+test("a recovery reports that a quota rejects its volume claim", async () => {
   const stage = await install();
   const { world } = stage;
   await lose(stage, 0, 1);
@@ -388,7 +388,7 @@ test("a recovery says so when a quota rejects its volume claim", async () => {
   await until(stage, isRecovered);
 });
 
-test("a finished request applied again succeeds, in an outage or a new KVCluster", async () => {
+test("a finished KVRestore that is applied again succeeds, in an outage or a new KVCluster", async () => {
   const { stage } = await loseTwoAndRecover();
   const { world } = stage;
   const { salvage } = world.recovery.get().spec;
@@ -398,14 +398,14 @@ test("a finished request applied again succeeds, in an outage or a new KVCluster
   world.recovery.request("recovery", salvage);
   await stage.settle("the recreation");
   assert.equal(stateOf(world), "Succeeded Recovered");
-  // If it stayed Running, `kubectl kv recover` would follow it instead of creating another.
+  // If the KVRestore stayed Running, `kubectl kv recover` would follow it and not create another.
   await lose(stage, 0, 1);
   world.recovery.request("recovery", salvage);
   await passes(stage, 2);
   assert.equal(stateOf(world), "Succeeded Recovered");
 });
 
-test("losing the new volume before its node starts stalls the request", async () => {
+test("losing the new volume before its node starts stalls the recovery", async () => {
   const stage = await install();
   const { world } = stage;
   await lose(stage, 0, 1);
@@ -416,7 +416,7 @@ test("losing the new volume before its node starts stalls the request", async ()
   assert.match(messageOf(world), /demo-0 is blank.*old volume claims/);
 });
 
-test("a recovery during a move to another class needs no extra member afterwards", async () => {
+test("a recovery during a storage class migration needs no extra member afterwards", async () => {
   const stage = await install();
   const { world } = stage;
   world.editSpec({ storage: { ...world.cluster.spec.storage, storageClassName: "fast" } });
@@ -461,14 +461,14 @@ async function recoverArchived(archive: World["recovery"]["archive"]): Promise<S
   return stage;
 }
 
-test("a recovery reads the archive, and reports that it was ahead", async () => {
+test("a recovery reads the archive, and reports that it was ahead of the survivor", async () => {
   const stage = await recoverArchived("ahead");
   await until(stage, isRecovered);
   assert.equal(stage.world.recovery.get().status?.newest?.source, "Archive");
   assert.match(messageOf(stage.world), /the archive is ahead/);
 });
 
-test("a recovery waits for an unreadable archive until it is skipped", async () => {
+test("a recovery waits for an unreadable archive until the user skips it", async () => {
   const stage = await recoverArchived("unreadable");
   const { recovery } = stage.world;
   await until(stage, (world) => /it is down.*recover demo --skip-archive/.test(messageOf(world)));

@@ -96,7 +96,7 @@ for (const deletion of ["delete", "orphan"] as const) {
   });
 }
 
-test("an orphaned cluster is adopted without a restart, and keeps its budget", async () => {
+test("an orphaned cluster is adopted without a restart, and keeps its disruption budget", async () => {
   const stage = await install({});
   const { world } = stage;
   world.restartPods();
@@ -117,7 +117,7 @@ test("an orphaned cluster is adopted without a restart, and keeps its budget", a
   assert.deepEqual(podUids(world), pods);
 });
 
-test("the CA follows a change of whenDeleted, even after TLS was disabled", async () => {
+test("the CA's retention follows a change of whenDeleted, even after TLS was disabled", async () => {
   const stage = await install({ tls, storage: storage("Delete") });
   const { world } = stage;
   world.editSpec({ storage: storage("Retain") });
@@ -132,7 +132,7 @@ test("the CA follows a change of whenDeleted, even after TLS was disabled", asyn
   assert.equal(publishedCa(world), "ca-1\n");
 });
 
-test("under Delete, nothing of the CA is left", async () => {
+test("with whenDeleted: Delete, the CA is deleted together with the KVCluster", async () => {
   const { world } = await install({ tls, storage: storage("Delete") });
   world.delete();
   assert.deepEqual([publishedCa(world), world.certificates.secrets.size], [undefined, 0]);

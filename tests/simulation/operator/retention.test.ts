@@ -7,7 +7,7 @@ function storage(whenDeleted: "Retain" | "Delete") {
   return { size: "1Gi", retention: { whenDeleted, whenScaled: "Delete" } } as const;
 }
 
-test("data that is to be retained by now is never deleted with its KVCluster", async () => {
+test("data is kept if whenDeleted changes to Retain right before the KVCluster is deleted", async () => {
   for (const lateBy of [0, 6]) {
     const stage = new Stage({ lateBy });
     const { world } = stage;
@@ -27,7 +27,7 @@ test("a paused KVCluster can be deleted although its Secrets lack an annotation"
   const { world } = stage;
   world.create({ storage: storage("Retain") });
   await stage.settle("install");
-  // Nothing owns them, and they lack an annotation, as after an upgrade of the operator.
+  // The Secrets have no owner and lack an annotation, as after an upgrade of the operator.
   for (const [name, secret] of world.secrets) {
     world.secrets.set(name, { ...secret, lacks: [{ message: "", live: null }] });
   }

@@ -1,4 +1,4 @@
-/** Scripts of what users and machines do, run until all is quiet, and what is left at the end. */
+/** Runs scripted user actions and failures against the simulated operator until it settles. */
 import assert from "node:assert/strict";
 import type { KVCluster } from "../../../operator/src/model/index.ts";
 import type { Planner, ReconcileResult } from "../../../operator/src/reconcile/index.ts";
@@ -6,13 +6,13 @@ import { createRandom } from "../../../operator/testing/world/random.ts";
 import { World } from "../../../operator/testing/world/world.ts";
 import { type Kill, OperatorProcess, type ProcessOptions } from "./operator-process.test-kit.ts";
 
-/** One thing that happens; the cluster settles after it. */
+/** One event of a scenario. The cluster settles after each one. */
 export type Step = (world: World) => void;
 
 export interface RunOptions {
   readonly kill?: Kill | null;
   readonly lateBy?: number;
-  /** Of the caches' lateness. */
+  /** The seed for the random lag of the caches. */
   readonly seed?: number;
   readonly worldSeed?: number;
   readonly plan?: Planner;
@@ -25,11 +25,11 @@ export interface Run {
   readonly wasKilled: boolean;
 }
 
-/** A pod takes some to end and to start again, and nothing is written meanwhile. */
+/** The passes without writes that count as settled. A pod restart takes several such passes. */
 const QUIET_PASSES = 8;
 const PASSES_MAX = 600;
 
-/** A world and the operator in it: a killed process is started again, fresh. */
+/** A simulated Kubernetes with an operator, which restarts without its memory when it's killed. */
 export class Stage {
   readonly world: World;
   wasKilled = false;
@@ -50,7 +50,7 @@ export class Stage {
     return [...this.#writes, ...this.#process.writes];
   }
 
-  /** A pass, then time. @param kill of this pass's writes, from 0 */
+  /** Reconciles once and advances time. @param kill at which write of this pass, from 0 */
   async pass(kill: Kill | null = null): Promise<ReconcileResult | "killed"> {
     if (kill !== null) this.#restart(kill);
     const result = await this.#process.pass();
@@ -66,7 +66,7 @@ export class Stage {
     this.#process = new OperatorProcess(this.world, { ...this.#options, kill });
   }
 
-  /** Passes and time until nothing is written and nothing is left to do. */
+  /** Reconciles and advances time until the operator has nothing left to write or do. */
   async settle(what: string): Promise<void> {
     let quiet = 0;
     let last: ReconcileResult | "killed" = "killed";
@@ -82,7 +82,7 @@ export class Stage {
   }
 }
 
-/** Runs a scenario from nothing. */
+/** Runs a scenario in a new, empty simulation. */
 export async function run(steps: readonly Step[], options: RunOptions = {}): Promise<Run> {
   const stage = new Stage(options);
   for (const [index, step] of steps.entries()) {
@@ -113,7 +113,7 @@ function isAtRest(result: ReconcileResult | "killed"): boolean {
   return failures.length === 0 && progressing?.status === "False" && !isBusy;
 }
 
-/** What counts at the end: no ids, versions or times, which differ from run to run. */
+/** Returns the final state for comparison, without IDs, versions and times, which vary by run. */
 export function endState(world: World): object {
   const { children, secrets } = world;
   const cluster = world.findCluster();

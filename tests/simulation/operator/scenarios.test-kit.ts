@@ -1,4 +1,4 @@
-/** What happens to clusters in these tests. */
+/** The scripted scenarios of the operator simulation. */
 import type { KubeObject } from "../../../operator/src/model/index.ts";
 import { setStorageClass } from "../../../operator/testing/world/faults.ts";
 import type { Step } from "./scenario.test-kit.ts";
@@ -20,14 +20,14 @@ export function loseVolume(ordinal: number): Step {
   };
 }
 
-/** With the key ring of the cluster that the backup came from. */
+/** Creates a cluster from a backup, with the key ring of the cluster that was backed up. */
 const restoreBackup: Step = (world) => {
   const ring = { name: "demo-keyring", keys: ["key-ring.json"], isOwned: false, error: null };
   world.secrets.set(ring.name, { ...ring, uid: "uid-ring" });
   const persistentVolumeClaim = { claimName: "backups", path: "a" };
   world.create({ bootstrap: { restore: { persistentVolumeClaim, timeoutSeconds: 600 } } });
 };
-/** As a policy engine does that knows a registry's mirror and pulls every image again. */
+/** Adds a webhook that redirects images to a registry mirror and sets imagePullPolicy: Always. */
 export const mutate: Step = (world) => {
   world.webhook = (object) => {
     if (object.kind !== "StatefulSet") return object;
@@ -52,7 +52,7 @@ const putBackPeerSecret: Step = ({ secrets }) => {
   const secret = { name: PEER_SECRET, keys: ["peer-secret"], isOwned: false, error: null };
   secrets.set(PEER_SECRET, { ...secret, uid: "uid-peer" });
 };
-/** Its StatefulSet has other claim templates, which nobody may change. */
+/** Gives the StatefulSet the claim templates of an older operator, which are immutable. */
 export const makeOlder: Step = ({ children }) => {
   const set = structuredClone(children.get("StatefulSet/demo")) as OlderStatefulSet;
   for (const { metadata } of set.spec.volumeClaimTemplates) {
@@ -65,7 +65,7 @@ type OlderStatefulSet = KubeObject & {
 };
 const loseStatefulSet: Step = (world) => world.deleteChild("StatefulSet/demo");
 
-/** By name, each from nothing. */
+/** All scenarios by name. Each starts with an empty simulation. */
 export const scenarios: Readonly<Record<string, readonly Step[]>> = {
   install: [install],
   "scale 3→5→3→1→3": [install, scaleTo(5), scaleTo(3), scaleTo(1), scaleTo(3)],

@@ -1,6 +1,6 @@
 /**
- * Whole operators in random sharded worlds: every fault, outage and bad edit of a single cluster on
- * any shard, and what users do to shards. The worlds check the rules (testing/world/).
+ * Runs the whole operator on sharded stores with random faults, outages, bad edits and user actions
+ * on any shard. The simulation checks the safety rules (testing/world/).
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,7 +18,7 @@ import { seed as firstSeed, isLong } from "../../budget.test-kit.ts";
 import { disturb, repairObjects } from "./object-faults.test-kit.ts";
 import { condition, loseQuorum, ShardedStage, sharded, unshard } from "./shards.test-kit.ts";
 
-/** `SEED=17 WALKS=1 node …` replays one walk. */
+/** `SEED=17 WALKS=1 node …` replays one random run. */
 const walks = Number(process.env["WALKS"] || (isLong ? 40 : 1));
 const repair = { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 100 };
 
@@ -57,7 +57,7 @@ const changeRetention: Change = ({ parent }) => {
   parent.editSpec({ storage: { ...parent.cluster.spec.storage, retention } });
 };
 
-/** The new parent doesn't know shards outside the map, so the user deletes those. */
+/** Recreates the parent. It doesn't know of shards outside the map, so the user deletes those. */
 const recreateParent: Change = ({ parent, world }) => {
   const { spec, status, metadata } = parent.cluster;
   if (status?.observedGeneration !== metadata.generation || status.sharding?.unrestored) return;
@@ -75,7 +75,7 @@ const recreateParent: Change = ({ parent, world }) => {
   parent.create({ ...spec, bootstrap: {} });
 };
 
-/** Deletes what an earlier parent has left outside the map, as the conditions advise. */
+/** Deletes the shards that an earlier parent left outside the map, as the conditions advise. */
 function discardLeftovers({ parent, world }: ShardedStage): void {
   const { status, metadata } = parent.cluster;
   if (metadata.uid === "uid-demo-1") return;
@@ -129,7 +129,7 @@ async function begin(stage: ShardedStage): Promise<void> {
   await stage.settle();
 }
 
-test("after any walk the store has the shards of the last spec, and is idle", () =>
+test("after random events, the store has the shards of the last spec and is idle", () =>
   forEachSeed(async (stage) => {
     const { parent, world } = stage;
     await begin(stage);

@@ -1,4 +1,4 @@
-/** The whole operator in a sharded world, and what users do to a sharded store. */
+/** Simulates the whole operator with a sharded store, and what users do to that store. */
 import assert from "node:assert/strict";
 import {
   type Condition,
@@ -24,7 +24,7 @@ export function unshard(parent: World): void {
   parent.replaceSpec(spec);
 }
 
-/** `STATUS REASON: MESSAGE` */
+/** Returns a condition of a KVCluster as `STATUS REASON: MESSAGE`. */
 export function condition(world: World, type: Condition["type"]): string {
   const found = conditionOf(world.findCluster()?.status, type);
   return `${found?.status} ${found?.reason}: ${found?.message}`;
@@ -41,7 +41,7 @@ export function loseQuorum(shard: World): void {
 export class ShardedStage {
   readonly world: ShardedWorld;
   readonly parent: World;
-  /** The operator is killed now and then, and reconciles some KVClusters late. */
+  /** Whether the operator is killed at random, and reconciles some KVClusters late. */
   isErratic = false;
   readonly #options: ProcessOptions;
   readonly #processes = new Map<World, OperatorProcess>();
@@ -52,7 +52,7 @@ export class ShardedStage {
     this.#options = { ...options, random: this.parent.random };
   }
 
-  /** Creates the parent from a backup of so many shards. */
+  /** Creates the parent KVCluster from a backup with the given number of shards. */
   restore(shards: number, spec: Partial<KVClusterSpec>): void {
     const ring = { name: "demo-keyring", keys: ["key-ring.json"], isOwned: false, error: null };
     this.parent.secrets.set(ring.name, { ...ring, uid: "uid-ring" });
@@ -64,7 +64,7 @@ export class ShardedStage {
     this.parent.create({ ...spec, bootstrap: { restore } });
   }
 
-  /** One pass over one KVCluster. @returns the number of writes */
+  /** Reconciles one KVCluster once. @returns the number of writes */
   async pass(shard: World): Promise<number> {
     const kill = this.isErratic ? randomKill(shard.random) : null;
     const running = kill === null ? this.#processes.get(shard) : undefined;
@@ -77,7 +77,7 @@ export class ShardedStage {
     return process.writes.length - before;
   }
 
-  /** A pass over each KVCluster, then time. @returns the number of writes */
+  /** Reconciles each KVCluster once, and advances time. @returns the number of writes */
   async round(): Promise<number> {
     let writes = 0;
     for (const shard of this.world.shards) {
@@ -87,7 +87,7 @@ export class ShardedStage {
     return writes;
   }
 
-  /** Lets time pass, with a round every half minute. */
+  /** Advances time, and reconciles every KVCluster each half minute. */
   async wait(minutes: number): Promise<void> {
     for (let round = 0; round < 2 * minutes; round += 1) {
       await this.round();
@@ -100,7 +100,7 @@ export class ShardedStage {
     assert.fail(`it does not settle:\n${this.describe()}`);
   }
 
-  /** Runs until the store is Ready and nothing is written, and checks that this is the truth. */
+  /** Runs until the store reports Ready and nothing is written, and checks that it really is. */
   async settle(afterRound: () => void = () => {}): Promise<void> {
     let quiet = 0;
     await this.until((writes) => {

@@ -1,4 +1,4 @@
-/** Scripted lives of sharded stores. Shards have one node wherever more would add nothing. */
+/** Scripted scenarios for sharded stores. Shards have one node unless a test needs more. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Observed, plan } from "../../../operator/src/model/index.ts";
@@ -36,7 +36,7 @@ function stateOf({ parent }: ShardedStage, number: number): string | undefined {
   return parent.cluster.status?.sharding?.shards.find((one) => one.number === number)?.state;
 }
 
-test("a store with TLS grows, shrinks and grows again beside the retained volumes", async () => {
+test("a sharded store with TLS grows, shrinks, and grows again despite retained volumes", async () => {
   const stage = await installed({ replicas: 1, tls: { ...makeSpec().tls, mode: "Operator" } });
   const [parent, , last] = stage.world.shards;
   retain(parent, { whenScaled: "Retain" });
@@ -55,7 +55,7 @@ test("a store with TLS grows, shrinks and grows again beside the retained volume
   assert.equal(parent.cluster.status?.sharding, undefined);
 });
 
-test("a bad spec stops at shard 0, a good one rolls in turn, and leaders spread", async () => {
+test("a bad spec stops at shard 0, a good one rolls out shard by shard, and leaders spread", async () => {
   const stage = new ShardedStage();
   const { parent, shards } = stage.world;
   for (const machine of [3, 4, 5]) parent.kubernetes.nodes.delete(`node-${machine}`);
@@ -78,7 +78,7 @@ test("a bad spec stops at shard 0, a good one rolls in turn, and leaders spread"
   assert.deepEqual(machines?.sort(), ["node-0", "node-1", "node-2"]);
 });
 
-test("a shard that only lacks a member still waits for its turn", async () => {
+test("a shard that lacks a member still waits for its turn in a rolling update", async () => {
   const stage = await installed({
     ...sharded(2),
     repair: { ...makeSpec().repair, enabled: false },
@@ -137,7 +137,7 @@ test("a parent that is recreated without spec.sharding drains its shards first",
   }
 });
 
-test("the orphaned objects of a shard that leaves before it adopts them are deleted", async () => {
+test("a shard's orphaned objects are deleted if it's removed before it adopts them", async () => {
   const stage = await installed(small);
   stage.parent.orphan();
   stage.parent.create({ ...small, ...sharded(1) });
@@ -220,18 +220,18 @@ test("shard 0 rejoins if the parent is recreated right after its recovery", asyn
   await stage.settle();
 });
 
-test("a survivor of shard 0 that never knew the other shards gets none deleted", async () => {
+test("recovering shard 0 from a survivor that never knew the other shards deletes none of them", async () => {
   const stage = await installed({ ...small, replicas: 2 });
   const { parent, map } = stage.world;
   loseQuorum(parent);
   parent.tick();
-  // Each change of its members raises the version.
+  // Each membership change of shard 0 raises the shard map's version.
   map.salvaged = { ...map.current, shards: [], version: map.current.version + 1 };
   await stage.settle();
   assert.equal(map.salvaged, null);
 });
 
-/** The planner, with a field of its observation replaced wherever it occurs. */
+/** Returns a planner that sees a falsified observation, with `from` replaced by `to`. */
 function believing(part: keyof Observed, from: RegExp, to: string): Planner {
   return (observed, defaults) => {
     const changed = JSON.parse(JSON.stringify(observed[part] ?? []).replace(from, to));
@@ -252,7 +252,7 @@ test("a planner that lets a shard join with learners is caught", async () => {
   await assert.rejects(installed(sharded(2), { plan: hasty }), /joins with \d healthy voters/);
 });
 
-test("a planner that bootstraps a shard of the map is caught", async () => {
+test("a planner that bootstraps a shard which is already in the shard map is caught", async () => {
   const forgetful = believing("cluster", /(?<=joined\\?":)true/g, "false");
   const stage = await installed(small, { plan: forgetful });
   await assert.rejects(loseShard(stage, stage.world.shards[1]), /starts empty again/);

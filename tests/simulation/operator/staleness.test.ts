@@ -1,5 +1,7 @@
-/** Caches that are late, and lose events until the next list: the end is the same, and no rule is
- * broken on the way. */
+/**
+ * Tests caches that lag and lose events until the next list. The result must be the same, and no
+ * safety rule may be violated on the way.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seed as firstSeed, isLong } from "../../budget.test-kit.ts";
@@ -7,11 +9,11 @@ import { endState, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
 import { scenarios } from "./scenarios.test-kit.ts";
 
 const SEEDS = isLong ? 4 : 1;
-/** Looks that a cache may be behind: minutes, where a relist comes after ten. */
+/** The maximum cache lag, in observations. That is a few minutes; a real relist takes ten. */
 const LATE_BY = 8;
 
 for (const [name, steps] of Object.entries(scenarios)) {
-  test(`${name}: late caches change nothing but the time it takes`, async () => {
+  test(`${name}: lagging caches only delay the result`, async () => {
     const wanted = endState((await runUndisturbed(steps)).world);
     for (let seed = firstSeed; seed < firstSeed + SEEDS; seed += 1) {
       const { world } = await run(steps, { lateBy: LATE_BY, seed });
@@ -29,7 +31,7 @@ test("a settled cluster causes no write at all", async () => {
   assert.deepEqual(stage.writes.slice(before), []);
 });
 
-test("a store is never made twice, though the cache does not show that it was made", async () => {
+test("a store is never bootstrapped twice, even if the cache doesn't show the first time", async () => {
   for (let seed = firstSeed; seed < firstSeed + (isLong ? 12 : 4); seed += 1) {
     const stage = new Stage({ lateBy: LATE_BY, seed });
     const { world } = stage;

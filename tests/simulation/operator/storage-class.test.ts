@@ -42,7 +42,7 @@ function isBlocked(stage: Stage): boolean {
   return progressOf(stage).startsWith("MoveBlocked");
 }
 
-test("members move one at a time, the leader last, and no vote is ever missing", async () => {
+test("members change storage class one at a time, the leader last, with no voter missing", async () => {
   const stage = await install();
   const { world } = stage;
   const { store } = world;
@@ -61,7 +61,7 @@ test("members move one at a time, the leader last, and no vote is ever missing",
   assert.deepEqual([replacements, storageMove], [undefined, undefined]);
 });
 
-test("a single node moves although repairs are disabled", async () => {
+test("a single node changes storage class although repairs are disabled", async () => {
   const repair = { enabled: false, replaceAfterSeconds: 60, replacementsPerDayMax: 1 };
   const stage = await install({ replicas: 1, repair });
   setStorageClass(stage.world, "fast");
@@ -74,7 +74,7 @@ for (const [correction, classes] of [
   [undefined, "standard standard standard"],
   ["fast", "fast fast fast"],
 ] as const) {
-  test(`a missing class costs no member its volume, and ${correction} corrects it`, async () => {
+  test(`a missing storage class costs no member its volume, and ${correction} corrects it`, async () => {
     const stage = await install();
     setStorageClass(stage.world, "missing");
     await until(stage, () => isBlocked(stage));
@@ -88,7 +88,7 @@ for (const [correction, classes] of [
   });
 }
 
-test("a class that runs out of volumes stops the move, and going back heals it", async () => {
+test("a storage class that runs out of volumes stops the migration, and reverting heals it", async () => {
   const stage = await install();
   const { world } = stage;
   setStorageClass(world, "fast");
@@ -100,7 +100,7 @@ test("a class that runs out of volumes stops the move, and going back heals it",
   await until(stage, () => classesOf(stage) === "standard standard standard");
 });
 
-test("a volume that is lost under a missing class is replaced after the correction", async () => {
+test("a volume that is lost while its storage class is missing is replaced after the correction", async () => {
   const stage = await install();
   const { world } = stage;
   setStorageClass(world, "missing");
@@ -111,7 +111,7 @@ test("a volume that is lost under a missing class is replaced after the correcti
   await until(stage, () => classesOf(stage) === "standard standard standard");
 });
 
-test("without room for the extra member, deleting one claim at a time moves them", async () => {
+test("without room for an extra member, deleting one claim at a time changes the storage class", async () => {
   const stage = await install();
   const { kubernetes, store } = stage.world;
   kubernetes.unschedulableFrom = 3;
@@ -125,7 +125,7 @@ test("without room for the extra member, deleting one claim at a time moves them
   await until(stage, () => classesOf(stage) === "fast fast fast");
 });
 
-test("a paused update starts no move, and finishes only the current member", async () => {
+test("a paused update starts no storage class migration, and finishes only the current member", async () => {
   const stage = await install({ updatePolicy: { pause: true } });
   const { world } = stage;
   setStorageClass(world, "fast");
@@ -141,7 +141,7 @@ test("a paused update starts no move, and finishes only the current member", asy
   assert.equal(removalsOf(stage).length, 1);
 });
 
-test("a hibernated cluster moves when it wakes up", async () => {
+test("a hibernated cluster changes its storage class when it wakes up", async () => {
   const stage = await install();
   const { world } = stage;
   world.editSpec({ replicas: 0 });
@@ -156,7 +156,7 @@ test("a hibernated cluster moves when it wakes up", async () => {
   assert.equal(classesOf(stage), "fast fast fast");
 });
 
-test("a move continues after hibernation and after the KVCluster is recreated", async () => {
+test("a storage class migration continues after hibernation and after the KVCluster is recreated", async () => {
   const stage = await install({ replicas: 1 });
   const { world } = stage;
   setStorageClass(world, "fast");
@@ -170,7 +170,7 @@ test("a move continues after hibernation and after the KVCluster is recreated", 
   assert.equal(classesOf(stage), "fast");
 });
 
-test("a class that a webhook substitutes doesn't cause endless moves", async () => {
+test("a storage class that a webhook substitutes doesn't cause endless migrations", async () => {
   const stage = await install({ replicas: 1 });
   stage.world.webhook = (object) =>
     JSON.parse(
@@ -181,7 +181,7 @@ test("a class that a webhook substitutes doesn't cause endless moves", async () 
   assert.equal(classesOf(stage), "x");
 });
 
-test("a new cluster with a mistyped class says how to recreate its claims", async () => {
+test("a new cluster with a mistyped storage class reports how to recreate its claims", async () => {
   const stage = new Stage();
   const { world } = stage;
   world.create({ replicas: 1 });
@@ -192,7 +192,7 @@ test("a new cluster with a mistyped class says how to recreate its claims", asyn
   assert.match(progressOf(stage), /kubectl -n test delete pvc\/data-demo-0 pod\/demo-0$/);
 });
 
-test("nine members leave no room for the extra one, and the status says so", async () => {
+test("the status reports that nine members leave no room for a migration's extra member", async () => {
   const stage = await install({ replicas: 9 });
   setStorageClass(stage.world, "fast");
   await until(stage, () => isBlocked(stage));

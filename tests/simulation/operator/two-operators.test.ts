@@ -16,7 +16,7 @@ test("only one of two operators changes a cluster, until the spec names the othe
     const operators = ["first", "second"].map(
       (operatorClass) => new OperatorProcess(world, { operatorClass, lateBy: LATE_BY, random }),
     );
-    /** Writes of each operator meanwhile. */
+    /** Runs both operators for a while, and returns the number of writes that each made. */
     const live = async (): Promise<readonly number[]> => {
       const before = operators.map(({ writes }) => writes.length);
       for (let pass = 0; pass < PASSES; pass += 1) {

@@ -11,7 +11,7 @@ async function installed(): Promise<Stage> {
   return stage;
 }
 
-/** Claim templates can't be changed. */
+/** Grows the volumes. The StatefulSet must be recreated, as its claim templates are immutable. */
 function growVolumes({ world }: Stage): void {
   const retention = { whenDeleted: "Retain", whenScaled: "Delete" } as const;
   world.editSpec({ storage: { size: "2Gi", retention } });
@@ -25,7 +25,7 @@ function replacements({ writes }: Stage): number {
   return writes.filter((write) => write.startsWith("orphanStatefulSet")).length;
 }
 
-test("an upgrade of the operator makes no StatefulSet again, and restarts no pod", async () => {
+test("an upgrade of the operator recreates no StatefulSet, and restarts no pod", async () => {
   const stage = await installed();
   const { world } = stage;
   makeOlder(world);
@@ -37,7 +37,7 @@ test("an upgrade of the operator makes no StatefulSet again, and restarts no pod
 });
 
 for (const unlabelled of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]) {
-  test(`a StatefulSet is made again though ${unlabelled} lacks our label`, async () => {
+  test(`a StatefulSet is recreated although ${unlabelled} lacks the operator's label`, async () => {
     const stage = await installed();
     const { world } = stage;
     const { kubernetes } = world;
@@ -53,7 +53,7 @@ for (const unlabelled of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1
   });
 }
 
-test("a StatefulSet that may not be made again is still scaled and rolled", async () => {
+test("a StatefulSet that can't be recreated is still scaled and updated", async () => {
   const stage = await installed();
   const { world } = stage;
   world.replacementError = "exceeded quota: count/statefulsets.apps=1";
@@ -70,7 +70,7 @@ test("a StatefulSet that may not be made again is still scaled and rolled", asyn
   await stage.settle("the quota is raised");
 });
 
-test("an image that never ran goes when the spec drops it; one that ran stays", async () => {
+test("removing spec.image reverts an image that never ran, but keeps one that did", async () => {
   const stage = await installed();
   const { world } = stage;
   const images = (): readonly string[] => world.view().pods.map(({ image }) => image);

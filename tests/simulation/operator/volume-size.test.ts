@@ -1,4 +1,4 @@
-/** `spec.storage.size`: grown, mistyped, corrected. */
+/** Tests growing, mistyping and correcting `spec.storage.size`. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Stage } from "./scenario.test-kit.ts";
@@ -48,9 +48,9 @@ test("a StatefulSet stays until the API server accepts the one with larger volum
   assert.deepEqual(requestsIn(stage), ["2Gi", "2Gi", "2Gi"]);
 });
 
-test("a size that Kubernetes rounds is settled", async () => {
+test("a storage size that Kubernetes rounds doesn't cause the StatefulSet to be recreated", async () => {
   const stage = await installed("1.8626Ti");
-  // A process that has never applied anything.
+  // Restarts the operator, so that it has no memory of what it has applied.
   await stage.pass({ write: Number.POSITIVE_INFINITY, moment: "before" });
   await stage.settle("another operator");
   assert.deepEqual(
@@ -59,7 +59,7 @@ test("a size that Kubernetes rounds is settled", async () => {
   );
 });
 
-test("a size that the storage class rejects can be taken back", async () => {
+test("a size that the storage class rejects can be reverted", async () => {
   const stage = await installed();
   const { world } = stage;
   world.volumeGrowth = "rejected";

@@ -1,4 +1,4 @@
-/** Mutating webhooks: what they change is accepted and reported, and the work goes on. */
+/** Tests that the operator accepts and reports changes by mutating webhooks, and keeps working. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KubeObject } from "../../../operator/src/model/index.ts";
@@ -10,7 +10,7 @@ function conditionOf({ world }: Stage, type: string): { status: string; message:
   return found ?? assert.fail(`no condition ${type}`);
 }
 
-test("a webhook that rewrites the pod template stops neither rolls nor rest", async () => {
+test("a webhook that rewrites the pod template keeps no cluster from updating or settling", async () => {
   const stage = new Stage();
   const { world } = stage;
   mutate(world);
@@ -30,7 +30,7 @@ test("a webhook that rewrites the pod template stops neither rolls nor rest", as
   assert.deepEqual(stage.writes.slice(before), []);
 });
 
-test("what a person changes afterwards is still put right", async () => {
+test("manual edits are still reverted after a webhook has changed an object", async () => {
   const stage = new Stage();
   const { world } = stage;
   mutate(world);

@@ -19,7 +19,7 @@ class Socket implements Channel {
   peer: Socket | null = null;
   readonly #network: Network;
   readonly #process: NodeProcess<ProcessWatch>;
-  /** null: the end of the stream. */
+  /** The frames in flight. Null marks the end of the stream. */
   readonly #inFlight: (Uint8Array | null)[] = [];
   #handlers: ChannelHandlers | null = null;
   #isClosed = false;
@@ -32,7 +32,7 @@ class Socket implements Channel {
 
   open(accept: ChannelAcceptor): void {
     this.#process.onEnd(() => {
-      // After a power cut, the peer hears nothing.
+      // Sometimes the peer isn't notified of the crash, as after a power cut.
       if (this.#network.random.chance(0.7)) this.close("the process has ended");
       this.#isClosed = true;
     });

@@ -1,7 +1,7 @@
 /**
- * The history that an unsharded store would have. It learns of each change at its commit, which is
- * its linearization point, and knows nothing about copies, tenures or routing. Every shard's
- * records and every response must agree with it.
+ * The oracle: the history that an unsharded store would have. It learns of each change at its
+ * commit, which is its linearization point, and knows nothing about copies, tenures or routing.
+ * Every shard's records and every response must agree with it.
  */
 import { inspect, isDeepStrictEqual } from "node:util";
 import {
@@ -39,7 +39,7 @@ export const PROPERTIES = {
   leaseEnds: "a key ends with its lease",
 } as const;
 
-/** The first and the last directory are outside the declared prefix `p/`. */
+/** The test's key directories. The first and the last are outside the declared prefix `p/`. */
 export const DIRECTORIES: readonly string[] = ["d/", "p/a1/", "p/a2/", "p/b1/", "p/b2/", "z/"];
 export const KEYS: readonly string[] = DIRECTORIES.flatMap((one) =>
   [0, 1, 2, 3].map((at) => one + at),
@@ -55,7 +55,7 @@ interface Change {
   readonly record: KvRecord | undefined;
 }
 
-/** null: it isn't a client's write. */
+/** Returns the ID of the client request behind a command, or null for other commands. */
 export function requestIdOf(command: Command): string | null {
   if (command.type === "idempotent") return toBound(command.mark.id);
   return command.type === "put" ? toBound(command.value.subarray(0, ID_BYTES)) : null;
@@ -71,18 +71,18 @@ function describePage({ rows, groups, more, count }: Page): string {
 }
 
 export class Oracle {
-  /** The highest one of any shard. */
+  /** The highest compaction revision of any shard. */
   compactRevision = 0;
-  /** Leases whose grant is committed, and whose end isn't. */
+  /** The live leases: their grant is committed, and their end isn't. */
   readonly leases: Set<bigint> = new Set();
   /** Requests whose idempotency record has expired, because a clock has jumped. */
   readonly expired: Set<string> = new Set();
   readonly #state = new ReferenceState();
   readonly #changes: Change[] = [];
-  /** By key: the highest revision at which it could be read. */
+  /** For each key, the highest revision at which clients could already read it. */
   readonly #closed = new Map<string, number>();
   readonly #writers = new Map<number, number>();
-  /** null: the client was told that the request has no effect. */
+  /** Each request's result, or null if its client was told that it had no effect. */
   readonly #results = new Map<string, CommandResult | null>();
 
   versions(key: string): readonly Version[] {
@@ -93,7 +93,7 @@ export class Oracle {
     return this.#state.versions.get(key)?.at(-1)?.record;
   }
 
-  /** The revision of the last change in an interval. A read that starts now must include it. */
+  /** Returns the revision of a key range's last change. A read that starts now must include it. */
   latest(interval: Interval): number {
     const { versions } = this.#state;
     return Math.max(0, ...keysIn(interval).map((key) => versions.get(key)?.at(-1)?.revision ?? 0));
@@ -117,7 +117,7 @@ export class Oracle {
     versions.set(key, [...(versions.get(key) ?? []), change]);
   }
 
-  /** @param result null: its client was told that it has no effect */
+  /** Records a request's result. @param result null if its client was told it had no effect */
   decided(id: string, result: CommandResult | null): void {
     assertProperty(!this.#results.has(id) || this.expired.has(id), PROPERTIES.once, () => {
       return `${id}: ${inspect(this.#results.get(id))}, and then ${inspect(result)}`;
@@ -133,7 +133,7 @@ export class Oracle {
     });
   }
 
-  /** @param floor `latest` when the read started */
+  /** Checks the result of a get. @param floor the value of `latest` when the read started */
   checkGet(key: string, floor: number, found: KvRecord | undefined): void {
     const versions = [{ revision: 0, record: undefined }, ...(this.#state.versions.get(key) ?? [])];
     const isRight = versions.some((one) => one.revision >= floor && sameRecord(one.record, found));
@@ -161,11 +161,11 @@ export class Oracle {
       const pages = [page, expected].map(describePage).join(", not ");
       return `${inspect(interval)} at ${revision}: ${pages}`;
     });
-    // A page may end before it gets to some of the shards, or skip them within a group.
+    // Only a complete, ungrouped page has read every shard. Other pages may skip some.
     if (!page.more && page.groups.length === 0) this.close(interval, revision);
   }
 
-  /** Only a compaction excuses a failed read at a revision that exists. */
+  /** Checks a failed read. At an existing revision, only a compaction may make it fail. */
   checkFailure(revision: number, code: string): void {
     const isRight = code === "REVISION_COMPACTED" && revision < this.compactRevision;
     assertProperty(isRight, PROPERTIES.past, () => {
@@ -173,7 +173,7 @@ export class Oracle {
     });
   }
 
-  /** @param events all that a watch got for the revisions in [from, to) */
+  /** Checks a watch. @param events all that it received for the revisions in [from, to) */
   checkEvents(
     interval: Interval,
     [from, to]: readonly [number, number],

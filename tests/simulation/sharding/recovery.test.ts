@@ -1,6 +1,6 @@
 /**
- * `planRecovery` on real state machines, after random moves. Survivors are from any earlier moment,
- * the intact shards keep working, and plans are interrupted or arrive late.
+ * Tests `planRecovery` on real state machines, after random moves. Survivors are from any earlier
+ * moment, the intact shards keep working, and plans are interrupted or arrive late.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -56,7 +56,7 @@ class Shard extends ShardMachine {
 }
 
 class Store {
-  /** Those that the map names. */
+  /** The shards that the shard map lists. */
   shards = NUMBERS.map((number) => new Shard(number, NUMBERS.length));
   readonly latest = new Map(KEYS.map((key) => [key, 0]));
   lost: readonly number[] = [];
@@ -143,7 +143,7 @@ function plan(shards: readonly Shard[]): RecoveryPlan {
   return planRecovery(candidates, Math.max(...shards.map(revisionOf)) + 1);
 }
 
-/** Several callers take turns, and some give up. @returns the ranges reported as incomplete */
+/** Recovers with several callers that take turns or give up. @returns the incomplete ranges */
 function recover(store: Store, shards: readonly Shard[], random: Random): readonly Interval[] {
   const incomplete: Interval[] = [];
   const callers: RecoveryPlan["steps"][number][][] = [[], []];
@@ -180,7 +180,7 @@ function simulate(random: Random): void {
   const store = new Store(random);
   store.work(random.integer(0, 120));
   store.lost = random.pick([[0], [0], [1], [2], [0, 1], [1, 2], NUMBERS]);
-  // As when a compaction has overtaken the copy, and shard 0 isn't there to cancel the move.
+  // Copying may be stuck, as when a compaction overtakes it and shard 0 can't cancel the move.
   store.copies = random.chance(0.5);
   const missedMax = random.pick([0, 5, 60]);
   const shards = store.shards.map((shard, number) =>

@@ -31,7 +31,7 @@ import {
 import type { World } from "./shard.test-kit.ts";
 
 export const DEADLINE_MS = 1000;
-/** They overlap, so that moves split and join tenures. */
+/** The prefixes to move. They overlap, so that moves split and merge the shards' ranges. */
 export const MOVED_PREFIXES: readonly string[] = ["p/a1/", "p/a1/", "p/a", "p/b2/", "p/b", "p/"];
 
 const RANGES = [
@@ -59,7 +59,7 @@ function writer(shards: Shards, ...ranges: readonly KeySpan[]): ReplicaPort {
 }
 
 export class Requests {
-  /** Revisions at which a range has changed hands. */
+  /** The revisions at which a range has moved to another shard. */
   readonly handovers: number[] = [1];
   readonly #world: World;
   readonly #oracle: Oracle;
@@ -73,7 +73,7 @@ export class Requests {
     this.#world = world;
     this.#oracle = world.oracle;
     this.#random = world.random.fork("requests");
-    // Above 1 KiB, a value has a row of its own. The largest make a copy take several pages.
+    // A value above 1 KiB is stored in its own row. The largest make a copy take several pages.
     const hasPages = world.scenario.votersWanted === 1 && this.#random.chance(0.2);
     this.#valueBytes = [ID_BYTES, 100, 1100, hasPages ? 90_000 : 1100];
   }
@@ -106,7 +106,7 @@ export class Requests {
     await this.#send(shards, write);
   }
 
-  /** The first attempt may still be running, or be several moves old. */
+  /** Retries an earlier write, which may still be running or may predate several moves. */
   async retry(shards: Shards): Promise<void> {
     const recent = this.#idempotent.slice(-this.#random.pick([2, 100]));
     if (recent.length > 0) await this.#send(shards, this.#random.pick(recent));
@@ -155,7 +155,7 @@ export class Requests {
 
   async grant(shards: Shards): Promise<void> {
     this.#lastLease += 1n;
-    // Now and then, an ID is used again while guests of its last lease remain.
+    // Sometimes reuses a lease ID while other shards still have records of its previous lease.
     const lease = this.#random.chance(0.2) ? this.#lease() : this.#lastLease;
     const grant = { lease, ttlMs: this.#random.integer(100, 1500), owner: "", leasesMax: 1000 };
     await writer(shards).propose({ type: "grantLease", ...grant }, DEADLINE_MS);
@@ -165,7 +165,7 @@ export class Requests {
     await writer(shards).timeToLive({ lease: this.#lease(), renews: true }, DEADLINE_MS);
   }
 
-  /** Attaches a key to a lease of its own, and revokes that. */
+  /** Attaches a key to a new lease, and then revokes the lease. */
   async revoke(shards: Shards): Promise<void> {
     const key = this.#key();
     const put = this.#put(key);
@@ -258,7 +258,7 @@ export class Requests {
     };
   }
 
-  /** Half of them are close to a handover. A few are compacted. */
+  /** Picks a past revision. Half are close to the end of a move, and a few are compacted. */
   #pastRevision(): Revision {
     const random = this.#random;
     const latest = Math.max(1, this.#oracle.latest(ALL_KEYS));

@@ -1,6 +1,6 @@
 /**
- * A shard's state as of its last committed entry. It runs the shipped `applyCommand` on plain maps.
- * That checks the members' storage, and it shows each effect to the oracle, which checks the rules.
+ * The model of a shard's state at its last committed entry. It runs the real `applyCommand` on
+ * plain maps. The members' storage is compared with it, and it reports each effect to the oracle.
  */
 import {
   type ClusterSettings,
@@ -49,7 +49,7 @@ function unused(): never {
   throw new Error("the sharded workload has no command that needs this");
 }
 
-/** Every key has at most one owner, and that has its current record. */
+/** Checks that every key has at most one owning shard, which has the key's current record. */
 export function checkOwners(models: readonly ShardModel[], oracle: Oracle): void {
   for (const key of KEYS) {
     const [owner, second] = models.filter((model) => model.owns(key));
@@ -81,7 +81,7 @@ export class ShardModel implements StateView, EffectSink {
   readonly #marks = new Map<string, { readonly number: number; readonly atMs: number }>();
   #marked = 0;
   #clockMs = 0;
-  /** Of the command that is being applied. */
+  /** The request ID of the command that is being applied. */
   #requestId: string | null = null;
   #endedLeases: bigint[] = [];
 
@@ -127,7 +127,7 @@ export class ShardModel implements StateView, EffectSink {
     return result;
   }
 
-  /** Compares all of a member's records, also those that its shard doesn't own. */
+  /** Compares a member's records with the model, including those that its shard doesn't own. */
   checkState({ reader, who }: Omit<Found, "summary">): void {
     const { index } = reader.position();
     for (const key of KEYS) {
@@ -153,7 +153,7 @@ export class ShardModel implements StateView, EffectSink {
     return this.#rows((key) => this.#records.get(key)?.lease === id);
   }
 
-  /** No lease gets full here, so a key may count as one byte. */
+  /** Returns a lease. No lease reaches its size limit here, so each key counts as one byte. */
   lease(id: bigint): StoredLease | undefined {
     const lease = this.#leases.get(id);
     return lease && { ...lease, keyBytes: this.leased(id).length };
@@ -184,7 +184,7 @@ export class ShardModel implements StateView, EffectSink {
   }
 
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void {
-    // A guest can replace a lease that ends.
+    // The record of another shard's lease can replace an ending lease with the same ID.
     this.endLease(id);
     this.#leases.set(id, lease);
     if (!isGuest(lease)) this.#setup.oracle.leases.add(id);

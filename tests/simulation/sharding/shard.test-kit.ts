@@ -24,7 +24,7 @@ import type { Links } from "./links.test-kit.ts";
 import { type Oracle, PROPERTIES } from "./oracle.test-kit.ts";
 import { ShardModel, type ShardModelSetup } from "./shard-model.test-kit.ts";
 
-/** What the parts of one run share. */
+/** The state that all components of one simulation run share. */
 export interface World {
   readonly system: System;
   readonly scenario: Scenario;
@@ -36,7 +36,7 @@ export interface World {
   readonly links: Links;
   readonly oracle: Oracle;
   readonly archiving: Archiving | null;
-  /** Ends the run. */
+  /** Records an error as a violation, which ends the run. */
   readonly failed: (error: unknown) => void;
 }
 
@@ -45,7 +45,7 @@ export interface ShardNode {
   readonly shards: Shards;
 }
 
-/** The shipped port, without the scheduler and the batching of gets, which use real timers. */
+/** Builds the real local port, without the scheduler and get batching, which use real timers. */
 export function localPort(
   driver: ReplicaService,
   runtime: Runtime,
@@ -72,7 +72,7 @@ export class Shard {
   readonly administrator: Administrator;
   readonly #world: World;
   readonly #clusterId: ClusterId;
-  /** By host, the latest one. */
+  /** The most recently started node on each host. */
   readonly #nodes = new Map<string, ShardNode>();
 
   constructor(world: World, number: number, onStep: ShardModelSetup["onStep"]) {
@@ -84,7 +84,7 @@ export class Shard {
     this.model = new ShardModel({ shard: number, kv: system.kv, oracle, onStep });
     this.log = new CommittedLog(system, coverage, this.model);
     const facts = { log: this.log, coverage, leaders: new Map(), watches: new Map() };
-    // Only in a long segment of the history could two tenures meet.
+    // Prefers long history segments, since only those can span two ownerships of the same range.
     const storage = {
       historySegmentRevisions: random.pick([64, 2 ** 20, 2 ** 20]),
       historySegmentBytes: 2 ** 24,
@@ -125,7 +125,7 @@ export class Shard {
     return [...this.#nodes.values()].filter(({ nodeProcess }) => nodeProcess.isServing);
   }
 
-  /** Whether it has the wanted number of members, and all have applied its whole log. */
+  /** Whether the shard has the desired number of members, and all have applied its whole log. */
   get hasConverged(): boolean {
     const { configuration, lastIndex } = this.log;
     const current = this.serving.filter((one) => one.nodeProcess.watch.appliedIndex === lastIndex);
@@ -141,7 +141,7 @@ export class Shard {
       trace.record({ atUs: queue.nowUs, who: host, what, details: [fields] });
       if ("err" in fields) failed(fields.err);
     };
-    // A router would hide this by asking another member.
+    // Reports corruption at once, because a router would hide it by retrying on another member.
     const onReadError = (error: unknown): never => {
       const isCorrupt = error instanceof Error && "code" in error && error.code === "CORRUPT";
       if (isCorrupt && !machine.hasRot)
@@ -154,7 +154,7 @@ export class Shard {
       clusterId: this.#clusterId,
       electionTimeoutMs: scenario.options.raft.electionTimeoutTicks * scenario.options.tickMs,
       imbalanceMs: 1000,
-      // It's called from promises, where nothing would catch an exception.
+      // `fatal` must not throw here: it's called from promises, where nothing would catch that.
       runtime: { ...runtime, fatal: failed as Runtime["fatal"] },
       network: links.plugIn(nodeProcess),
       keys: noKeys,

@@ -1,4 +1,4 @@
-/** The same seeds each time. See also ../new-seeds.long.test.ts, and the mutants. */
+/** Simulates sharded stores with fixed seeds. See also ../new-seeds.long.test.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isLong } from "../../budget.test-kit.ts";
@@ -8,7 +8,7 @@ import { loadSystem, shippedSource } from "../system.test-kit.ts";
 import { ShardedSimulation } from "./simulation.test-kit.ts";
 
 const SEEDS = isLong ? 30 : 4;
-/** Beginnings of counters, far below what the first four seeds reach. */
+/** Minimum coverage counts by counter prefix. The first four seeds reach far more. */
 const REACHED_MIN = {
   "step adopt done": 10,
   "step discard done": 1,
@@ -33,17 +33,17 @@ for (let seed = 1; seed <= SEEDS; seed += 1) {
   });
 }
 
-test("the runs had moves, crashes and responses", () => {
+test("the sharded simulations covered enough moves, crashes and responses", () => {
   const missed = Object.entries(REACHED_MIN).filter(([what, least]) => reached.sum(what) < least);
   assert.deepEqual(missed, [], reached.lines().join("\n"));
 });
 
-test("the same seed gives the same trace", async () => {
+test("the sharded simulation is deterministic: the same seed gives the same trace", async () => {
   const { traceHash } = await new ShardedSimulation(system, 1).run();
   assert.equal(traceHash, traceHashes.get(1));
 });
 
-test("a node that restarts with an old map doesn't take a revision for a future one", async () => {
+test("a node that restarts with an old shard map doesn't mistake a revision for a future one", async () => {
   const outcome = await new ShardedSimulation(system, 1002).run();
   assert.ok(outcome.violation === null, describeFailure(outcome));
 });

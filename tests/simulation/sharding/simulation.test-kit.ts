@@ -27,11 +27,11 @@ import { Shard, type World } from "./shard.test-kit.ts";
 import { checkOwners } from "./shard-model.test-kit.ts";
 import { Workload } from "./workload.test-kit.ts";
 
-/** Longer than the deadline of a read, and than the pause after a canceled move. */
+/** Time limit for progress. It exceeds a read's deadline and the pause after a canceled move. */
 const PROGRESS_US = 90_000_000;
 const CHECK_US = 50_000;
 const STEPS_MAX = 5_000_000;
-/** These also strike across shards. */
+/** The faults that are also injected across shard boundaries. */
 const STORE_FAULTS: readonly FaultName[] = ["crashAll", "isolate", "split", "oneWay", "cutOff"];
 
 interface CommittedStep {
@@ -41,9 +41,9 @@ interface CommittedStep {
 
 function drawShardedScenario(random: Random): Scenario {
   const base = drawScenario(random);
-  // Single nodes get through more moves, and each of their crashes takes a shard down.
+  // Single-node shards complete more moves, and each of their crashes takes a shard down.
   const votersWanted = random.pick([1, 3]);
-  // A batch of a copy must fit.
+  // The size limit must fit one batch of a range copy.
   const bytesMax = 2 ** 22;
   return {
     ...base,
@@ -71,7 +71,7 @@ export class ShardedSimulation {
   readonly #workload: Workload;
   readonly #steps: CommittedStep[] = [];
   #violation: Violation | null = null;
-  /** The chance of a crash after a step of a move. null: moves are left alone. */
+  /** The chance of a crash after a step of a move. Null means that moves aren't disturbed. */
   #crashChance: number | null = null;
 
   constructor(system: System, seed: number, change: Partial<Scenario> = {}) {
@@ -108,7 +108,7 @@ export class ShardedSimulation {
     this.#workload = new Workload(this.#world, this.#shards);
   }
 
-  /** Plays the seed to its end, or to the first violation. */
+  /** Runs the simulation to its end, or to the first violation. */
   async run(): Promise<Outcome> {
     const { queue, trace, coverage, scenario, failed } = this.#world;
     await this.#play().catch(failed);
@@ -149,7 +149,7 @@ export class ShardedSimulation {
     const world = this.#world;
     const { scenario, network, random } = world;
     const faults = scenario.faults.filter((one) => STORE_FAULTS.includes(one));
-    // A partition within a shard takes two machines.
+    // A network partition within a shard needs at least two machines.
     const local = scenario.faults.filter((one) => one !== "split" || scenario.machines > 1);
     const scopes = [
       ...this.#shards.map((shard) => ({ ...shard, faults: local })),
@@ -181,12 +181,12 @@ export class ShardedSimulation {
     const { random, scenario, coverage } = this.#world;
     const workload = this.#workload;
     await this.#require("progress", () => workload.pending.length === 0);
-    // A drained shard leaves by the wall clock, which may have jumped back by hours.
+    // A drained shard's removal waits on the wall clock, which may have jumped back by hours.
     const count = scenario.faults.includes("clockJump") ? 3 : random.integer(1, 3);
     const shards = this.#shards.slice(0, count);
     await this.#requireSuccess(() => workload.configure(count));
     await this.#require(PROPERTIES.ends, () => this.#haveMovesEnded(shards));
-    // No later move would repair what a late step breaks now.
+    // Repeats old steps of moves at the end, when no later move could hide their damage.
     for (const one of this.#steps.filter(({ step }) => "move" in step).slice(-30))
       this.#repeat(one);
     await this.#require("progress", () => workload.pending.length === 0);
@@ -217,7 +217,7 @@ export class ShardedSimulation {
     coverage.count(`runs that ended with ${count} of 3 shards`);
   }
 
-  /** Every key has an owner that takes writes, and no other shard has a copy. */
+  /** Reports whether every key has a writable owner, and no other shard has a copy of it. */
   #haveMovesEnded(shards: readonly Shard[]): boolean {
     const models = shards.map(({ model }) => model);
     const existing = KEYS.filter((key) => this.#world.oracle.current(key) !== undefined);
@@ -306,7 +306,7 @@ export class ShardedSimulation {
     });
     while (!isOver) {
       queue.step();
-      // A router's chains of promises have no fixed length. This waits for all of them.
+      // A router's promise chains can have any length. `nextTick` waits until all have settled.
       await new Promise((resolve) => process.nextTick(resolve));
       if (archiving?.isDue) await archiving.step();
       if (this.#violation !== null) throw this.#violation;

@@ -1,4 +1,4 @@
-/** Clients, watchers and an administrator who keeps ranges moving. Each asks any node. */
+/** Simulated clients, watchers and an administrator who keeps moving ranges, all via any node. */
 import { ALL_KEYS, fromBound } from "../../../node/src/kv/index.ts";
 import type { Shards } from "../../../node/src/shards/index.ts";
 import { codeOf } from "../../../node/src/shards/tasks.ts";
@@ -80,7 +80,7 @@ export class Workload {
     return this.send("configure", ({ admin }) => admin.configure(spec, DEADLINE_MS));
   }
 
-  /** Writes to every partition, lists and watches. */
+  /** Checks liveness through a node: writes to every partition, then lists and watches. */
   probe(node: ShardNode): Promise<boolean> {
     const request: Request = async (shards) => {
       for (const directory of DIRECTORIES) await this.requests.put(shards, `${directory}0`);
@@ -90,7 +90,7 @@ export class Workload {
     return this.send("probe", request, [node]);
   }
 
-  /** Asks one of `nodes`. @returns false after an expected error, or if the node has crashed */
+  /** Sends a request to one of `nodes`. @returns false after an expected error or a crash */
   async send(
     name: string,
     request: Request,

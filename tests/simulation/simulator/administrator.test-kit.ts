@@ -42,12 +42,12 @@ export class Administrator {
     return this.#isBusy;
   }
 
-  /** False: from now on only what repairs. */
+  /** Sets whether random membership changes are allowed. If not, only repairs are made. */
   mayDisturb(may: boolean): void {
     this.#mayDisturb = may;
   }
 
-  /** The members as far as any node that is up knows them to be committed. */
+  /** Returns the status with the latest committed membership that any running node knows of. */
   observe(): RaftStatus | null {
     let best: RaftStatus | null = null;
     for (const { nodeProcess } of this.#setup.machines) {
@@ -84,7 +84,7 @@ export class Administrator {
     else if (this.#mayDisturb) this.#disturb(members);
   }
 
-  /** Executes on a machine what the cluster has decided. */
+  /** Applies the membership to a machine: wipes it if it was removed, or joins it if added. */
   #follow(machine: Machine, members: readonly Member[], seen: RaftStatus): void {
     const member = members.find(({ name }) => name === machine.name);
     const { nodeId } = machine;
@@ -96,7 +96,7 @@ export class Administrator {
     if (machine.incarnation === member.incarnation) machine.join(member.id, members);
   }
 
-  /** Its disk is gone or rejected: it can never come back under this id. */
+  /** Reports whether a member's disk is lost or unusable, so it can't return with the same ID. */
   #isLost({ id, incarnation, name }: Member): boolean {
     const machine = this.#setup.machines.find((candidate) => candidate.name === name);
     if (machine === undefined) return true;

@@ -30,15 +30,15 @@ export interface DiskSetup {
   readonly noticed: (text: string) => void;
 }
 
-/** A process that opens the disk. */
+/** The simulated process that opens a disk. */
 export interface DiskUser {
   readonly nodeProcess: NodeProcess<ProcessWatch>;
   readonly origin: number;
-  /** Its release. */
+  /** The release of the code that the process runs. */
   readonly system: System;
 }
 
-/** Between the two threads of a process, µs. */
+/** The delay of a message between the two threads of a process, in µs. */
 const HOP_US = 15;
 
 export class Disk {
@@ -67,7 +67,7 @@ export class Disk {
     this.#disk.join({ identity, members });
   }
 
-  /** Empty while it's blank. */
+  /** The cluster ID on the disk, which is empty while the disk is blank. */
   get clusterId(): string {
     return this.#disk.identity()?.clusterId ?? "";
   }
@@ -76,7 +76,7 @@ export class Disk {
     this.#disk.restore(identity, engine);
   }
 
-  /** A volume snapshot of this moment. */
+  /** Returns a copy of the disk at this moment, like a volume snapshot. */
   copy(): Disk {
     const copy = new Disk(this.#setup);
     this.#disk.copyTo(copy.#disk);
@@ -96,7 +96,7 @@ export class Disk {
     return data.engine as MemoryEngine;
   }
 
-  /** Opens log and state in a new life. What it throws is for the process to die of. */
+  /** Opens the log and the state for a new process. If this throws, the process must exit. */
   open({ nodeProcess, origin, system }: DiskUser): SimulatedStorage {
     const { noticed, queue, random } = this.#setup;
     return system.storage.openSimulatedStorage({
@@ -113,7 +113,7 @@ export class Disk {
         syncUs: () => this.#busyUs(),
       },
       onPowerLoss: (error) => {
-        // The process is gone, so there is no response.
+        // The power is lost, so the process is gone and the request gets no response.
         throw error;
       },
       onFatal: (error) => {
@@ -124,7 +124,7 @@ export class Disk {
     });
   }
 
-  /** The power goes. */
+  /** Simulates a power loss, which drops everything that wasn't synced. */
   crash(): void {
     this.#disk.crash();
   }
@@ -133,13 +133,13 @@ export class Disk {
     this.#stalledUntilUs = this.#setup.queue.nowUs + forUs;
   }
 
-  /** Everything takes `times` as long. */
+  /** Makes every disk operation take `times` as long, for a while. */
   slowDown(times: number, forUs: number): void {
     this.#slowness = times;
     this.#slowUntilUs = this.#setup.queue.nowUs + forUs;
   }
 
-  /** A row of the state can no longer be read. */
+  /** Whether a row of the stored state is corrupt and can no longer be read. */
   get hasRot(): boolean {
     return this.#hasRot;
   }
@@ -174,7 +174,7 @@ export class Disk {
     this.#setup.noticed(`flipped bit in ${this.#disk.corruptLog()}`);
   }
 
-  /** Free space, no stall, power. */
+  /** Ends all temporary disk faults: a full disk, a stall, slowness and a pending power loss. */
   heal(): void {
     this.#disk.files.crashAfter(Number.POSITIVE_INFINITY);
     this.#disk.files.limitCapacity(Number.POSITIVE_INFINITY);

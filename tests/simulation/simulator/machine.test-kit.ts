@@ -28,7 +28,7 @@ import type { Network } from "./network.test-kit.ts";
 import { NodeProcess } from "./process.test-kit.ts";
 import type { Trace } from "./trace.test-kit.ts";
 
-/** After each start: what the disk holds is what the log means up to its applied index. */
+/** Converts a key of the model, which has one character per byte, back to bytes. */
 function toKey(text: string): Uint8Array {
   return Uint8Array.from(text, (character) => character.charCodeAt(0));
 }
@@ -39,7 +39,7 @@ export interface Found {
   readonly who: string;
 }
 
-/** Compares every key there ever was, now and at one revision of the past. */
+/** Compares each key that ever existed with the model, now and at one past revision. */
 export function checkState({ reader, summary, who }: Found, model: Model, random: Random): void {
   const { revision, compactRevision } = summary;
   const keys = model.keysEver().map(toKey);
@@ -63,7 +63,7 @@ export function checkState({ reader, summary, who }: Found, model: Model, random
   }
 }
 
-/** `rejected`: its process would not start on what is on the disk. */
+/** The state of a machine. `rejected` means that its process refused to start on the disk. */
 export type MachineState = "blank" | "down" | "up" | "rejected";
 
 export interface MachineSetup {
@@ -83,11 +83,11 @@ export interface MachineSetup {
   readonly wipedKeepTheirId: boolean;
   /** Checks what a process finds on an intact disk. */
   readonly checkState: (found: Found, random: Random) => void;
-  /** Only in a sharded store. */
+  /** Creates the node's router and shard logic. Set only in a sharded store. */
   readonly createShards?: (nodeProcess: NodeProcess) => Shards;
   readonly archiving: Archiving | null;
   readonly watchOf: (id: NodeId) => MemberChecker;
-  /** The run is over: a property is violated. */
+  /** Reports a violated property, which ends the run. */
   readonly violated: (violation: Violation) => void;
 }
 
@@ -97,7 +97,7 @@ export class Machine {
   readonly name: string;
   readonly #setup: MachineSetup;
   readonly #clockRate: number;
-  /** The release that its next process runs. */
+  /** The release that the machine's next process runs. */
   #system: System;
   #disk: Disk;
   #incarnation: Incarnation;
@@ -105,9 +105,9 @@ export class Machine {
   #state: MachineState = "blank";
   #nodeId: NodeId | null = null;
   #wallOffsetMs = 0;
-  /** Bytes on its disk were changed behind its back. */
+  /** Whether bytes on the machine's disk were deliberately corrupted. */
   #isDamaged = false;
-  /** Its disk fails or the power goes at the next write. */
+  /** Whether the machine's disk will fail or lose power at the next write. */
   #isDoomed = false;
 
   constructor(setup: MachineSetup) {
@@ -131,15 +131,15 @@ export class Machine {
   get disk(): Disk {
     return this.#disk;
   }
-  /** Its disk holds what was written. */
+  /** Whether the machine's disk is intact and holds what was written to it. */
   get isWell(): boolean {
     return !this.#isDamaged && this.#state !== "rejected";
   }
-  /** A row of its state can no longer be read, and it may not know that yet. */
+  /** Whether a row of the machine's state is corrupt. Its node may not have noticed yet. */
   get hasRot(): boolean {
     return this.#disk.hasRot;
   }
-  /** Another one after each wipe. */
+  /** The machine's incarnation ID, which changes with each wipe. */
   get incarnation(): Incarnation {
     return this.#incarnation;
   }
@@ -188,7 +188,7 @@ export class Machine {
     nodeProcess.run(() => this.#open(nodeProcess));
   }
 
-  /** The power goes: what was not synced is lost. */
+  /** Simulates a power loss, which drops everything that wasn't synced. */
   crash(): void {
     if (this.#state !== "up") return;
     this.#record("crashes", []);
@@ -196,7 +196,7 @@ export class Machine {
     this.#stop("down");
   }
 
-  /** Its next process is of another release; this one ends at once. */
+  /** Ends the current process at once, and makes the next one run another release. */
   upgrade(system: System): void {
     this.#system = system;
     this.#record("is upgraded", []);
@@ -228,7 +228,7 @@ export class Machine {
     this.#disk = this.#createDisk();
   }
 
-  /** What follows on this disk may end the process; it must not do worse. */
+  /** Marks the disk as corrupt. That may crash the process, but must cause nothing worse. */
   damaged(): void {
     this.#isDamaged = true;
   }
@@ -297,13 +297,13 @@ export class Machine {
     archived?.start(nodeProcess.replica);
   }
 
-  /** No fault that is played changes a hash. */
+  /** Reports a state hash mismatch as a violation, because no injected fault changes a hash. */
   #diverged(divergence: object): void {
     const detail = `${this.name} was found corrupt: ${JSON.stringify(divergence)}`;
     this.#setup.violated(new Violation("same state", detail));
   }
 
-  /** Something threw in the process. Only damage that was done on purpose excuses it. */
+  /** Handles an exception in the process. It's a violation unless an injected fault explains it. */
   #failed(error: unknown): void {
     if (error instanceof Violation) {
       this.#setup.violated(error);

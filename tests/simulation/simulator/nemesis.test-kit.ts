@@ -27,7 +27,7 @@ export interface NemesisSetup {
 
 const HOUR_MS = 3_600_000;
 const REVIVE_EVERY_US = 100_000;
-/** So that a process is down for 1.5 s on average. */
+/** The chance of a restart at each check, so that a process is down for 1.5 s on average. */
 const REVIVE_CHANCE = 1 / 15;
 
 export class Nemesis {
@@ -42,12 +42,12 @@ export class Nemesis {
     this.#revive();
   }
 
-  /** No new harm. What is broken stays so until somebody heals it. */
+  /** Stops injecting new faults. Active faults remain until they're healed. */
   stop(): void {
     this.#isOn = false;
   }
 
-  /** Ends every pause, partition and stall, and starts what is down. */
+  /** Ends every pause, partition and stall, and restarts the machines that are down. */
   heal(stayDown: ReadonlySet<Machine>): void {
     this.#stayDown = stayDown;
     this.#setup.network.heal();
@@ -60,7 +60,7 @@ export class Nemesis {
     }
   }
 
-  /** Not even starts what is down: somebody else will. */
+  /** Also stops restarting crashed processes, which is then left to the caller. */
   retire(): void {
     this.#isRetired = true;
   }
@@ -99,7 +99,7 @@ export class Nemesis {
     this.#setup.coverage.count(`fault ${fault}`);
   }
 
-  /** @returns whether it did anything */
+  /** Injects one fault. @returns whether it had any effect */
   #execute(fault: FaultName, machine: Machine, up: readonly Machine[]): boolean {
     switch (fault) {
       case "crash":
@@ -189,7 +189,7 @@ export class Nemesis {
     return this.#cut(sides[0], sides[1], { meanUs: 2_000_000, bothWays: true });
   }
 
-  /** It hears but is not heard, or speaks and does not hear, to all or to some. */
+  /** Blocks either the incoming or the outgoing messages of a machine, for all or some peers. */
   #oneWay(machine: Machine): boolean {
     const { machines, random } = this.#setup;
     const others = machines.filter((other) => other !== machine && random.chance(0.8));
@@ -229,13 +229,13 @@ export class Nemesis {
     return true;
   }
 
-  /** True when one voter may be lost for ever: all others are well, and stay so. */
+  /** Reports whether a voter may be lost for good, because all others are and will stay intact. */
   #mayLoseOne(machine: Machine): boolean {
     const { machines, administrator, log, scenario } = this.#setup;
     const { members } = log.configuration;
     if (machine.nodeId === null || administrator.isBusy) return false;
     const voters = members.filter(({ role }) => role === "voter");
-    // An unknown change may still be in some log.
+    // A membership change with an unknown outcome may still be in some node's log.
     const votersMin = scenario.churnEveryUs > 0 ? 4 : 3;
     const bearers = machines.filter(({ nodeId }) => members.some(({ id }) => id === nodeId));
     const areAllWell = bearers.length === members.length && machines.every((m) => m.isWell);
@@ -250,10 +250,10 @@ export class Nemesis {
     machine.damaged();
     if (fault === "flipBit") machine.disk.flipBit();
     if (fault === "misdirect") machine.disk.misdirectNextWrite();
-    // A read of the row finds it, or a heal does: no crash is needed.
+    // A read or a repair finds a corrupt row, so this fault needs no crash.
     if (fault === "corruptState") return machine.disk.corruptState();
     const { queue, random } = this.#setup;
-    // A crash soon, so that the damage is looked at.
+    // Crashes the machine soon, so that the restart reads the damaged data.
     queue.schedule(random.exponential(1_000_000), () => machine.crash());
     return true;
   }

@@ -18,8 +18,8 @@ import type { Random } from "../random.test-kit.ts";
 import type { PeerCodec } from "../system.test-kit.ts";
 
 /**
- * One snapshot on its way: chunks one at a time, each after a delay; the stream breaks with the
- * network, with either process, or by chance, and both ends learn of it as the transport promises.
+ * A snapshot transfer, which sends one chunk at a time with a delay. It breaks with the network,
+ * with either process, or at random, and both ends are notified as the real transport promises.
  */
 export interface SnapshotTransfer {
   readonly to: { readonly host: string; readonly nodeId: NodeId };
@@ -29,7 +29,7 @@ export interface SnapshotTransfer {
 }
 
 const CONNECT_FAILS_AFTER_US = 100_000;
-/** A stream that does not move is given up, as by the real transport. */
+/** The time after which a stalled stream is aborted, as in the real transport. */
 const STALL_US = 5_000_000;
 
 export class SnapshotStream {
@@ -156,7 +156,7 @@ export class SnapshotStream {
 export interface NetworkConditions {
   loss: number;
   duplication: number;
-  /** Chance that a message takes a detour of up to `detourUs`. */
+  /** The chance that a message is delayed by up to `detourUs`, so that others overtake it. */
   reorder: number;
   detourUs: number;
   latencyUs: number;
@@ -166,12 +166,12 @@ export interface NetworkConditions {
   chunkDamage: number;
 }
 
-/** One life of a process, as the network sees it. */
+/** One run of a process, from start to exit, as the network sees it. */
 export interface Station {
   readonly host: string;
   readonly nodeId: NodeId;
   readonly isAlive: boolean;
-  /** Runs in the process when it is not paused; never after its end. */
+  /** Runs a task in the process once it isn't paused. Does nothing after it has exited. */
   run(task: () => void): void;
   sending(message: PeerMessage): void;
   received(from: NodeId, message: PeerMessage): void;
@@ -181,7 +181,7 @@ export interface Station {
 export interface Endpoint {
   readonly station: Station;
   handlers: TransportHandlers | null;
-  /** Hosts of members heard from: a response goes back on the connection of the question. */
+  /** The host of each member that has sent a message. Responses use the request's connection. */
   readonly contacts: Map<NodeId, string>;
 }
 
@@ -191,7 +191,7 @@ interface Direction {
 }
 
 const UNREACHABLE_EVERY_US = 200_000;
-/** As the real transport's: what is sent to a member on its way out still gets there. */
+/** How long messages still reach a removed member, as in the real transport. */
 const LINGER_US = 2_000_000;
 
 export class Network {
@@ -202,11 +202,11 @@ export class Network {
   /** Chunks of snapshots that were damaged on their way. */
   readonly damagedChunks: WeakSet<Uint8Array> = new WeakSet();
   readonly #codec: PeerCodec;
-  /** By host. */
-  readonly #plugs = new Map<string, Endpoint>();
-  /** `from>to`, hosts. */
+  /** The network endpoints, by host name. */
+  readonly #endpoints = new Map<string, Endpoint>();
+  /** The blocked links, each as the host names `from>to`. */
   readonly #blocked = new Set<string>();
-  /** Time of the last frame in order of each pair of stations. */
+  /** For each pair of processes, the delivery time of the last frame that must stay in order. */
   readonly #lastInOrder = new Map<string, number>();
   readonly #lastUnreachable = new Map<string, number>();
 
@@ -221,23 +221,23 @@ export class Network {
     this.conditions = conditions;
   }
 
-  /** A message after its way through the codec of the real transport. */
+  /** Encodes and decodes a message with the codec of the real transport. */
   carry(message: PeerMessage, direction: Direction): PeerMessage {
     const { writePeerMessage, readPeerMessage } = this.#codec;
     const body = encoded(this.#codec, (out) => writePeerMessage(out, message));
     return readPeerMessage(message.type, body, direction);
   }
 
-  /** The announcement of a snapshot, likewise. */
+  /** Encodes and decodes the start of a snapshot with the codec of the real transport. */
   carryBegin(begin: SnapshotBegin): SnapshotBegin {
     const { writeSnapshotBegin, readSnapshotBegin } = this.#codec;
     return readSnapshotBegin(encoded(this.#codec, (out) => writeSnapshotBegin(out, begin)));
   }
 
-  /** The transport of a new life. */
+  /** Connects a newly started process to the network, and returns its transport. */
   plugIn(station: Station): Transport {
     const endpoint: Endpoint = { station, handlers: null, contacts: new Map() };
-    this.#plugs.set(station.host, endpoint);
+    this.#endpoints.set(station.host, endpoint);
     return new SimulatedTransport(this, endpoint);
   }
 
@@ -257,9 +257,9 @@ export class Network {
     return this.#blocked.size > 0 && this.#blocked.has(`${from}>${to}`);
   }
 
-  /** The process that is `nodeId` at `host` now. */
+  /** Returns the endpoint of the process that currently runs as `nodeId` at `host`, or null. */
   find(host: string, nodeId: NodeId): Endpoint | null {
-    const endpoint = this.#plugs.get(host);
+    const endpoint = this.#endpoints.get(host);
     if (endpoint === undefined || !endpoint.station.isAlive || endpoint.handlers === null)
       return null;
     return endpoint.station.nodeId === nodeId ? endpoint : null;
@@ -306,14 +306,14 @@ export class Network {
     const earliest = this.#lastInOrder.get(pair) ?? 0;
     const at = Math.max(earliest, this.queue.nowUs + this.delayUs());
     this.#lastInOrder.set(pair, at);
-    // A queue that overflows, or a connection that breaks: at most once, never again.
+    // Drops the frame for good, as after a queue overflow or a broken connection.
     if (this.random.chance(this.conditions.loss * 0.2)) {
       this.coverage.count("frames lost");
       return;
     }
     const frame = this.carry(message, { from: sender.nodeId, to: to.nodeId });
     this.queue.schedule(at - this.queue.nowUs, () => {
-      // A connection ends with either of its processes.
+      // The frame is lost if either process has exited, because that closes the connection.
       if (sender.isAlive && receiver?.station.isAlive === true) this.#deliver(from, to, frame);
     });
   }
@@ -395,7 +395,7 @@ class SimulatedTransport implements Transport {
   }
 }
 
-/** Bytes that arrive are never those that were sent: a sender may still stamp its own. */
+/** Encodes into a fresh copy of the bytes, because the sender may still modify its own. */
 function encoded({ SegmentWriter }: PeerCodec, write: (out: SegmentWriter) => void): Uint8Array {
   const writer = new SegmentWriter();
   write(writer);

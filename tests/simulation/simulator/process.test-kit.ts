@@ -11,12 +11,12 @@ import type { Random } from "../random.test-kit.ts";
 import type { Station } from "./network.test-kit.ts";
 import type { Trace } from "./trace.test-kit.ts";
 
-/** Thrown by the driver's `fatal` and by a store that gave up: the process ends. */
+/** The error that ends a simulated process, after a fatal error of the replica or the storage. */
 export class ProcessEnded extends Error {
   override readonly name = "ProcessEnded";
 }
 
-/** Is shown each message that a process sends, and its core after each task. */
+/** Observes each message that a process sends, and its Raft status after each task. */
 export type ProcessWatch = Pick<MemberChecker, "sending" | "stepped">;
 
 export interface NodeProcessSetup<Watch extends ProcessWatch> {
@@ -26,14 +26,14 @@ export interface NodeProcessSetup<Watch extends ProcessWatch> {
   readonly random: Random;
   readonly trace: Trace;
   readonly watch: Watch;
-  /** Speed of this machine's clock, 1 is true time. */
+  /** The speed of this machine's clock, where 1 is true time. */
   readonly clockRate: number;
   readonly wallMs: () => number;
-  /** Something threw: the process cannot go on. */
+  /** Called when an exception is thrown that the process can't survive. */
   readonly failed: (error: unknown) => void;
 }
 
-/** From the callback of a task's `setImmediate` to its run, µs. */
+/** The delay between a `setImmediate` call and its callback, in µs. */
 const TURN_US = 20;
 
 export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements Station {
@@ -67,7 +67,7 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
   get isPaused(): boolean {
     return this.#isPaused;
   }
-  /** Alive, not paused, with a driver. */
+  /** Whether the process is alive, isn't paused, and has started its replica. */
   get isServing(): boolean {
     return this.#isAlive && !this.#isPaused && this.replica !== null;
   }
@@ -86,12 +86,12 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
     }
   }
 
-  /** True time of a span that this machine's clock has measured. */
+  /** Converts a duration on this machine's skewed clock to true simulated time. */
   trueUs(ms: number): number {
     return (ms * 1000) / this.#setup.clockRate;
   }
 
-  /** Runs in this process after a delay of true time. */
+  /** Runs a task in this process after a delay in true simulated time. */
   later(delayUs: number, task: () => void): () => void {
     return this.#setup.queue.schedule(delayUs, () => this.run(task));
   }
@@ -167,7 +167,7 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
     };
   }
 
-  /** As setInterval: turns that were missed in a pause are not made up for. */
+  /** Repeats a task like setInterval. Runs that are missed during a pause aren't made up for. */
   #every(intervalUs: number, task: () => void): () => void {
     let isOn = true;
     const arm = (): void => {

@@ -47,7 +47,7 @@ const FAULTS: readonly FaultName[] = [
   "loseVolume",
 ];
 
-/** Drawn apart, so that what older seeds play stays as it was. */
+/** Faults that were added later. They're drawn separately, so that old seeds don't change. */
 const LATER_FAULTS: readonly FaultName[] = ["slowDisk", "corruptState"];
 
 const DAY_US = 86_400_000_000;
@@ -63,27 +63,27 @@ export interface Scenario {
   readonly faults: readonly FaultName[];
   /** Mean time between two faults, µs. */
   readonly faultEveryUs: number;
-  /** Mean time between two membership changes; 0: members stay. */
+  /** Mean time between two membership changes, in µs. 0 turns them off. */
   readonly churnEveryUs: number;
   readonly transferEveryUs: number;
   readonly conditions: NetworkConditions;
   /** Mean time of one disk write, µs. */
   readonly diskUs: number;
-  /** Clocks run by so much too fast or too slow at most. */
+  /** The maximum rate by which a clock runs too fast or too slow. */
   readonly clockSkew: number;
-  /** A wrong administrator: a wiped node gets its old id back. For mutants. */
+  /** Whether a wiped node gets its old ID back. This administrator mistake is only for mutants. */
   readonly wipedKeepTheirId: boolean;
-  /** In the liveness phase a minority of the voters stays down. */
+  /** Whether a minority of the voters stays down during the liveness check. */
   readonly minorityStaysDown: boolean;
   readonly options: Omit<ReplicaOptions, "origin">;
   readonly segmentBytes: number;
   /** Quiet time between and after the rounds of faults, µs each. */
   readonly quietUs: number;
-  /** How often the cluster is harmed and healed. */
+  /** The number of rounds, each of which injects faults and then heals them. */
   readonly rounds: number;
-  /** With continuous backups (../archiver). */
+  /** Whether the simulation includes continuous backups (../archiver). */
   readonly isArchived?: boolean;
-  /** Several stores share one archive (../branching). */
+  /** Whether several stores share one archive (../branching). */
   readonly isBranching?: boolean;
 }
 
@@ -172,7 +172,7 @@ export function drawScenario(random: Random): Scenario {
   };
 }
 
-/** Weather in which progress is required. */
+/** The mild network conditions under which the cluster must make progress. */
 export const calmConditions: NetworkConditions = {
   loss: 0,
   duplication: 0,

@@ -34,9 +34,9 @@ export interface Outcome {
   readonly isSharded: boolean;
   readonly violation: Violation | null;
   readonly steps: number;
-  /** Played event by event. */
+  /** The time that was simulated event by event. */
   readonly simulatedUs: number;
-  /** Leapt over, because nothing happened in it. */
+  /** The simulated time that was skipped because nothing happened in it. */
   readonly leaptUs: number;
   readonly traceHash: number;
   readonly coverage: Coverage;
@@ -45,13 +45,13 @@ export interface Outcome {
 }
 
 const CLUSTER_ID = "0123456789abcdef0123456789abcdef" as ClusterId;
-/** A cluster that is left alone has its members by then. */
-const BIRTH_US = 30_000_000;
-/** Ten times what a busy run takes: beyond it messages beget messages. */
+/** Time limit for a new cluster without faults to gain all of its members. */
+const FORMATION_US = 30_000_000;
+/** The step limit, ten times what a busy run takes. Exceeding it indicates a message storm. */
 const STEPS_MAX = 2_000_000;
-/** So long a cluster is watched in peace before and after a leap. */
-const PEACE_US = 2_000_000;
-/** Requests that are under way when the clients stop have ended by then. */
+/** How long an idle cluster is checked for elections, before and after time is skipped. */
+const IDLE_US = 2_000_000;
+/** The time within which requests in flight end after the clients have stopped. */
 const LAST_REQUESTS_US = 3_500_000;
 /** Progress is required within this time after everything is healed. */
 const PROGRESS_US = 60_000_000;
@@ -74,7 +74,7 @@ export class Simulation {
   #violation: Violation | null = null;
   #steps = 0;
 
-  /** @param releases that replace `system` in the first round, machine by machine */
+  /** @param releases the releases that replace `system` in the first round, machine by machine */
   constructor(
     system: System,
     seed: number,
@@ -99,7 +99,7 @@ export class Simulation {
     this.#workload = this.#createWorkload();
   }
 
-  /** Plays the seed to its end, or to the first violation. */
+  /** Runs the simulation to its end, or to the first violation. */
   async run(): Promise<Outcome> {
     try {
       await this.#play();
@@ -124,7 +124,7 @@ export class Simulation {
   async #play(): Promise<void> {
     const { votersWanted, rounds } = this.#scenario;
     this.#machines[0]?.bootstrap();
-    const isBorn = await this.#runUntil(BIRTH_US, () => {
+    const isBorn = await this.#runUntil(FORMATION_US, () => {
       return this.#administrator.observe()?.configuration.members.length === votersWanted;
     });
     if (!isBorn)
@@ -136,7 +136,7 @@ export class Simulation {
     this.#history.finish();
   }
 
-  /** First any fault (safety), then what a healed cluster must come to (liveness). */
+  /** Runs one round: checks safety under faults, then heals them and checks liveness. */
   async #playRound(round: number): Promise<void> {
     const { safetyUs, conditions } = this.#scenario;
     this.#note("safety phase");
@@ -167,7 +167,7 @@ export class Simulation {
     nemesis.retire();
   }
 
-  /** Every machine gets the next release before any gets the one after it. */
+  /** Schedules upgrades so that all machines get one release before any gets the next. */
   #planUpgrades(safetyUs: number): void {
     const steps = this.#releases.flatMap((release) =>
       this.#machines.map((machine) => () => machine.upgrade(release)),
@@ -177,21 +177,21 @@ export class Simulation {
     });
   }
 
-  /** Days without a client: the nodes that were down come back after them. */
+  /** Simulates days without clients, and then restarts the nodes that were down. */
   async #rest(): Promise<void> {
     await this.#runUntil(LAST_REQUESTS_US, () => false);
     const before = describeLeaders(this.#machines);
-    await this.#runUntil(PEACE_US, () => false);
+    await this.#runUntil(IDLE_US, () => false);
     checkCalm(this.#machines, before, "in peace");
     this.#note("quiet time");
     this.#queue.leap(this.#scenario.quietUs);
-    await this.#runUntil(PEACE_US, () => false);
+    await this.#runUntil(IDLE_US, () => false);
     checkCalm(this.#machines, before, "after quiet time");
     for (const machine of this.#machines) machine.start();
     await this.#requireProgress();
   }
 
-  /** A minority of the voters that stays away. */
+  /** Picks a minority of the voters that stays down. */
   #chooseAbsent(): ReadonlySet<Machine> {
     const absent = new Set<Machine>();
     if (!this.#scenario.minorityStaysDown) return absent;
@@ -209,14 +209,14 @@ export class Simulation {
     return absent;
   }
 
-  /** A removal that is in some log already counts there before it is committed. */
+  /** Returns the fewest voters that any node may assume, since uncommitted removals count too. */
   #fewestVoters(committed: number): number {
-    // A leader may still accept a request that is on its way, and then needs who is away by now.
+    // A leader may still accept a removal that is in flight, so assume one voter fewer.
     if (this.#administrator.isBusy) return committed - 1;
     const counts = this.#machines.map(({ nodeId, nodeProcess }) => {
       if (nodeId === null) return committed;
       const members = nodeProcess?.watch.status?.configuration.members;
-      // What a node that is down has in its log is not known.
+      // A node that is down may have a removal in its log, so assume one voter fewer.
       return members?.filter(({ role }) => role === "voter").length ?? committed - 1;
     });
     return Math.min(committed, ...counts.filter((count) => count > 0));
@@ -235,7 +235,7 @@ export class Simulation {
     const convergence = checkConvergence({ ...facts, queue: this.#queue, probe });
     const isDone = await this.#runUntil(PROGRESS_US, () => convergence.isReached());
     if (!isDone) throw new Violation("progress", convergence.describe());
-    // Scans pause between turns, so simulated time must go on meanwhile.
+    // Scans yield between batches, so simulated time must keep running during the comparison.
     let isCompared = false;
     convergence.compareStates(this.#history).then(
       () => {
@@ -258,11 +258,11 @@ export class Simulation {
       this.#queue.step();
       this.#steps += 1;
       if (this.#steps > STEPS_MAX) throw new Violation("bounded work", `${STEPS_MAX} steps`);
-      // Promises that were settled in the event go on now, before the next event.
+      // Lets the promises that this event has settled continue before the next event.
       await undefined;
       await undefined;
       await undefined;
-      // The archiver's chains of promises have no fixed length.
+      // The archiver's promise chains can have any length, so wait until all have settled.
       if (this.#archiving !== null) await new Promise((resolve) => process.nextTick(resolve));
       if (this.#archiving?.isDue) await this.#archiving.step();
       if (this.#violation !== null) throw this.#violation;

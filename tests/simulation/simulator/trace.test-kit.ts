@@ -1,6 +1,6 @@
 /**
- * What happened: the last events to read after a failure, and one running hash over all of them, so
- * that two runs of one seed can be compared. Texts are made only when the trace is printed.
+ * The trace of a run: its last events, to read after a failure, and a running hash of all events,
+ * to compare two runs of one seed. Events are formatted only when the trace is printed.
  */
 import { hashText } from "../random.test-kit.ts";
 
@@ -10,7 +10,7 @@ interface TracedEvent {
   readonly atUs: number;
   readonly who: string;
   readonly what: string;
-  /** Numbers and objects that cannot change later. */
+  /** The event's details. They must be immutable, because they're formatted later. */
   readonly details: readonly unknown[];
 }
 

@@ -21,7 +21,7 @@ import type { Random } from "../random.test-kit.ts";
 import type { NodeProcess } from "./process.test-kit.ts";
 import type { Scenario } from "./scenario.test-kit.ts";
 
-/** How often a client sends a write whose outcome it doesn't know. */
+/** The most attempts that a client makes for a write whose outcome is unknown. */
 const TRIES_MAX = 5;
 const DEADLINE_MS = 1_500;
 
@@ -52,7 +52,7 @@ class RepeatedWrites {
   }
 
   send(command: RetryableCommand, done: () => void): void {
-    // No two commands have the same mark.
+    // Gives each command a unique idempotency key.
     this.#marks += 1;
     const id = encoder.encode(`m${this.#marks}`.padEnd(16));
     const idempotent = {
@@ -80,7 +80,7 @@ class RepeatedWrites {
     });
   }
 
-  /** @returns whether the outcome is known */
+  /** Proposes the write once. @returns whether its outcome is now known */
   async #propose({ replica }: NodeProcess, { command, asked }: RepeatedWrite): Promise<boolean> {
     if (replica === null) return false;
     try {
@@ -105,18 +105,18 @@ export interface WorkloadSetup {
   readonly history: History;
   readonly scenario: Pick<Scenario, "keys" | "thinkUs" | "clients">;
   readonly seal: (value: Uint8Array) => Uint8Array;
-  /** Nodes that response now. */
+  /** Returns the nodes that can currently serve requests. */
   readonly serving: () => readonly NodeProcess[];
-  /** A row of its state is corrupt: a read of it may fail, but must not return wrong data. */
+  /** Whether a node has a corrupt row. Reading it may fail, but must not return wrong data. */
   readonly hasRot: (nodeProcess: NodeProcess) => boolean;
-  /** The revision that the history knows at most, for reads of the past. */
+  /** Returns the highest known revision, which is the upper bound for historical reads. */
   readonly revision: () => number;
-  /** A checker objects, or something threw that must not. */
+  /** Reports a violation or an unexpected exception, which ends the run. */
   readonly failed: (error: unknown) => void;
 }
 
 const LEASES = [1n, 2n, 2n ** 64n - 1n];
-/** Codes that say that nothing was proposed and nothing will happen. */
+/** The error codes that guarantee that a write wasn't proposed and has no effect. */
 const NO_EFFECT: ReadonlySet<string> = new Set([
   "NO_LEADER",
   "DEADLINE_EXCEEDED",
@@ -129,7 +129,7 @@ const NO_EFFECT: ReadonlySet<string> = new Set([
 
 type Batch = Extract<Command, { type: "batch" }>;
 
-/** Keys whose versions must not interleave, with every border that escaping could get wrong. */
+/** Builds keys that differ only in trailing 0x00 and 0xff bytes, to test the key escaping. */
 function toKey(number: number): Uint8Array {
   const base = encoder.encode(`k${number >> 2}`);
   const tails: readonly (readonly number[])[] = [[], [0], [0, 255], [255]];
@@ -140,7 +140,7 @@ function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : "";
 }
 
-/** A read can continue after its simulated process has died. A real one would be gone with it. */
+/** Reports whether a read failed only because it continued after its simulated process died. */
 function hasOutlived(nodeProcess: NodeProcess, error: unknown): boolean {
   return !nodeProcess.isAlive && codeOf(error) === "CLOSED";
 }
@@ -158,7 +158,7 @@ export class Workload {
     this.resume();
   }
 
-  /** All clients begin; none may be under way. */
+  /** Starts all clients. None of them may have a request in flight. */
   resume(): void {
     this.#isOn = true;
     for (let client = 0; client < this.#setup.scenario.clients; client += 1) this.#think();
@@ -168,12 +168,12 @@ export class Workload {
     return this.#inFlight;
   }
 
-  /** No new questions; those under way may end. */
+  /** Stops sending new requests. Requests in flight may still complete. */
   stop(): void {
     this.#isOn = false;
   }
 
-  /** One unconditional write to `nodeProcess`; reports whether it was acknowledged. */
+  /** Sends one unconditional write to `nodeProcess`, and reports whether it was acknowledged. */
   probe(nodeProcess: NodeProcess, done: (acknowledged: boolean) => void): void {
     const key = encoder.encode("probe");
     const command = {
@@ -256,7 +256,7 @@ export class Workload {
     }
     this.#watch(nodeProcess, done, (end) => {
       const response = replica.readBarrier(DEADLINE_MS).then(
-        () => (nodeProcess.isAlive ? this.#respondToRead(nodeProcess, asked) : undefined),
+        () => (nodeProcess.isAlive ? this.#serveRead(nodeProcess, asked) : undefined),
         (error: unknown) => {
           coverage.count(`read ended ${codeOf(error)}`);
           if (codeOf(error) === "") throw error;
@@ -275,8 +275,8 @@ export class Workload {
     });
   }
 
-  /** After the barrier: what the local state says. */
-  async #respondToRead(nodeProcess: NodeProcess, asked: Asked): Promise<void> {
+  /** Serves a read from the node's local state after the read barrier, and checks the result. */
+  async #serveRead(nodeProcess: NodeProcess, asked: Asked): Promise<void> {
     const { history, random } = this.#setup;
     const { replica } = nodeProcess;
     if (replica === null) return;
@@ -331,7 +331,7 @@ export class Workload {
     return { type: "compact", revision: Math.max(0, revision() - behind) as Revision };
   }
 
-  /** All clients use the same few keys, so transactions contend. */
+  /** Builds a random transaction. All clients use the same few keys, so transactions contend. */
   #transaction(): Command {
     const { random, revision } = this.#setup;
     return drawTransaction({
@@ -356,7 +356,7 @@ export class Workload {
     return [...unique.values()];
   }
 
-  /** Of a put: mostly none. */
+  /** Picks the lease for a put. Most puts have none. */
   #lease(): Pick<PutOperation, "lease"> {
     const { random } = this.#setup;
     if (random.chance(0.8)) return {};
@@ -423,7 +423,7 @@ export class Workload {
     return toKey(random.integer(0, scenario.keys - 1));
   }
 
-  /** No two writes have the same value. */
+  /** Returns a value that no other write uses. */
   #value(): Uint8Array {
     this.#values += 1;
     const filler = ".".repeat(this.#setup.random.pick([0, 10, 100]));
@@ -431,7 +431,7 @@ export class Workload {
   }
 }
 
-/** A read that reports corruption on an intact disk has failed to find a version in the history. */
+/** Treats a CORRUPT error on an intact disk as a violation: a past version is missing. */
 function classifyReadError(error: unknown): unknown {
   return codeOf(error) === "CORRUPT" ? new Violation("reads of the past", String(error)) : error;
 }

@@ -1,7 +1,7 @@
 /**
- * Releases that do not exist yet, made from the shipped source: the next one raises the feature
- * version, writes its own files in new formats at once, and a new form of every command only while
- * the cluster has that feature version. The others make the mistakes that this rule prevents.
+ * Simulated future releases, made by editing the source. The next one raises the feature version,
+ * writes its local files in new formats at once, and writes new command formats only once the
+ * cluster has that feature version. The others break this rule, to show what it prevents.
  */
 import { FEATURE_VERSION } from "../../../node/src/kv/index.ts";
 import type { Edit } from "../mutants/mutant.test-kit.ts";
@@ -16,7 +16,7 @@ const MEMBER = "storage/data-dir/member-files.ts";
 /** The feature version of the next release. */
 export const NEXT_VERSION: number = FEATURE_VERSION + 1;
 
-/** Of the next version: a command ends with one more byte. */
+/** Edits that add the next version's command format, which ends with one more byte. */
 const knowsNextCommands: readonly Edit[] = [
   {
     file: SETTINGS,
@@ -55,7 +55,7 @@ function writesCommands(featureVersion: string): Edit {
   };
 }
 
-/** Files that only the node itself reads. */
+/** Edits that change the formats of the files that only the node itself reads. */
 const writesOwnFiles: readonly Edit[] = [
   {
     file: SEGMENT,
@@ -75,13 +75,13 @@ const writesOwnFiles: readonly Edit[] = [
   },
 ];
 
-/** A node of this release can still go back to the one before. */
+/** A release that only changes the command format, so a node can still be downgraded. */
 export const nextCommands: readonly Edit[] = [
   ...knowsNextCommands,
   writesCommands("this.#applier.summary.settings.featureVersion"),
 ];
 
-/** Stands for a command that the next release introduces. */
+/** An edit that stands in for a new command of the next release. */
 export const nextDeleteRange: Edit = {
   file: "kv/codec/command.ts",
   find: "  deleteRange: 1,",
@@ -90,13 +90,13 @@ export const nextDeleteRange: Edit = {
 
 export const nextRelease: readonly Edit[] = [...nextCommands, ...writesOwnFiles];
 
-/** A mistake: it writes new commands before every member can read them. */
+/** A buggy release that writes new commands before every member can read them. */
 export const hastyCommands: readonly Edit[] = [
   ...knowsNextCommands,
   writesCommands(String(NEXT_VERSION)),
 ];
 
-/** A mistake: the bytes of records are in the state's hash, so they cannot change node by node. */
+/** A buggy release that changes the record format node by node, which breaks the state hash. */
 export const hastyRecords: readonly Edit[] = [
   { file: RECORD, find: "const FORMAT_VERSION = 1;", replace: "const FORMAT_VERSION = 2;" },
   {

@@ -1,4 +1,4 @@
-/** A new release in the middle of a run, one machine after the other, under faults and load. */
+/** Simulates a rolling upgrade to a new release under faults and load. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -17,7 +17,7 @@ import {
 
 const SEEDS = 3;
 const PEACE = { votersWanted: 3, machines: 3, faults: [], churnEveryUs: 0 } as const;
-/** Every machine stays a member: one that joins has to support what the cluster uses already. */
+/** No fault replaces a member, since a new one must support the cluster's feature version. */
 const FAULTS: Partial<Scenario> = {
   ...PEACE,
   faults: ["crash", "pause", "isolate", "split", "oneWay", "stall", "slowDisk", "storm"],
@@ -40,7 +40,7 @@ test("new commands are written once every node can read them, and nothing is los
   }
 });
 
-test("a release that does not wait stops the nodes that are too old, not as damaged", async () => {
+test("a release that writes new commands too early stops old nodes with an upgrade error", async () => {
   const releases = [await load(hastyCommands)];
   const { violation } = await new Simulation(shipped, 1, PEACE, releases).run();
   assert.equal(violation?.property, "no crash without a cause");
@@ -49,7 +49,7 @@ test("a release that does not wait stops the nodes that are too old, not as dama
   assert.doesNotMatch(violation.message, /CORRUPT|remove the member/);
 });
 
-test("a record format that changes node by node is noticed as another state", async () => {
+test("a record format that changes node by node is detected as a state mismatch", async () => {
   const releases = [await load(hastyRecords)];
   const { violation } = await new Simulation(shipped, 1, PEACE, releases).run();
   assert.equal(violation?.property, "same state");

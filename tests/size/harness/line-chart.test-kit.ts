@@ -6,12 +6,12 @@ export interface Series {
 }
 
 export interface LineChart {
-  /** With the unit of y: "Memory, MiB". */
+  /** The chart's title, including the unit of the y axis, such as "Memory, MiB". */
   readonly title: string;
-  /** The unit of x: "minutes". */
+  /** The label of the x axis, which is its unit, such as "minutes". */
   readonly xLabel: string;
   readonly series: readonly Series[];
-  /** Vertical lines. A label has room for about two characters. */
+  /** Vertical marker lines in the chart. A label has room for about two characters. */
   readonly marks?: readonly { readonly x: number; readonly label: string }[];
 }
 

@@ -19,7 +19,7 @@ export class MemoryGroup implements Disposable {
     writeFileSync(join(this.#path, files.limit), `${limitBytes}`);
   }
 
-  /** For `ClusterOptions.hosts`. */
+  /** A host for `ClusterOptions.hosts` that runs its processes in this control group. */
   get host(): Host {
     const enter = ["sh", "-c", 'echo $$ > "$0" && exec "$@"', join(this.#path, "cgroup.procs")];
     return { enter, clientHost: "127.0.0.1", peerHost: "127.0.0.1" };
@@ -31,7 +31,7 @@ export class MemoryGroup implements Disposable {
     return Number(/^oom_kill (\d+)$/m.exec(events)?.[1]);
   }
 
-  /** Its processes must have exited. */
+  /** Removes the control group. Its processes must have exited. */
   [Symbol.dispose](): void {
     rmdirSync(this.#path);
   }

@@ -9,17 +9,17 @@ import { type LineChart, lineChart } from "./line-chart.test-kit.ts";
 
 const REPORTS = join(import.meta.dirname, "../../../docs/reports");
 const [BEGIN, END] = ["<!-- begin measurements -->", "<!-- end measurements -->"];
-/** Read at the start, because a run takes hours. */
+/** The measured commit. It's read at the start, because a run takes hours. */
 const commit = commitMeasured();
 const directory = writesReports ? REPORTS : mkdtempSync(join(tmpdir(), "kvcluster-report-"));
 
 export interface Report {
-  /** The suite, and the name of its page. */
+  /** The name of the test suite, which is also the name of its report page. */
   readonly suite: string;
   /** The environment variables that change the run. The command shows those that are set. */
   readonly variables: readonly string[];
   readonly markdown: string;
-  /** By file name, without the extension. */
+  /** The report's charts, by file name without the extension. */
   readonly charts: Readonly<Record<string, LineChart>>;
 }
 

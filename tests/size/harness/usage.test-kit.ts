@@ -1,4 +1,4 @@
-/** What a process and its directory use of this machine. */
+/** Measures the memory, CPU time and disk space that a process uses. */
 import { readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { anonymousBytes, cpuSeconds } from "../../../bench/compare/running-system.ts";
@@ -6,7 +6,7 @@ import { anonymousBytes, cpuSeconds } from "../../../bench/compare/running-syste
 export interface ProcessUsage {
   /** Memory that the kernel can't reclaim. */
   readonly anonymousBytes: number;
-  /** Since the process started. */
+  /** The CPU time that the process has used since it started. */
   readonly cpuSeconds: number;
   readonly descriptors: number;
 }
@@ -16,7 +16,7 @@ function nullIfGone(error: NodeJS.ErrnoException): null {
   throw error;
 }
 
-/** Returns null if the process has exited. */
+/** Returns a process's resource usage, or null if it has exited. */
 export function processUsage(pid: number): Promise<ProcessUsage | null> {
   return readdir(`/proc/${pid}/fd`)
     .then((open) => ({

@@ -21,15 +21,15 @@ export const STORES = ["KVCluster", "etcd"] as const;
 export interface Measurement {
   readonly store: (typeof STORES)[number];
   readonly nodes: number;
-  /** In ms, by verb. */
+  /** The 99th percentile latency in ms, by API verb. */
   readonly p99: Readonly<Record<string, number>>;
   readonly errors: readonly string[];
   readonly apiServerCores: number;
-  /** Of all three members. */
+  /** The CPU cores that the store's three members use together. */
   readonly storeCores: number;
-  /** Resident, of the largest member. */
+  /** The resident memory of the largest member. */
   readonly memoryMiB: number;
-  /** The mean of the members. */
+  /** The mean disk usage of the members. */
   readonly diskMiB: number;
 }
 
@@ -43,7 +43,7 @@ function meter(pids: readonly number[]): () => number {
   return () => (1000 * (cpuSeconds(pids) - seconds)) / (performance.now() - startedMs);
 }
 
-/** Ends after the first size that the store doesn't carry. */
+/** Measures each cluster size in turn, and stops after the first that overloads the store. */
 export async function* climb(
   store: Measurement["store"],
   directory: string,

@@ -56,7 +56,7 @@ function report(all: readonly Measurement[]): string {
   });
 }
 
-test("KVCluster carries a large Kubernetes", async () => {
+test("KVCluster handles the load of a large Kubernetes cluster", async () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), "kvcluster-large-kubernetes-"));
   const program = join(directory.path, "load");
   execFileSync("go", ["build", "-o", program], { cwd: join(import.meta.dirname, "load") });

@@ -15,7 +15,7 @@ const PUTS_PER_BATCH = 125;
 const value = randomBytes(VALUE_BYTES);
 const random = new Random(seed);
 
-/** Keys sort by their number. Each tenth of them is a directory. */
+/** Returns the key with a number. Keys sort by number, and each tenth shares a directory. */
 export function keyOf(number: number): string {
   return `data/${Math.floor((10 * number) / KEYS)}/${String(number).padStart(9, "0")}`;
 }

@@ -31,7 +31,7 @@ async function runStep(step: Step, site: Site, recorder: Recorder): Promise<void
   assert.ok(elections <= (step.stopsLeader ? 2 : 0), `${elections} elections`);
 }
 
-test("a large store", async (t) => {
+test("a store with ten times more data than memory supports every operation under load", async (t) => {
   await using site = new Site();
   await site.cluster.form();
   using recorder = new Recorder(site);

@@ -43,7 +43,7 @@ export class Recorder implements Disposable {
     clearInterval(this.#timer);
   }
 
-  /** Returns a function that ends the step. */
+  /** Starts recording a step. Returns a function that ends the step. */
   begin(number: number, name: string): (outcome: Outcome) => Promise<void> {
     const { latencies } = this.#site.load;
     const [minute, sample, put] = [this.#minute, this.#samples.length, latencies.length];
@@ -63,7 +63,7 @@ export class Recorder implements Disposable {
     };
   }
 
-  /** Returns the path of the report. */
+  /** Writes the report, and returns its path. */
   write(): string {
     const axes = { xLabel: "minutes", marks: this.#marks };
     const byNode = (title: string, field: "memoryMiB" | "diskGB"): LineChart => ({

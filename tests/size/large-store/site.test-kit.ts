@@ -1,4 +1,4 @@
-/** The clusters of the run. Every node has 1 GiB and the default election timeout. */
+/** The clusters of the large-store test. Every node has 1 GiB and the default election timeout. */
 import { TestArchive } from "../../integration/archive/archive.test-kit.ts";
 import { type ClusterOptions, TestCluster } from "../../integration/harness/cluster.test-kit.ts";
 import { environmentWith, MIB } from "../../integration/harness/memory-limit.test-kit.ts";
@@ -14,7 +14,7 @@ export const PATIENTLY: WaitOptions = { withinMs: 90 * 60_000, everyMs: 1000 };
 const SETTINGS: Settings = {
   raft: { electionTimeoutMs: 700 },
   auth: { reloadMs: 2000 },
-  // A tenth of a volume of 30 GiB, as by default. The old key's history would stay for an hour.
+  // The default history size for a 30 GiB volume, but no hour of retention for an old key.
   compaction: { historyBytesMax: 3072 * MIB, oldKeyRetentionMs: 0 },
   log: { bytesMax: 3072 * MIB },
 };
@@ -24,7 +24,7 @@ export class Site implements AsyncDisposable {
   readonly #clusters: TestCluster[] = [];
   readonly archive: TestArchive = new TestArchive();
   readonly load: SteadyLoad = new SteadyLoad();
-  /** Starts with one node. */
+  /** The main cluster, which starts with one node. */
   readonly cluster: TestCluster = this.addCluster({ nodes: 1 });
 
   get oomKills(): number {
@@ -66,7 +66,7 @@ export class Site implements AsyncDisposable {
     return (await this.cluster.client().put("marker", "")).revision;
   }
 
-  /** Of the largest data directory. */
+  /** Returns the size of the largest data directory. */
   async diskBytes(): Promise<number> {
     const sizes = this.cluster.nodes.map(({ dataDir }) => diskBytes(dataDir));
     return Math.max(...(await Promise.all(sizes)));

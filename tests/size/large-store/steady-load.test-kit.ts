@@ -1,6 +1,6 @@
 /**
- * An open loop of puts and gets all over the upper half of the keys, and lists of the lower half,
- * which is deleted later. No key is put twice, so every acknowledged put must stay.
+ * Sends puts and gets at a fixed rate to the upper half of the keys, and lists the lower half,
+ * which is deleted later. No key is put twice, so every acknowledged put must remain.
  */
 import assert from "node:assert/strict";
 import { dirname } from "node:path/posix";
@@ -9,9 +9,9 @@ import { forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
 import { KEYS, keyOf, VALUE_BYTES } from "./dataset.test-kit.ts";
 
 export const PUTS_PER_SECOND = 100;
-/** Requests that arrive together are batched, which leaves more CPU time for the steps. */
+/** Requests are sent in bursts, so that the store batches them and leaves CPU for the steps. */
 const BURST = 20;
-/** A prime, so that its multiples reach every key once. */
+/** The step between written keys. It's a prime, so that its multiples reach every key once. */
 const STRIDE = 15_485_863;
 const GETS_PER_BATCH = 64;
 
@@ -23,7 +23,7 @@ function valueOfPut(put: number): string {
   return `${put % (KEYS / 2)}`.padEnd(VALUE_BYTES);
 }
 
-/** A batch stays within one directory, so that it belongs to one shard. */
+/** Groups puts into batches that stay within one directory, and so within one shard. */
 function batchesOf(puts: readonly number[]): number[][] {
   const batches: number[][] = [];
   for (const group of Map.groupBy(puts, (put) => dirname(keyOfPut(put))).values()) {
@@ -36,7 +36,7 @@ export class SteadyLoad {
   readonly errors: string[] = [];
   /** The numbers of the acknowledged puts, in the order of their responses. */
   readonly acknowledged: number[] = [];
-  /** Their latencies in ms, counted from when each was due. */
+  /** The latencies of the acknowledged puts in ms, counted from when each was due. */
   readonly latencies: number[] = [];
   readonly #pending = new Set<Promise<unknown>>();
   #timer: NodeJS.Timeout | undefined;

@@ -1,4 +1,4 @@
-/** What is done to the large store, in order. */
+/** The operations that the large-store test performs, in order. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { rm } from "node:fs/promises";
@@ -23,9 +23,9 @@ import { PUTS_PER_SECOND } from "./steady-load.test-kit.ts";
 
 export interface Step {
   readonly name: string;
-  /** Whether it stops the leader, which must then change once. */
+  /** Whether the step stops the leader, which must cause one leader change. */
   readonly stopsLeader?: true;
-  /** Returns a sentence for the report. */
+  /** Runs the step, and returns a sentence for the report. */
   readonly run: (site: Site) => Promise<string>;
 }
 
@@ -51,7 +51,7 @@ async function addMembers({ cluster }: Site): Promise<string> {
   return "One after the other, each from a snapshot";
 }
 
-/** The stores take turns, so that a change in the machine's speed affects both. */
+/** Compares two stores' put rates. They take turns, so that machine noise affects both. */
 async function comparePuts(site: Site): Promise<string> {
   const small = site.addCluster({});
   const sums = { few: 0, hot: 0, all: 0 };
@@ -158,7 +158,7 @@ async function restore(site: Site): Promise<string> {
     await site.load.verify(copy.client(), puts);
     return `A new node serves after ${took}, with all keys and the last ${whole(puts.length)} puts`;
   } finally {
-    // `destroy` would block the load while it deletes the files.
+    // Wipes the nodes instead of calling `destroy`, which would block the load meanwhile.
     await Promise.all(copy.nodes.map(wipe));
   }
 }

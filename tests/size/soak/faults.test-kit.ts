@@ -13,11 +13,11 @@ interface Site {
 }
 
 export interface Fault {
-  /** Its mark in the charts. */
+  /** The label that marks the fault in the charts. */
   readonly label: string;
   /** The positions of the node that leads, and of the one that fails. */
   readonly nodes: readonly [leader: number, victim: number];
-  /** Returns how to end the fault. */
+  /** Starts the fault, and returns a function that ends it. */
   readonly begin: (node: TestNode, site: Site) => Promise<() => void>;
 }
 
@@ -45,7 +45,7 @@ export const faults: readonly Fault[] = [
   { label: "p", nodes: [0, 1], begin: partition },
 ];
 
-/** Afterwards, the cluster is whole and the first node leads. */
+/** Injects a fault, and waits until the cluster is healthy and the first node leads again. */
 export async function inject({ nodes, begin }: Fault, site: Site): Promise<void> {
   const { cluster } = site;
   const nodeAt = (at: number): TestNode => cluster.nodes[at] ?? assert.fail();

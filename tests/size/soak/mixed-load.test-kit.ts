@@ -14,7 +14,7 @@ const COUNTERS = 20;
 const IDLE_WATCHES = 200;
 const LEASES = 30;
 const VALUE_BYTES = 2000;
-/** Jobs are created this many at a time, and deleted so many rounds later. */
+/** Jobs are created `batch` at a time, and deleted `rounds` rounds later. */
 const JOBS = { batch: 50, rounds: 600 };
 
 interface Counter {
@@ -24,7 +24,7 @@ interface Counter {
 }
 
 export class MixedLoad {
-  /** Of conditional puts, in ms. The reader removes them. */
+  /** The latencies of conditional puts in ms. The caller removes those that it has read. */
   readonly latencies: number[] = [];
   /** How many requests have failed despite the client's retries, by error code. */
   readonly errors: Map<string, number> = new Map();
@@ -121,7 +121,7 @@ export class MixedLoad {
     }
   }
 
-  /** A queue, whose head is behind all tombstones so far. */
+  /** Uses keys as a job queue, so that listing its head has to skip all tombstones so far. */
   async #replaceJobs(round: number): Promise<void> {
     const prefixOf = (number: number): string => `jobs/${`${number}`.padStart(9, "0")}/`;
     const keys = Array.from({ length: JOBS.batch }, (_, at) => `${prefixOf(round)}${at}`);
@@ -138,7 +138,7 @@ export class MixedLoad {
     await this.#client.put(`leased/held/${round}`, "", { lease: lease.id });
   }
 
-  /** Each of these watches opens a connection, and closes it. */
+  /** Watches a key expire. Each such watch opens and closes a connection. */
   async #watchExpiry(round: number): Promise<void> {
     const key = `leased/expiring/${round}`;
     const { revision } = await this.#client.put(key, "", { ttlMs: 2000 });

@@ -90,7 +90,7 @@ async function soak(cluster: TestCluster, network: FaultNetwork, archive: TestAr
   return trends.judge().growing;
 }
 
-test("nothing grows and nothing is lost in hours of load and faults", async () => {
+test("resource usage stays flat and no write is lost during hours of load and faults", async () => {
   await using cleanup = new AsyncDisposableStack();
   const groups = [1, 2, 3].map(() => cleanup.use(new MemoryGroup(MEMORY_MIB * MIB)));
   const network = cleanup.adopt(new FaultNetwork(), (one) => one.close());

@@ -1,4 +1,4 @@
-/** Samples what must not grow, and compares the last quarter of the run with the one before. */
+/** Samples resource usage to find leaks, by comparing the run's last two quarters. */
 import { median } from "../../../bench/compare/bench-context.ts";
 import { table } from "../../../bench/compare/table.ts";
 import { MIB } from "../../integration/harness/memory-limit.test-kit.ts";
@@ -6,7 +6,7 @@ import type { TestNode } from "../../integration/harness/node.test-kit.ts";
 import type { LineChart } from "../harness/line-chart.test-kit.ts";
 import { diskBytes, processUsage } from "../harness/usage.test-kit.ts";
 
-/** Files grow and shrink in a sawtooth, and times depend on the machine. */
+/** The allowed growth of each measure. Disk usage fluctuates, and timings depend on the machine. */
 const MEASURES = {
   memory: { title: "Memory without the page cache, MiB", growthMax: 1.1 },
   descriptors: { title: "File descriptors", growthMax: 1.1 },
@@ -24,7 +24,7 @@ interface Trend {
 export class Trends {
   readonly #startedMs = performance.now();
   readonly #trends = new Map<string, Trend>();
-  /** The last sample of each process. */
+  /** The last CPU time sample of each process. */
   readonly #cpu = new Map<number, { readonly minute: number; readonly seconds: number }>();
 
   get minute(): number {
@@ -53,7 +53,7 @@ export class Trends {
       this.add("disk", name, (await diskBytes(dataDir)) / MIB);
       descriptors += usage.descriptors;
     }
-    // Faults move connections between the nodes.
+    // Sums descriptors over all nodes, because faults move connections between them.
     this.add("descriptors", "all nodes", descriptors);
   }
 

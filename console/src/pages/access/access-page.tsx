@@ -1,6 +1,6 @@
 /**
- * Who may do what, and why: one's own token for everybody, and for administrators the rules that
- * the responding node has in force. A question leaves only those that allow something.
+ * The access page. It shows all users their own token, and administrators the rules in force on the
+ * responding node. A query narrows the rules to those that allow an action.
  */
 import type { AccessResponse, AccessRules } from "@kvcluster/protocol";
 import type { JSX } from "preact";
@@ -38,17 +38,17 @@ function Facts({ subject, issuer, expiresAt }: AccessResponse): JSX.Element {
 function Rules({ access }: { access: AccessResponse }): JSX.Element {
   const question = questionOf(route.value.query);
   const path = pathOf(question);
-  const { value, responded, error } = usePolled<AccessRules>(path, REFRESH_MS);
+  const { value, valuePath, error } = usePolled<AccessRules>(path, REFRESH_MS);
   const isDead = value?.policies.some(({ warning }) => warning !== undefined) === true;
   useEffect(() => flagPage("access", isDead), [isDead]);
   if (value === null && error === null) return <Skeleton />;
   const problem = { tone: "bad", sentence: messageOf(error) } as const;
-  // Rules stay until the next ones are there, but never as the response to another question.
-  const isOther = error !== null && responded !== path;
+  // The previous rules stay while new ones load, but not if the request for another query fails.
+  const isOther = error !== null && valuePath !== path;
   return (
     <div class="page">
       <StatusSentence
-        {...(value === null || error ? problem : summarize(value, questionIn(responded)))}
+        {...(value === null || error ? problem : summarize(value, questionIn(valuePath)))}
       >
         <Facts {...access} />
       </StatusSentence>
@@ -56,8 +56,8 @@ function Rules({ access }: { access: AccessResponse }): JSX.Element {
       {value === null || isOther ? null : (
         <>
           <Policies policies={value.policies} />
-          {responded.includes("?") ? null : <Quotas quotas={value.quotas} />}
-          <Keys keys={value.keys} isResponse={responded.includes("?")} />
+          {valuePath.includes("?") ? null : <Quotas quotas={value.quotas} />}
+          <Keys keys={value.keys} isFiltered={valuePath.includes("?")} />
           <NewToken keys={value.keys} />
         </>
       )}

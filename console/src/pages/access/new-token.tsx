@@ -9,7 +9,7 @@ import { CopyButton } from "../../components/copy-button.tsx";
 import { Dialog } from "../../components/dialog.tsx";
 import { Field } from "../../components/field.tsx";
 
-/** As one word of a shell. */
+/** Quotes a text as one shell word. */
 function quote(text: string): string {
   return /^[\w,./:@-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

@@ -1,4 +1,4 @@
-/** "Who may do this?" Each change of it changes the address, so that a response has a link. */
+/** The form "Who may do this?". Each change updates the URL, so that a result can be linked. */
 import type { JSX } from "preact";
 import { navigate, urlOf } from "../../route.ts";
 import { type Question, questions } from "./question.ts";

@@ -11,7 +11,7 @@ function sentenceOf(query: string, ...policies: readonly PolicyInForce[]): strin
     .sentence;
 }
 
-test("only a complete question reaches the node", () => {
+test("only a complete access query is sent to the node", () => {
   for (const [query, path] of [
     ["", ""],
     ["verb=write", ""],
@@ -23,14 +23,14 @@ test("only a complete question reaches the node", () => {
   }
 });
 
-test("rules are shown with their own query, not with the next one", () => {
+test("an access query can be recovered from its request path", () => {
   for (const query of ["", "verb=write&key=a+b%26verb%3Dread", "verb=admin"]) {
     const question = questionOf(new URLSearchParams(query));
     assert.deepEqual(questionIn(pathOf(question)), question);
   }
 });
 
-test("the sentence gives the verdict, or the worst news", () => {
+test("the access page's headline gives the query's result, or else the most severe problem", () => {
   assert.equal(sentenceOf("verb=write&key=a", policy), "1 policy allows writing a");
   assert.equal(sentenceOf("verb=read&key=a"), "No policies allow reading a");
   assert.equal(sentenceOf("verb=read&key=a", dead), "No policies allow reading a");

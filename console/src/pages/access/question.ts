@@ -1,15 +1,15 @@
-/** What is asked of the rules, as the address bar has it. Pure. */
+/** The query about access rules, as the URL encodes it. Pure. */
 import type { AccessRules, Verb } from "@kvcluster/protocol";
 import type { Tone } from "../../components/status-sentence.tsx";
 
 export interface Question {
-  /** null: everything is shown. */
+  /** The verb to query, or null to show all rules. */
   readonly verb: Verb | null;
-  /** Empty until the user has typed it; `admin` isn't bound to keys. */
+  /** The key to query. Empty until the user types it. The `admin` verb needs none. */
   readonly key: string;
 }
 
-/** What can be asked, with its name on a button. */
+/** The available queries, each with the label of its button. */
 export const questions: readonly (readonly [verb: Verb | null, title: string])[] = [
   [null, "All rules"],
   ["read", "Read"],
@@ -32,7 +32,7 @@ export function pathOf(question: Question): string {
   return `/v1/access/rules?${new URLSearchParams(verb === "admin" ? { verb } : { verb, key })}`;
 }
 
-/** The question of a path that `pathOf` has made. */
+/** Recovers the query from a request path that `pathOf` has built. */
 export function questionIn(path: string): Question {
   return questionOf(new URL(path, "http://console").searchParams);
 }
@@ -47,7 +47,7 @@ function count(policies: AccessRules["policies"], one: string, many: string): st
   return policies.length === 1 ? `1 policy ${one}` : `${policies.length || "No"} policies ${many}`;
 }
 
-/** The response, or the worst news if nothing was asked. */
+/** Returns the headline: the query's result or, without a query, the most severe problem. */
 export function summarize(
   { policies }: AccessRules,
   question: Question,

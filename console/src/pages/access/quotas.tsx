@@ -1,4 +1,4 @@
-/** How much may be stored under each prefix, and how much is. */
+/** Shows the quota of each prefix and how much of it is used. */
 import { quotaState } from "@kvcluster/client/health";
 import type { QuotaInForce } from "@kvcluster/protocol";
 import type { JSX } from "preact";

@@ -12,7 +12,7 @@ import type { JSX } from "preact";
 import { formatBytes, formatCount } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
 
-/** Thousands of policies are possible. A question finds those that matter. */
+/** Maximum number of policies shown. There may be thousands, which a query narrows down. */
 const SHOWN_MAX = 200;
 
 export function GrantList({ grants }: { grants: readonly Grant[] }): JSX.Element {
@@ -125,14 +125,14 @@ function KeyRow({ one }: { one: KeyInForce }): JSX.Element {
   );
 }
 
-/** @param isResponse the list has only trusted keys, whose tokens can grant anything */
-export function Keys({ keys, isResponse }: KeysProps): JSX.Element | null {
+/** Lists token keys. @param isFiltered true if a query has left only the trusted keys */
+export function Keys({ keys, isFiltered }: KeysProps): JSX.Element | null {
   return keys.length === 0 ? null : (
     <section class="rules">
       <div class="head">
-        <h2>{isResponse ? "Trusted keys" : "Keys"}</h2>
+        <h2>{isFiltered ? "Trusted keys" : "Keys"}</h2>
         <span class="dim">
-          {isResponse
+          {isFiltered
             ? "tokens signed with these keys can also grant this"
             : "used to verify tokens"}
         </span>
@@ -159,5 +159,5 @@ export function Keys({ keys, isResponse }: KeysProps): JSX.Element | null {
 }
 
 interface KeysProps extends Pick<AccessRules, "keys"> {
-  readonly isResponse: boolean;
+  readonly isFiltered: boolean;
 }

@@ -46,7 +46,7 @@ test("each problem is listed once with its shards, the most severe first", () =>
   ]);
 });
 
-test("the summary doesn't promise the present during a lag, or while listings fail", () => {
+test("the summary doesn't claim that the current state is restorable during a lag, or while listings fail", () => {
   assert.deepEqual(judge({ lagMs: 120_000 }), ["ok: Restorable only until 2026-01-10 12:00:00"]);
   const problems = [{ task: "list", code: "AccessDenied", message: "" }] as const;
   assert.equal(judge({ problems })[0], "warn: The leader can’t check the archive");

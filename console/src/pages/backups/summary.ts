@@ -1,4 +1,4 @@
-/** Judges the state of backups. Pure. */
+/** Evaluates the state of backups for the backups page. Pure. */
 import type { Finding } from "@kvcluster/client/health";
 import {
   type BackupProblem,
@@ -8,11 +8,11 @@ import {
 } from "@kvcluster/protocol";
 import { formatDateTime } from "../../components/formats.ts";
 
-/** As in the alerts. */
+/** Archive lag above which a shard counts as lagging. The alerts use the same threshold. */
 const LAG_MS_MAX = 300_000;
-/** With more lag than this, the summary names the end of the archive. */
+/** If the archive lags by more than this, the summary names the time at which it ends. */
 const RECENT_MS = 60_000;
-/** The default schedule is weekly. */
+/** Age at which a restore test is outdated. By default, tests run weekly. */
 const TEST_AGE_MS_MAX = 8 * 86_400_000;
 const BRANCH_AGE_MS_MAX = 7 * 86_400_000;
 const FULL_DELAY_MS_MAX = 7_200_000;
@@ -124,7 +124,7 @@ function findingsOfHistory({ parent, otherTimelines }: BackupStatus, nowMs: numb
   return [branch, ...shared];
 }
 
-/** The most severe come first. A problem of several shards is listed once. */
+/** Returns the backup problems, most severe first. One that several shards have is listed once. */
 export function findBackupProblems(status: BackupStatus, nowMs: number): readonly Finding[] {
   const { shards } = status;
   const isOff = shards.every(({ isEnabled }) => !isEnabled);
@@ -167,7 +167,7 @@ export function summarize(
   return { tone: worst === undefined ? "ok" : "warn", sentence };
 }
 
-/** Whether a test says little about the present backups: it's old, or from before a gap. */
+/** Reports whether the last restore test is outdated: it's old, or from before an archive gap. */
 export function isTestOutdated({ lastTest, periods }: ShardBackupStatus, nowMs: number): boolean {
   const sinceMs = Math.max(nowMs - TEST_AGE_MS_MAX, periods.at(-1)?.from.timeMs ?? nowMs);
   return lastTest !== null && lastTest.timeMs < sinceMs;

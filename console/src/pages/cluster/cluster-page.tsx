@@ -47,7 +47,7 @@ export function ClusterPage(): JSX.Element {
   );
 }
 
-/** One shard, or all of an unsharded store. */
+/** Shows the health and members of one shard, or of an unsharded store. */
 function Cluster({ hasOutage }: { hasOutage: boolean }): JSX.Element {
   const range = chosenRange();
   const {

@@ -30,7 +30,7 @@ function member(name: string, given: Partial<MemberHistory> = {}): MemberHistory
   };
 }
 
-test("a response continues what is known, and the oldest spans are forgotten", () => {
+test("a new response extends the metric history, and the oldest samples are dropped", () => {
   const first = { members: [member("b", { series: series([5_000, 10_000], [1, 2]) })], silent: [] };
   const known = addResponse(new Map(), first, 0);
   const next = {
@@ -56,7 +56,7 @@ test("a response continues what is known, and the oldest spans are forgotten", (
   );
 });
 
-test("members whose spans end at different moments are added up", () => {
+test("metrics of members are added up even if their samples have different timestamps", () => {
   const lines = alignLines([series([5_100, 10_100], [1, 2]), series([7_000], [10])], "reads");
   assert.deepEqual(
     foldLines(lines, (a, b) => a + b),
@@ -64,7 +64,7 @@ test("members whose spans end at different moments are added up", () => {
   );
 });
 
-test("a tenure begins when the first member sees it, and ends when no leader is known", () => {
+test("a leadership period begins when the first member sees the leader, and ends when no leader is known", () => {
   const change = (at: number, term: number, leader: string | null): LeaderChange => ({
     at,
     term,
@@ -108,7 +108,7 @@ function summaryWithout(
   return { problems: findClusterProblems(observed), ...summary };
 }
 
-test("the sentence says what is true, and a problem what it means", () => {
+test("the cluster page's headline states the health, and each problem states its impact", () => {
   assert.equal(summaryWithout([]).sentence, "Healthy. 3 of 3 members, a has led for 1 min");
   const one = summaryWithout(["c"]);
   assert.equal(one.sentence, "Reads and writes work, but c is unreachable");
@@ -126,7 +126,7 @@ function rowsIn(...phases: readonly string[]): readonly MemberRow[] {
   return memberRows({ status, history: { members: histories, silent: [] } });
 }
 
-test("a member can be drained while another one takes requests", () => {
+test("a member can be drained only while another member can serve requests", () => {
   const drainable = (...phases: readonly string[]): readonly string[] => {
     const rows = rowsIn(...phases);
     return rows.filter((row) => canDrain(row, rows)).map(({ name }) => name);
@@ -136,7 +136,7 @@ test("a member can be drained while another one takes requests", () => {
   assert.deepEqual(drainable("draining", "draining", "serving"), []);
 });
 
-test("only a member that serves is offered the leadership", () => {
+test("leadership can be transferred only to a member that serves requests", () => {
   const able = (...phases: readonly string[]) => rowsIn(...phases).map(canLead);
   assert.deepEqual(able("serving", "serving", "draining"), [false, true, true]);
   assert.deepEqual(able("serving", "corrupt", "starting"), [false, false, false]);

@@ -1,4 +1,4 @@
-/** Puts the members' metrics together as charts need them. Pure. */
+/** Combines the members' metrics into series for charts. Pure. */
 import type {
   ClusterHistory,
   LeaderChange,
@@ -7,13 +7,13 @@ import type {
   MetricSeries,
 } from "@kvcluster/protocol";
 
-/** What is known of all members, by name. */
+/** The metric history of each member, by name. */
 export type Histories = ReadonlyMap<string, MemberHistory>;
 
 type Values = readonly (number | null)[];
 
 function joinSeries(before: MetricSeries, next: MetricSeries, fromMs: number): MetricSeries {
-  // Spans are sent again while another member has no newer one.
+  // Drops duplicates: samples are sent again until every member has a newer one.
   const sent = new Set(next.at);
   const kept = [...before.at.entries()].filter(([, at]) => at > fromMs && !sent.has(at));
   const names = Object.keys(next.stats).filter((name): name is MetricName => name in next.stats);
@@ -29,9 +29,7 @@ function joinSeries(before: MetricSeries, next: MetricSeries, fromMs: number): M
   };
 }
 
-/**
- * Adds a response to what is known. Silent members keep their data. @param fromMs what to forget
- */
+/** Merges a response into the histories. Silent members keep their data. @param fromMs cutoff */
 export function addResponse(
   known: Histories,
   { members }: ClusterHistory,
@@ -47,14 +45,14 @@ export function addResponse(
   return new Map([...next].sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** The end of the last span that all responding members have reported. */
+/** Returns the time of the last sample that all responding members have reported. */
 export function knownUntil(response: ClusterHistory): number {
   return Math.min(...response.members.map(({ series }) => series.at.at(-1) ?? 0));
 }
 
-/** Lines over the same moments: members end their spans at different ones. */
+/** Chart lines that are aligned to the same timestamps, although members sample at others. */
 export interface Lines {
-  /** Seconds since 1970. */
+  /** The shared timestamps, in seconds since 1970. */
   readonly at: readonly number[];
   readonly lines: readonly Values[];
 }
@@ -74,7 +72,7 @@ export function alignLines(series: readonly MetricSeries[], metric: MetricName):
   };
 }
 
-/** One line of several: null only where all are. */
+/** Combines several lines into one, which is null only where all of them are. */
 export function foldLines({ at, lines }: Lines, fold: (a: number, b: number) => number): Lines {
   const folded = at.map((_, i) =>
     lines.reduce<number | null>((sum, line) => {
@@ -89,10 +87,10 @@ export function lastOf(values: Values | undefined): number | null {
   return values?.findLast((value) => value !== null) ?? null;
 }
 
-/** At least so much of the past is shown. */
+/** Minimum time span of a chart. */
 const SHOWN_MS_MIN = 300_000;
 
-/** Where charts begin: nodes that started lately have no hour to show. */
+/** Returns the start time of the charts, which is later if the nodes started recently. */
 export function beginOf(
   known: Histories,
   { lengthMs }: { readonly lengthMs: number },

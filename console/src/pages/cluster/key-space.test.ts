@@ -11,7 +11,7 @@ function bar(...ranges: readonly ShardRange[]): readonly string[] {
   );
 }
 
-test("the moving range has its own segment before, during and after the switch", () => {
+test("the moving range has its own segment before, during and after it changes shards", () => {
   const expected = ['start to "b/": 0', '"b/" to "b0": moving', '"b0" to end: 0'];
   const [before, after] = [rangeOf("", "b/", 0), rangeOf("b0", null, 0)];
   assert.deepEqual(bar(rangeOf("", null, 0)), expected);
@@ -19,7 +19,7 @@ test("the moving range has its own segment before, during and after the switch",
   assert.deepEqual(bar(before, rangeOf("b/", "b0", 1), after), expected);
 });
 
-test("segments are in the order of their bytes, not of UTF-16", () => {
+test("key range segments are sorted by their bytes, not by UTF-16 code units", () => {
   const ranges = [rangeOf("～", "😀", 1), rangeOf("😀", null, 2)];
   assert.deepEqual(bar(...ranges).slice(1), ['"～" to "😀": 1', '"😀" to end: 2']);
 });

@@ -1,4 +1,4 @@
-/** Lays out the bar of the key space. Pure. */
+/** Lays out the bar that shows which shard owns which key ranges. Pure. */
 import type { JsonKey, KeyBounds, ShardsResponse } from "@kvcluster/protocol";
 
 export interface Segment extends KeyBounds {
@@ -7,14 +7,14 @@ export interface Segment extends KeyBounds {
   readonly isMoving: boolean;
 }
 
-/** A text that sorts like the key's bytes. null is after all keys. */
+/** Returns a string that sorts like the key's bytes. A null bound sorts after all keys. */
 function orderOf(bound: JsonKey | null): string {
   if (bound === null) return "\u0100";
   if (bound.key === undefined) return atob(bound.keyBase64 ?? "");
   return String.fromCharCode(...new TextEncoder().encode(bound.key));
 }
 
-/** The ranges in key order. The one that is moving is cut out of its owner's. */
+/** Returns the ranges in key order, with the moving range cut out of its owner's range. */
 export function segmentsOf({ ranges, move }: Pick<ShardsResponse, "ranges" | "move">): Segment[] {
   const resting = ranges.map((range): Segment => ({ ...range, isMoving: false }));
   if (move === null) return resting;
@@ -25,7 +25,7 @@ export function segmentsOf({ ranges, move }: Pick<ShardsResponse, "ranges" | "mo
       ...(orderOf(range.start) < start ? [{ ...range, end: move.start }] : []),
       ...(move.end !== null && end < orderOf(range.end) ? [{ ...range, start: move.end }] : []),
     ];
-    // Only their sum is known.
+    // Only the total size of the remaining parts is known, so it's split evenly.
     const bytes = Math.max(0, range.bytes - move.totalBytes) / parts.length;
     return parts.map((part) => ({ ...part, bytes }));
   });

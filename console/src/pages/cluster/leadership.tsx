@@ -1,4 +1,4 @@
-/** Who led when. Elections are rare, and each one is a moment without writes. */
+/** Shows which member led when. Elections are rare, and each one briefly blocks writes. */
 import type { JSX } from "preact";
 import { clock } from "../../components/countdown.tsx";
 import { formatDuration, formatTime } from "../../components/formats.ts";

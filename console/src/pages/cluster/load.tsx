@@ -34,7 +34,7 @@ function sizeChart(title: string, { at, lines }: Pick<Chart, "at" | "lines">): C
     unit: unit.name,
     format: (size) => String(Math.round(size * 10) / 10),
     at,
-    // In this unit, the axis has round numbers.
+    // Values are scaled to the displayed unit, so that the axis has round numbers.
     lines: lines.map((line) => ({
       ...line,
       values: line.values.map((bytes) => (bytes === null ? null : bytes / unit.bytes)),

@@ -1,4 +1,4 @@
-/** What can be done to a member. Each action says what will happen before it does. */
+/** The actions on a member. Each one explains its effect and asks for confirmation. */
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { fetchJson } from "../../api/request.ts";
@@ -8,11 +8,11 @@ import { canLead, type MemberRow } from "./summary.ts";
 
 export interface MemberActionsProps {
   readonly member: MemberRow;
-  /** The other voters that are reachable. */
+  /** The number of other voters that are reachable. */
   readonly others: number;
   readonly voters: number;
   readonly canDrain: boolean;
-  /** False: the operator would put another one in its place. */
+  /** Whether the member can be removed. False if the operator would replace it. */
   readonly canRemove: boolean;
   readonly onChanged: () => void;
 }
@@ -36,7 +36,7 @@ function remove(name: string): Promise<unknown> {
 
 function HandOver({ member, onDone }: { member: MemberRow; onDone: () => void }): JSX.Element {
   const { name, role } = member;
-  // As it was asked: else an election meanwhile would make the same button do the opposite.
+  // Fixed when the dialog opens, so that an election can't reverse what the button does.
   const [isLeader] = useState(role === "Leader");
   return (
     <Dialog

@@ -1,4 +1,4 @@
-/** The members, sorted by name. */
+/** The table of members, sorted by name. */
 
 import { VOLUME_USED_MAX } from "@kvcluster/client/health";
 import type { JSX } from "preact";

@@ -1,4 +1,4 @@
-/** How the cluster gets more or fewer members: by its operator, or by a new node that joins. */
+/** Shows how to add or remove members: through the operator, or by letting a new node join. */
 import type { Operated } from "@kvcluster/client/health";
 import { MEMBER_NAME_PATTERN } from "@kvcluster/protocol";
 import type { JSX } from "preact";
@@ -9,8 +9,8 @@ import { Field } from "../../components/field.tsx";
 import { describeSpare, nextName } from "./voters.ts";
 
 /**
- * A browser may only talk to the node that the page came from. So `kv` introduces the new node and
- * the cluster to each other.
+ * Shows the `kv` command that adds a node. The console can't do that itself, because a browser may
+ * only contact the node that served the page.
  */
 function AddMember({
   names,
@@ -49,7 +49,7 @@ function AddMember({
 export interface MembershipProps {
   readonly operated: Operated | null;
   readonly names: readonly string[];
-  /** With which clients reach the members: `https:`. */
+  /** The URL scheme with which clients reach the members, such as `https:`. */
   readonly scheme: string;
 }
 
@@ -66,7 +66,7 @@ export function Membership({ operated, names, scheme }: MembershipProps): JSX.El
     );
   }
   const { name, namespace } = operated;
-  // An even number tolerates no more failures than the odd one below it.
+  // Suggests the next odd size, as an even one tolerates no more failures than the odd one below.
   const more = names.length + 1 + (names.length % 2);
   return (
     <p class="note membership">

@@ -1,4 +1,4 @@
-/** The whole of a sharded store: its key space, the running move, and each shard's state. */
+/** The overview of a sharded store: its key space, the running move, and each shard's state. */
 import {
   copiedShare,
   describeHotspot,

@@ -28,7 +28,7 @@ const tones: Readonly<Record<MemberState, Tone>> = {
   Healthy: "ok",
 };
 
-/** Sorted by name, never by state: rows must not move while they are being read. */
+/** Returns the table's rows, sorted by name instead of state so that they don't jump around. */
 export function memberRows(observed: ClusterObservation): readonly MemberRow[] {
   return memberHealth(observed).map((health) => {
     const history = observed.history.members.find(({ name }) => name === health.name);
@@ -45,12 +45,12 @@ export function memberRows(observed: ClusterObservation): readonly MemberRow[] {
 
 const servesNothing: ReadonlySet<MemberState> = new Set(["Unreachable", "Corrupt", "Starting"]);
 
-/** A transfer to a member that can't take over would block writes. */
+/** Whether a member can take the leadership. A transfer to one that can't would block writes. */
 export function canLead({ role, state }: MemberRow): boolean {
   return role === "Follower" && !servesNothing.has(state);
 }
 
-/** A drain can't be ended early, so it needs another member that can serve the requests. */
+/** Whether another member can serve this one's requests. A drain can't be ended early. */
 export function canDrain(row: MemberRow, rows: readonly MemberRow[]): boolean {
   return (
     row.state !== "Unreachable" &&
@@ -70,13 +70,13 @@ export interface Summary {
 
 export interface Moment {
   readonly nowMs: number;
-  /** When the status was received. */
+  /** When the cluster's status was received. */
   readonly respondedMs: number;
-  /** Why the last request failed; null: it didn't. */
+  /** The error of the last request, or null if it succeeded. */
   readonly error: string | null;
 }
 
-/** Returns the page's headline, with the worst news first. */
+/** Returns the page's headline, with the most severe problem first. */
 export function summarize(
   { leader }: ClusterStatus,
   rows: readonly MemberRow[],

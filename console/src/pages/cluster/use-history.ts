@@ -1,4 +1,4 @@
-/** The members' metrics, asked for again as new spans end. Only what is new is sent. */
+/** Polls the members' metrics, and fetches only the samples that are new. */
 import { KVClientError } from "@kvcluster/client/browser";
 import type { ClusterHistory } from "@kvcluster/protocol";
 import { useEffect, useState } from "preact/hooks";
@@ -44,7 +44,7 @@ export function useHistory({ lengthMs, everyMs }: HistoryRange): KnownHistory | 
         setKnown({ members, silent: response.silent });
       } catch (error) {
         if (left.signal.aborted) return;
-        // The sentence at the top says that updates have stopped.
+        // Request errors are ignored here, because the page's headline already reports them.
         if (!(error instanceof KVClientError)) throw error;
       }
       if (!left.signal.aborted) timer = setTimeout(() => void next(), REFRESH_MS);

@@ -8,7 +8,7 @@ test("a new member gets the next free number", () => {
   assert.equal(nextName(["a"]), "node-1");
 });
 
-test("an even number of voters bears no more failures than the odd one below it", () => {
+test("an even number of voters tolerates no more failures than the odd one below it", () => {
   assert.deepEqual([2, 3, 4, 5].map(describeSpare), [
     "2 voters tolerate no failures.",
     "3 voters tolerate 1 failure.",

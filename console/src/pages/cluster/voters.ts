@@ -1,6 +1,6 @@
-/** Arithmetic of members. Pure. */
+/** Calculations about the number and the names of members. Pure. */
 
-/** The next number after those that the names end with. */
+/** Suggests a name for a new member, numbered after the existing members' names. */
 export function nextName(names: readonly string[]): string {
   const parts = names.map((name) => /^(.*-)(\d+)$/.exec(name));
   const [, start = "node-"] = parts.find((one) => one !== null) ?? [];
@@ -8,7 +8,7 @@ export function nextName(names: readonly string[]): string {
   return `${start}${Math.max(0, ...numbers) + 1}`;
 }
 
-/** How many voters can fail while the others still have a majority. */
+/** Describes how many voters can fail while the others still have a majority. */
 export function describeSpare(voters: number): string {
   const spare = Math.ceil(voters / 2) - 1;
   const failures = spare === 0 ? "no failures" : spare === 1 ? "1 failure" : `${spare} failures`;

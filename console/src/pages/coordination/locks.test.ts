@@ -45,7 +45,7 @@ test("the oldest key holds the lock, and the others wait in their order", () => 
   );
 });
 
-test("a lease that isn't renewed in time is late", () => {
+test("a lease that isn't renewed in time is marked as late", () => {
   assert.equal(isLate(lease("7"), 3_000), false);
   assert.equal(isLate(lease("7"), 8_000), true);
 });

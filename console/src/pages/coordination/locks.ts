@@ -6,7 +6,7 @@ import { type LeaseDetails, type ListItem, lockKeySuffix } from "@kvcluster/prot
 
 /** A lease with the time at which it expires. */
 export interface KnownLease extends LeaseDetails {
-  /** Milliseconds since 1970, by this machine's clock. */
+  /** When the lease expires, in milliseconds since 1970 by this machine's clock. */
   readonly endsAt: number;
 }
 
@@ -32,7 +32,7 @@ export function isLate({ ttlMs, endsAt }: KnownLease, nowMs: number): boolean {
   return endsAt - nowMs < LATE_SHARE * ttlMs;
 }
 
-/** The names of the locks that a lease holds or waits for. */
+/** Returns the names of the locks that a lease holds or waits for. */
 export function lockNamesOf({ id, keys }: LeaseDetails): readonly string[] {
   const suffix = lockKeySuffix(id);
   return keys.flatMap(({ key }) => (key?.endsWith(suffix) ? [key.slice(0, -suffix.length)] : []));
@@ -44,7 +44,7 @@ function decode(value: string | undefined): string {
   return new TextDecoder().decode(bytes);
 }
 
-/** @param items the keys of the lock's queue, in any order */
+/** Returns a lock's holder and waiters. @param items the keys of its queue, in any order */
 export function lockQueueOf(
   name: string,
   items: readonly ListItem[],

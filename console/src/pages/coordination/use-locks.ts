@@ -1,23 +1,23 @@
-/** Leases with what they have left, and the locks among them. Asked for every few seconds. */
+/** Polls the leases with their remaining time, and the locks among them, every few seconds. */
 import { KVClientError } from "@kvcluster/client/browser";
 import type { LeaseDetails, LeaseList, ListPage } from "@kvcluster/protocol";
 import { useEffect, useState } from "preact/hooks";
 import { fetchJson } from "../../api/request.ts";
 import { type KnownLease, type LockQueue, lockNamesOf, lockQueueOf } from "./locks.ts";
 
-/** Each one costs a request, so longer lists are cut off here. */
+/** Maximum number of leases shown, because each one costs a request. */
 export const LEASES_MAX = 100;
 const REQUESTS_MAX = 6;
 const REFRESH_MS = 3_000;
 
 export interface Coordination {
   readonly leases: readonly KnownLease[];
-  /** Beyond `leasesMax`. */
+  /** Whether there are more leases than `leasesMax`. */
   readonly isCut: boolean;
   readonly locks: readonly LockQueue[];
 }
 
-/** In the order of `items`, a few at a time. */
+/** Runs a request for each item, a few at a time, and returns the results in order. */
 async function fetchAll<T, R>(
   items: readonly T[],
   one: (item: T) => Promise<R | null>,
@@ -40,7 +40,7 @@ async function askLease(id: string, signal: AbortSignal): Promise<KnownLease | n
     const details = await fetchJson<LeaseDetails>(`/v1/leases/${id}`, { signal });
     return { ...details, endsAt: askedAt + details.remainingMs };
   } catch (error) {
-    // It has ended since the list was made.
+    // The lease has ended since it was listed.
     if (error instanceof KVClientError && error.status === 404) return null;
     throw error;
   }

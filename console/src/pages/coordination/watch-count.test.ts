@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { describeCount } from "./watch-count.ts";
 
-test("members that didn't report their watches are named", () => {
+test("the watch count names the members that didn't report their watches", () => {
   const members = [
     { name: "a", open: 1_000, groups: [] },
     { name: "b", open: 1, groups: [] },

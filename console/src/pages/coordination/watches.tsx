@@ -10,7 +10,7 @@ import { route } from "../../route.ts";
 import { describeCount } from "./watch-count.ts";
 
 const REFRESH_MS = 5_000;
-/** A watch on busy keys is always a few revisions behind. */
+/** Revisions by which a watch may trail before it counts as lagging. A few are normal. */
 const BEHIND_MAX = 1_000;
 
 function showKey({ key, keyBase64 }: JsonKey): string {

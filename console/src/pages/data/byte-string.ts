@@ -4,12 +4,12 @@
  */
 import { encodeKeyPath, encodeKeyQuery, type JsonKey } from "@kvcluster/protocol";
 
-/** Characters up to U+00FF. Not for people: see `showBytes`. */
+/** A string with one character (up to U+00FF) per byte. To display it, use `showBytes`. */
 export type ByteString = string;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
-/** More arguments than that overflow the stack. */
+/** Bytes that are converted per call. More arguments would overflow the stack. */
 const CHARS_AT_ONCE = 8_192;
 
 export function fromBytes(bytes: Uint8Array): ByteString {
@@ -21,7 +21,7 @@ export function fromBytes(bytes: Uint8Array): ByteString {
 }
 
 export function toBytes(text: ByteString): Uint8Array<ArrayBuffer> {
-  // Much faster than `Uint8Array.from`, which matters for a value of 1 MiB.
+  // A plain loop is much faster than `Uint8Array.from`, which matters for a value of 1 MiB.
   const bytes = new Uint8Array(text.length);
   for (let at = 0; at < text.length; at += 1) bytes[at] = text.charCodeAt(at);
   return bytes;
@@ -31,7 +31,7 @@ export function fromText(text: string): ByteString {
   return fromBytes(encoder.encode(text));
 }
 
-/** null when the bytes are not UTF-8. */
+/** Decodes bytes as UTF-8, or returns null if they aren't valid UTF-8. */
 export function toText(bytes: ByteString): string | null {
   try {
     return decoder.decode(toBytes(bytes));
@@ -44,7 +44,7 @@ export function fromJson({ key, keyBase64 }: JsonKey): ByteString {
   return keyBase64 === undefined ? fromText(key ?? "") : atob(keyBase64);
 }
 
-/** As the API takes a key in a path, and as a parameter. */
+/** Encodes a key for an API path or a query parameter. */
 export function inPath(key: ByteString): string {
   return encodeKeyPath(toBytes(key));
 }
@@ -60,12 +60,12 @@ function escapeChar(char: string): string {
     : `\\u${code.toString(16).padStart(4, "0")}`;
 }
 
-/** What can't be seen, or would change how the rest is shown, is escaped. */
+/** Escapes characters that are invisible or would change how the rest is displayed. */
 export function showText(text: string): string {
   return text.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, escapeChar);
 }
 
-/** For people, as `showText`. Bytes that are not UTF-8 are escaped one by one. */
+/** Formats bytes for display. Invisible characters and invalid UTF-8 bytes are escaped. */
 export function showBytes(bytes: ByteString): string {
   const text = toText(bytes);
   return text === null ? bytes.replace(/[^\x20-\x7e]/g, escapeChar) : showText(text);

@@ -1,6 +1,6 @@
 /**
- * The keys of the cluster: directories, the keys in one of them, and one key. What is shown is in
- * the address, so that each key has a link.
+ * The data page: a directory tree, the keys of one directory, and one key. The URL holds the
+ * current view, so that each key has a link.
  */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
@@ -23,7 +23,7 @@ function paneOf({ key, showsTree }: BrowserView): string {
   return key === null ? "keys" : "key";
 }
 
-/** The past looks like the present, so it's marked, with the way back. */
+/** A banner which says that a past revision is shown, with a link back to the current one. */
 function PastBanner({ view, at }: { view: BrowserView; at: number }): JSX.Element {
   return (
     <p class="past" role="status">

@@ -14,7 +14,7 @@ import { listAll } from "./list-all.ts";
 import { PrefixChanges } from "./prefix-changes.tsx";
 import type { BrowserView } from "./view.ts";
 
-/** A tab holds all of it at once; the kv command holds a page. */
+/** Maximum size of an export or import. Unlike `kv`, the browser holds it all in memory. */
 const TRANSFER_CHARS_MAX = 64 * 1_024 * 1_024;
 
 function tooLarge(verb: "export" | "import"): Error {
@@ -23,7 +23,7 @@ function tooLarge(verb: "export" | "import"): Error {
   );
 }
 
-/** All keys of one revision. */
+/** Downloads all keys with a prefix, read at one revision. */
 async function exportKeys(prefix: ByteString, at: number | null): Promise<void> {
   const lines: string[] = [];
   let chars = 0;
@@ -45,8 +45,8 @@ async function readFile(file: File): Promise<readonly BatchOperation[]> {
 }
 
 /**
- * From the beginning, also after a failure: writing the same values twice does no harm.
- * @param isWanted false ends it between two requests; what is written by then stays
+ * Imports from the start, even after a failure, because rewriting the same values is harmless.
+ * @param isWanted returns false to stop between two requests; earlier writes stay
  */
 async function importAll(
   operations: readonly BatchOperation[],

@@ -1,6 +1,6 @@
 /**
- * The versions of a key, newest first. Each names the revision before which the next older one is
- * found, so no other key's history is read.
+ * Loads a key's versions, newest first. Each version's revision locates the next older one, so no
+ * other key's history is read.
  */
 import { KVClientError } from "@kvcluster/client/browser";
 import { useEffect, useState } from "preact/hooks";
@@ -9,12 +9,12 @@ import type { ByteString } from "./byte-string.ts";
 import { readKey, type StoredValue } from "./stored-key.ts";
 
 const VERSIONS_MAX = 25;
-/** Of their values: a browser's tab must not hold a hundred versions of a large one. */
+/** Maximum total size of the loaded versions' values, to bound the tab's memory. */
 const BYTES_MAX = 8 * 1_024 * 1_024;
 
 export interface History {
   readonly versions: readonly StoredValue[];
-  /** Why there are no older ones; null: they are still being read. */
+  /** Why there are no older versions, or null while they're still being read. */
   readonly end: string | null;
 }
 
@@ -36,7 +36,7 @@ async function readBefore(
   }
 }
 
-/** @param latest the version to begin with */
+/** Loads a key's versions. @param latest the newest version, where loading begins */
 export function useHistory(key: ByteString, latest: StoredValue): History {
   const [history, setHistory] = useState<History>({ versions: [latest], end: null });
   useEffect(() => {

@@ -4,7 +4,7 @@ import { decodeFile, parseLines, toBatches, toLine } from "./json-lines.ts";
 
 const revisions = { modRevision: 2, createRevision: 1, version: 2 };
 
-test("what is exported can be imported, whatever its bytes are", () => {
+test("exported keys and values can be imported again, for any bytes", () => {
   const items = [
     { key: "grün/a", value: btoa('\xc3\xa4 "quoted"\n') },
     { keyBase64: btoa("\xff\0"), value: btoa("\xfe") },
@@ -19,7 +19,7 @@ test("what is exported can be imported, whatever its bytes are", () => {
   assert.deepEqual(parseLines('\n{"type":"delete","key":"a"}\n'), [{ type: "delete", key: "a" }]);
 });
 
-test("a line that isn't understood is named, and nothing else is imported", () => {
+test("an invalid line is reported by its number, and nothing is imported", () => {
   const good = '{"type":"put","key":"a","value":"1"}\n';
   const bad = [
     "{",
@@ -36,7 +36,7 @@ test("a line that isn't understood is named, and nothing else is imported", () =
   assert.throws(() => decodeFile(Uint8Array.of(0x66, 0xfc, 0x72).buffer), /isn't UTF-8/);
 });
 
-test("a request has no key twice, and is no larger than a node takes", () => {
+test("an import batch has no duplicate key, and stays within a node's size limits", () => {
   const put = (key: string, chars = 1) => ({ type: "put", key, value: "A".repeat(chars) }) as const;
   const many = Array.from({ length: 300 }, (_, at) => put(`${at}`));
   assert.deepEqual(

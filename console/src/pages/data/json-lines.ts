@@ -1,4 +1,4 @@
-/** Keys and values as `kv export` prints and `kv import` takes them: one JSON object a line. */
+/** The format of `kv export` and `kv import`: one JSON object per line for each key and value. */
 import type { BatchOperation, JsonKey, ListItem } from "@kvcluster/protocol";
 import { type ByteString, fromJson, fromText, toText } from "./byte-string.ts";
 
@@ -22,15 +22,15 @@ function parseFields(line: string): Readonly<Record<string, unknown>> {
     const document: unknown = JSON.parse(line);
     return typeof document === "object" && document !== null ? { ...document } : {};
   } catch {
-    // Named by its number, as any other line that means nothing.
+    // Invalid JSON is reported later by its line number, like any other invalid line.
     return {};
   }
 }
 
-/** Bytes given as text or as base64, but not as both; null: neither. */
+/** Reads a field given as text or as base64. Returns null unless exactly one form is given. */
 function readBytes(text: unknown, base64: unknown): ByteString | null {
   if (typeof text === "string" && base64 === undefined) {
-    // Half a character has no bytes: it would become another one.
+    // Rejects lone surrogates, which UTF-8 encoding would replace with another character.
     return text.isWellFormed() ? fromText(text) : null;
   }
   if (typeof base64 !== "string" || text !== undefined) return null;
@@ -50,7 +50,7 @@ function toOperation(line: string): BatchOperation | null {
   const fields = parseFields(line);
   const { type, key, keyBase64, value, valueBase64 } = fields;
   const name = readBytes(key, keyBase64);
-  // A field that isn't known could be a condition, and mustn't be ignored.
+  // An unknown field could be a condition, so it must not be ignored.
   if (name === null || name === "" || Object.keys(fields).some((it) => !known.has(it))) return null;
   if (type === "delete" && value === undefined && valueBase64 === undefined) {
     return { type, ...toJsonKey(name) };
@@ -60,7 +60,7 @@ function toOperation(line: string): BatchOperation | null {
   return { type, ...toJsonKey(name), value: btoa(bytes) };
 }
 
-/** @throws Error for what isn't UTF-8: different bytes would become the same character */
+/** Decodes a file. @throws Error for invalid UTF-8, which would make distinct keys collide */
 export function decodeFile(bytes: ArrayBuffer): string {
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
@@ -69,7 +69,7 @@ export function decodeFile(bytes: ArrayBuffer): string {
   }
 }
 
-/** @throws Error that names the first line that isn't understood */
+/** Parses JSON lines into operations. @throws Error that names the first invalid line */
 export function parseLines(text: string): readonly BatchOperation[] {
   return text.split("\n").flatMap((line, at) => {
     if (line.trim() === "") return [];
@@ -82,7 +82,7 @@ export function parseLines(text: string): readonly BatchOperation[] {
 const BATCH_OPERATIONS_MAX = 128;
 const BATCH_CHARS_MAX = 1_048_576;
 
-/** What one request takes at a time. No key is in a batch twice. */
+/** Splits operations into batches that each fit one request and have no key twice. */
 export function toBatches(
   operations: readonly BatchOperation[],
 ): readonly (readonly BatchOperation[])[] {

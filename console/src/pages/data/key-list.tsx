@@ -16,9 +16,9 @@ import { goTo, linkTo } from "./links.ts";
 import { summarize } from "./value/value-format.ts";
 import type { BrowserView } from "./view.ts";
 
-/** Rows that are shown as gray bars while the next page is on its way. */
+/** The number of gray placeholder rows that are shown while the next page loads. */
 const WAITING_ROWS = 4;
-/** The next page is asked for when so few rows are left below. */
+/** The next page is requested when only this many rows are left below the visible ones. */
 const ROWS_AHEAD = 60;
 
 function placeOfRow(view: BrowserView, row: LevelRow): BrowserView {
@@ -57,7 +57,7 @@ function columnsOf(view: BrowserView): readonly Column<LevelRow>[] {
   ];
 }
 
-/** What is typed narrows a small directory anywhere in its names, a large one by how they begin. */
+/** Filters a directory by the typed text: by substring if it's small, by prefix if it's large. */
 function useFound(
   view: BrowserView,
   level: Level,
@@ -86,7 +86,7 @@ export interface KeyListProps {
   readonly view: BrowserView;
   readonly level: Level;
   readonly filter: Signal<string>;
-  /** Reads everything again. */
+  /** Reloads the list of keys. */
   readonly onRefresh: () => void;
   readonly actions: JSX.Element | null;
 }

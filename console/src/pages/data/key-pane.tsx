@@ -1,4 +1,4 @@
-/** One key: its value, its metadata and its actions. */
+/** The pane that shows one key: its value, its metadata and its actions. */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
@@ -24,17 +24,17 @@ import { type BrowserView, directoryOf } from "./view.ts";
 export type Read =
   | { readonly type: "reading" }
   | { readonly type: "failed"; readonly why: string }
-  /** @param stored null: there is no such key */
+  /** The key was read. `stored` is null if it doesn't exist. */
   | { readonly type: "read"; readonly stored: StoredValue | null };
 
 interface KeyState {
   readonly read: Read;
-  /** The last revision with this key that the list has heard of; null: it has heard of none. */
+  /** The last revision at which the list's watch saw this key exist, or null if it saw none. */
   readonly existedAt: number | null;
   readonly refresh: () => void;
 }
 
-/** The key as it is, or was at a revision. It's read again when the list hears of a change. */
+/** Reads a key, now or at a revision, and again whenever the list's watch reports a change. */
 function useKey(key: ByteString, at: number | null, level: Level): KeyState {
   const [read, setRead] = useState<Read>({ type: "reading" });
   const [existedAt, setExistedAt] = useState<number | null>(null);
@@ -52,7 +52,7 @@ function useKey(key: ByteString, at: number | null, level: Level): KeyState {
   );
   const hasBegun = level.hasBegun.value;
   useEffect(() => {
-    // A value that is older than the list could miss a change for good.
+    // Waits for the list's first page, because its watch would miss changes before that.
     if (!hasBegun) return;
     const left = new AbortController();
     readKey(key, at, left.signal).then(
@@ -87,7 +87,7 @@ function Stats({ stored }: { stored: StoredValue }): JSX.Element {
 function CopyButton({ value }: { value: ByteString }): JSX.Element | null {
   const [isCopied, setCopied] = useState(false);
   const text = toText(value);
-  // Browsers have no clipboard for a page that came without TLS from another machine.
+  // Browsers allow clipboard access only on HTTPS or localhost.
   const canCopy = text !== null && isSecureContext;
   const copyNow = (): void => {
     navigator.clipboard.writeText(text ?? "").then(
@@ -115,7 +115,7 @@ function CopyButton({ value }: { value: ByteString }): JSX.Element | null {
 interface ActionsProps {
   readonly name: ByteString;
   readonly stored: StoredValue;
-  /** null: the person may not, or it's the past. */
+  /** Opens the editor. Null if the user lacks permission, or a past revision is shown. */
   readonly onEdit: (() => void) | null;
   readonly onDelete: (() => void) | null;
 }
@@ -178,13 +178,13 @@ function Head({
 
 interface AbsentProps {
   readonly view: BrowserView;
-  /** What this page has seen of it before; null: nothing. */
+  /** The last version of the key that this page has seen, or null. */
   readonly last: StoredValue | null;
   readonly existedAt: number | null;
   readonly onChanged: () => void;
 }
 
-/** It may have had versions that this page never saw, for example while the machine slept. */
+/** Restores a deleted key's last version, which may be newer than the one that the page saw. */
 async function restoreLast(
   key: ByteString,
   seen: StoredValue,
@@ -192,7 +192,7 @@ async function restoreLast(
 ): Promise<void> {
   const reading = existedAt === null ? Promise.resolve(null) : readKey(key, existedAt);
   const found = await reading.catch((error: unknown) => {
-    // Deleted long ago, while the page was open and heard of everything.
+    // The revision was compacted, so the version that this page saw is restored.
     if (isCompacted(error)) return null;
     throw error;
   });
@@ -200,7 +200,7 @@ async function restoreLast(
   await writeKey(key, (isNewer ? found : seen).value, null);
 }
 
-/** A key that is gone can be brought back if it was seen here. */
+/** Shows a key that doesn't exist, and offers to restore it if this page has seen it. */
 function Absent({ view, last, existedAt, onChanged }: AbsentProps): JSX.Element {
   const [problem, setProblem] = useState<string | null>(null);
   const key = view.key ?? "";
@@ -266,7 +266,7 @@ interface StoredProps {
 
 function Stored({ view, stored, onEdit, onChanged }: StoredProps): JSX.Element {
   const key = view.key ?? "";
-  /** As it was when the question was asked: a later change must not be deleted unseen. */
+  /** The version when the dialog opened, so that a later change isn't deleted unseen. */
   const [toDelete, setToDelete] = useState<StoredValue | null>(null);
   const isOpen = view.at === null && mayWrite(key);
   const isText = useMemo(() => toDraft(stored.value) !== null, [stored]);
@@ -305,7 +305,7 @@ function Stored({ view, stored, onEdit, onChanged }: StoredProps): JSX.Element {
   );
 }
 
-/** The key of the view. Another key needs another pane: this one knows what it has seen before. */
+/** Shows the selected key. It remembers what it has seen, so each key needs a new instance. */
 export function KeyPane({ view, level }: { view: BrowserView; level: Level }): JSX.Element {
   const key = view.key ?? "";
   const { read, existedAt, refresh } = useKey(key, view.at, level);

@@ -1,13 +1,13 @@
 /**
- * The rows of one directory: its keys and the directories in it, in the order of their bytes. Pages
- * come one after the other, and changes arrive for what is known already. Pure.
+ * The rows of one directory: its keys and subdirectories in byte order. Pages are appended one by
+ * one, and watched changes are applied to the loaded rows. Pure.
  */
 import type { ListItem, ListPage, WatchedChange } from "@kvcluster/protocol";
 import { type ByteString, fromJson } from "./byte-string.ts";
 import { DELIMITER } from "./view.ts";
 
 export type LevelRow =
-  /** Keys begin with `id`, which ends with the delimiter. */
+  /** A subdirectory. Its keys begin with `id`, which ends with the delimiter. */
   | { readonly type: "directory"; readonly id: ByteString }
   | { readonly type: "key"; readonly id: ByteString; readonly item: ListItem };
 
@@ -22,7 +22,7 @@ export function rowsOf({ items, prefixes = [] }: ListPage): readonly LevelRow[] 
   ].sort(compare);
 }
 
-/** Where a row is, or would be. */
+/** Returns the index at which a row is, or would be inserted. */
 export function placeOf(rows: readonly LevelRow[], id: ByteString): number {
   let low = 0;
   let high = rows.length;
@@ -34,7 +34,7 @@ export function placeOf(rows: readonly LevelRow[], id: ByteString): number {
   return low;
 }
 
-/** The row that a key is in. @param begin what all keys of the list begin with */
+/** Returns the row that a changed key belongs to. @param begin the prefix of the listed keys */
 function rowOf(change: WatchedChange, begin: ByteString): LevelRow {
   const id = fromJson(change);
   const end = id.indexOf(DELIMITER, begin.length);
@@ -45,13 +45,13 @@ function rowOf(change: WatchedChange, begin: ByteString): LevelRow {
 
 export interface KnownRows {
   readonly rows: readonly LevelRow[];
-  /** False: more rows follow the last one. */
+  /** Whether all rows are loaded. If false, more follow the last one. */
   readonly isComplete: boolean;
 }
 
 /**
- * The rows after changes. A directory stays when a key in it is deleted: others may be left.
- * @param begin what all keys of the list begin with
+ * Applies changes to the rows. A directory stays when a key in it is deleted, as others may remain.
+ * @param begin the prefix of the listed keys
  */
 export function applyChanges(
   { rows, isComplete }: KnownRows,
@@ -66,7 +66,7 @@ export function applyChanges(
     if (change.type === "delete") {
       if (isThere && row.type === "key") next.splice(at, 1);
     } else if (isThere) next[at] = row;
-    // What lies behind the last known row comes with its page.
+    // A key beyond the last loaded row is left out until its page is loaded.
     else if (at < next.length || isComplete) next.splice(at, 0, row);
   }
   return next;

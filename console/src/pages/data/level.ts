@@ -11,19 +11,19 @@ import { type ByteString, fromJson, inQuery } from "./byte-string.ts";
 import { applyChanges, type KnownRows, rowsOf } from "./level-rows.ts";
 
 const PAGE_ROWS = 200;
-/** Changes are shown together, so that a busy directory doesn't keep the browser busy. */
+/** How long changes are batched before rendering, so a busy directory doesn't slow the page. */
 const GATHER_MS = 150;
 /** Above this rate of changes, the list stops following them until it's refreshed. */
 const GATHERED_MAX = 500;
-/** Changes of rows that no page has shown yet. */
+/** Maximum number of changes that are kept for rows whose pages aren't loaded yet. */
 const AHEAD_MAX = 2_000;
 
 export interface LevelState extends KnownRows {
-  /** Of the pages; null: none is here yet. */
+  /** The revision at which the pages are read, or null before the first page. */
   readonly revision: number | null;
-  /** Why the last page can't be read. */
+  /** The error with which loading the last page failed. */
   readonly error: unknown;
-  /** False: what changes now isn't shown. */
+  /** Whether the list still follows changes as they happen. */
   readonly isLive: boolean;
 }
 
@@ -36,7 +36,7 @@ const nothing: LevelState = {
 };
 
 export interface LevelOptions {
-  /** What all keys begin with: a directory, maybe with the beginning of a name. */
+  /** The prefix of the listed keys: a directory, possibly followed by the start of a name. */
   readonly begin: ByteString;
   readonly at: number | null;
 }
@@ -45,7 +45,7 @@ export class Level {
   readonly state: Signal<LevelState> = signal(nothing);
   /** Keys that have just changed, shown or not, and the last revision at which they existed. */
   readonly changed: Signal<ReadonlyMap<ByteString, number>> = signal(new Map());
-  /** Changes before the first page are never reported. False: it has neither come nor failed. */
+  /** Whether the first page has loaded or failed. Changes before that are never reported. */
   readonly hasBegun: ReadonlySignal<boolean> = computed(
     () => this.state.value.revision !== null || this.state.value.error !== null,
   );
@@ -55,14 +55,14 @@ export class Level {
   #isLoading = false;
   #gathered: WatchedChange[] = [];
   #gatheredAt = new Map<ByteString, number>();
-  /** By key. Pages are of an older revision: these changes come on top. */
+  /** Changes to apply to later pages, by key, because pages are read at an older revision. */
   readonly #ahead = new Map<ByteString, WatchedChange>();
 
   constructor(options: LevelOptions) {
     this.#options = options;
   }
 
-  /** Loads the next page unless one is on its way. */
+  /** Loads the next page unless one is already loading. */
   loadMore(): void {
     if (this.#isLoading || this.state.value.isComplete) return;
     this.#isLoading = true;
@@ -117,7 +117,7 @@ export class Level {
         if (this.#gathered.length > GATHERED_MAX || this.#ahead.size > AHEAD_MAX) break;
       }
     } catch {
-      // The list says that it isn't live any more; reading it again shows why.
+      // The list then shows that it's no longer live, and a refresh shows the error.
     }
     if (!signal.aborted) this.#change({ isLive: false });
   }
@@ -133,7 +133,7 @@ export class Level {
     this.#forgetShown();
   }
 
-  /** Keeps the changes behind the last row that is known. */
+  /** Drops the buffered changes for rows that are loaded, and keeps those for later pages. */
   #forgetShown(): void {
     const { rows, isComplete } = this.state.value;
     const last = rows.at(-1)?.id ?? "";
@@ -145,7 +145,7 @@ export class Level {
   }
 }
 
-/** The directory as long as the component shows it. @param options null: none */
+/** Loads and watches a directory while the component is mounted. @param options null for none */
 export function useLevel(options: LevelOptions | null, round = 0): Level | null {
   const { begin = null, at = null } = options ?? {};
   const level = useMemo(

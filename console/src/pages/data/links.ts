@@ -1,4 +1,4 @@
-/** Addresses of the data page, and the view that is shown now. */
+/** URLs of the data page, and the current view. */
 import { navigate, route, urlOf } from "../../route.ts";
 import { session } from "../../session.ts";
 import { type ByteString, fromText } from "./byte-string.ts";
@@ -8,7 +8,7 @@ export function linkTo(view: BrowserView): string {
   return urlOf("data", queryOf(view));
 }
 
-/** @param options `replace`: doesn't add an entry to the browser's history */
+/** Opens a view. @param options `replace` adds no entry to the browser's history */
 export function goTo(view: BrowserView, options: { readonly replace?: boolean } = {}): void {
   navigate(linkTo(view), options);
 }
@@ -21,17 +21,17 @@ function writable(): readonly ByteString[] {
     : [];
 }
 
-/** Whether the person may change a key. */
+/** Reports whether the user may change a key. */
 export function mayWrite(key: ByteString): boolean {
   return writable().some((prefix) => key.startsWith(prefix));
 }
 
-/** Whether the person may change some key that begins with `prefix`. */
+/** Reports whether the user may change any key that begins with `prefix`. */
 export function mayWriteBelow(prefix: ByteString): boolean {
   return mayWrite(prefix) || writable().some((granted) => granted.startsWith(prefix));
 }
 
-/** Where the person can begin; most people may read everything, which is one empty prefix. */
+/** Returns the widest prefixes that the user may read. The empty prefix means all keys. */
 export function roots(): readonly string[] {
   return session.value.type === "signedIn" ? rootsOf(session.value.access.grants) : [];
 }

@@ -1,4 +1,4 @@
-/** Creates a key, and never replaces one. */
+/** The dialog that creates a key. It never overwrites an existing one. */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect, useRef } from "preact/hooks";
@@ -17,7 +17,7 @@ export function NewKeyDialog({ prefix, onClose }: NewKeyDialogProps): JSX.Elemen
   const name = useSignal(toText(prefix) ?? "");
   const value = useSignal("");
   const field = useRef<HTMLInputElement>(null);
-  // The dialog would give the focus to its first button, and select the prefix.
+  // Focuses the key field, as the dialog would focus its first button or select the prefix.
   useEffect(() => {
     field.current?.focus();
     field.current?.setSelectionRange(name.value.length, name.value.length);

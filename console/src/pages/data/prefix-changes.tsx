@@ -1,4 +1,4 @@
-/** Which keys below a prefix differ between two revisions, and how. */
+/** Shows which keys below a prefix differ between two revisions, and how. */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { messageOf } from "../../api/error-message.ts";
@@ -7,7 +7,7 @@ import { type ByteString, fromJson, showBytes } from "./byte-string.ts";
 import { listAll } from "./list-all.ts";
 import { DiffView } from "./value/diff-view.tsx";
 
-/** The tab holds the keys and values of both revisions. */
+/** Maximum number of keys to compare, because the tab holds both revisions in memory. */
 const COMPARED_KEYS_MAX = 20_000;
 const COMPARED_CHARS_MAX = 32 * 1_024 * 1_024;
 const SHOWN_MAX = 200;
@@ -15,7 +15,7 @@ const SHOWN_MAX = 200;
 interface Change {
   /** The key without the prefix. */
   readonly name: ByteString;
-  /** null: the key didn't exist. */
+  /** The value at the earlier revision, or null if the key didn't exist. */
   readonly before: ByteString | null;
   readonly after: ByteString | null;
 }
@@ -75,7 +75,7 @@ function describe(count: number): string {
 
 export function PrefixChanges({ prefix, at }: { prefix: ByteString; at: number }): JSX.Element {
   const changes = useSignal<readonly Change[]>([]);
-  /** null: a comparison is running. */
+  /** The message about the comparison's result, or null while one is running. */
   const result = useSignal<string | null>("");
   const compare = async (form: HTMLFormElement): Promise<void> => {
     const to = new FormData(form).get("to");

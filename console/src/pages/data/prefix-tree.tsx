@@ -80,7 +80,7 @@ function Directory({ prefix, depth, view, opened }: DirectoryProps): JSX.Element
   );
 }
 
-/** The directory and all around it. */
+/** Returns a directory and all its ancestors. */
 function pathTo(prefix: ByteString): readonly ByteString[] {
   return prefix === "" ? [] : [...pathTo(parentOf(prefix)), prefix];
 }

@@ -6,7 +6,7 @@ import { type ByteString, fromBytes, inPath, showBytes, toBytes } from "./byte-s
 
 export interface StoredValue {
   readonly value: ByteString;
-  /** Names this version of the key in this cluster. */
+  /** The ETag, which identifies this version of the key in this cluster. */
   readonly etag: string;
   readonly modRevision: number;
   readonly createRevision: number;
@@ -17,7 +17,7 @@ function isAbsent(error: unknown): boolean {
   return error instanceof KVClientError && error.code === "KEY_NOT_FOUND";
 }
 
-/** null: the key doesn't exist, or didn't at the revision. @throws KVClientError */
+/** Reads a key, or returns null if it doesn't exist at the revision. @throws KVClientError */
 export async function readKey(
   key: ByteString,
   at: number | null,
@@ -43,7 +43,7 @@ export async function readKey(
   }
 }
 
-/** For a dialog that can't show the other change itself. */
+/** Returns the error for a key that another client has changed, for display in a dialog. */
 export function changedMeanwhile(key: ByteString): Error {
   return new Error(
     `Another client has just changed ${showBytes(key)}. Nothing was written. Review it first.`,
@@ -55,23 +55,23 @@ function condition(replaced: StoredValue | null): Readonly<Record<string, string
 }
 
 /**
- * Writes only if the key hasn't changed since it was read.
- * @param replaced the version that was read; null: the key must not exist
- * @returns false when the key was changed, and then does nothing. @throws KVClientError
+ * Writes a key only if it hasn't changed since it was read.
+ * @param replaced the version that was read, or null if the key must not exist
+ * @returns false if the key has changed, so nothing was written. @throws KVClientError
  */
 export async function writeKey(
   key: ByteString,
   value: ByteString,
   replaced: StoredValue | null,
 ): Promise<boolean> {
-  // Without `lease`, a key loses the one that it has.
+  // Without `lease=kept`, a write would detach the key from its lease.
   const path = `/v1/kv/${inPath(key)}${replaced === null ? "" : "?lease=kept"}`;
   return await isDone(
     send(path, { method: "PUT", body: toBytes(value), headers: condition(replaced) }),
   );
 }
 
-/** As `writeKey`. */
+/** Deletes a key only if it hasn't changed since it was read. Returns false otherwise. */
 export function deleteKey(key: ByteString, replaced: StoredValue): Promise<boolean> {
   return isDone(send(`/v1/kv/${inPath(key)}`, { method: "DELETE", headers: condition(replaced) }));
 }

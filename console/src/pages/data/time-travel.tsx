@@ -1,4 +1,4 @@
-/** The versions of a key on a line: any two can be compared, and each can be brought back. */
+/** A timeline of a key's versions. Any two can be compared, and each can be restored. */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useEffect } from "preact/hooks";
@@ -14,7 +14,7 @@ import type { BrowserView } from "./view.ts";
 
 interface SliderProps {
   readonly count: number;
-  /** Positions on the timeline, the oldest version first. */
+  /** The compared versions' positions on the timeline, counted from the oldest version. */
   readonly from: number;
   readonly to: number;
   readonly nameOf: (view: number) => string;
@@ -35,7 +35,7 @@ function Slider({ count, from, to, nameOf, onChange }: SliderProps): JSX.Element
       aria-valuetext={nameOf(value)}
       onInput={({ currentTarget }) => {
         const next = Number(currentTarget.value);
-        // The handles keep their sides: the older version is always the left one.
+        // The slider's handles can't cross: the older version is always on the left.
         if (name === "from") onChange(Math.min(next, to - 1), to);
         else onChange(from, Math.max(next, from + 1));
         currentTarget.value = String(
@@ -68,12 +68,12 @@ export function TimeTravel({ view, name, latest, onChanged }: TimeTravelProps): 
   const { versions, end } = useHistory(name, latest);
   const newest = versions.length - 1;
   const chosen = useSignal<readonly [number, number] | null>(null);
-  /** With what was there then: a later change must not be replaced unseen. */
+  /** The version to restore and the then-latest one, so a later change isn't replaced unseen. */
   const restored = useSignal<Pick<RestoreProps, "restored" | "latest"> | null>(null);
   useEffect(() => {
     chosen.value = null;
   }, [chosen, latest]);
-  // Positions count from the oldest version, and older ones may still come: so from the newest.
+  // The selection counts from the newest version, because older ones may still be loading.
   const [fromAge, toAge] = chosen.value ?? [1, 0];
   const before = versions[fromAge];
   const after = versions[toAge];

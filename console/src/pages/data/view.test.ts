@@ -9,7 +9,7 @@ function there(view: BrowserView): BrowserView {
   return showsTree ? { ...found, showsTree } : found;
 }
 
-test("every place has an address", () => {
+test("every view of the data page has a URL", () => {
   const places: readonly BrowserView[] = [
     { prefix: "", key: null, at: null },
     { prefix: "a/", key: "a/b", at: 7 },
@@ -22,7 +22,7 @@ test("every place has an address", () => {
   assert.deepEqual(queryOf({ prefix: "a/", key: "a/b", at: null }), { key: "a/b" });
 });
 
-test("an address that names nothing leads to the entrance", () => {
+test("a URL that names no directory or key opens the default directory", () => {
   for (const query of ["", "at=x", "keyBase64=%21", "key="]) {
     const { prefix, key, at } = readView(new URLSearchParams(query), "a/");
     assert.deepEqual([key, at], [null, null], query);
@@ -30,12 +30,12 @@ test("an address that names nothing leads to the entrance", () => {
   }
 });
 
-test("directories have directories around them", () => {
+test("the directory of a key and the parent of a directory are derived from their slashes", () => {
   assert.deepEqual(["a/b/c", "a", "a//", "/a"].map(directoryOf), ["a/b/", "", "a//", "/"]);
   assert.deepEqual(["a/b/", "a/", "a//", "/", ""].map(parentOf), ["a/", "", "a/", "", ""]);
 });
 
-test("somebody begins where they may read", () => {
+test("a user starts at the widest prefixes that they may read", () => {
   const grants = [
     { prefix: "flags/checkout/", verbs: ["read"] },
     { prefix: "b/", verbs: ["read", "write"] },

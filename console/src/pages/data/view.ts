@@ -1,30 +1,30 @@
 /**
- * What the data page shows, as its address has it: a directory, maybe one of its keys, maybe as
- * they were at an earlier revision. Pure.
+ * The data page's view, as the URL encodes it: a directory, optionally one of its keys, and
+ * optionally an earlier revision. Pure.
  */
 import type { Grant } from "@kvcluster/protocol";
 import { type ByteString, fromText, toText } from "./byte-string.ts";
 
-/** Prefixes end with it, as directories do. */
+/** The character that separates directories in keys. */
 export const DELIMITER = "/";
 
 export interface BrowserView {
-  /** Of the keys that are listed. */
+  /** The prefix of the keys that are listed. */
   readonly prefix: ByteString;
-  /** null: none is open. */
+  /** The key that is open, or null if none is. */
   readonly key: ByteString | null;
-  /** As of this revision; null: now. */
+  /** The revision that is shown, or null for the current one. */
   readonly at: number | null;
-  /** Phones show one pane at a time; this is for them. */
+  /** Whether a phone, which shows one pane at a time, shows the directory tree. */
   readonly showsTree?: boolean;
 }
 
-/** The directory that a key is listed in; it can end with the delimiter itself. */
+/** Returns the directory that lists a key. A key that ends with "/" is its own directory. */
 export function directoryOf(key: ByteString): ByteString {
   return key.slice(0, key.lastIndexOf(DELIMITER) + 1);
 }
 
-/** The directory around a directory. */
+/** Returns the parent of a directory. */
 export function parentOf(directory: ByteString): ByteString {
   return directoryOf(directory.slice(0, -1));
 }
@@ -37,7 +37,7 @@ function read(query: URLSearchParams, name: string): ByteString | null {
   try {
     return atob(base64);
   } catch {
-    // A truncated URL names nothing.
+    // A truncated URL can't be decoded, so the parameter is ignored.
     return null;
   }
 }
@@ -48,7 +48,7 @@ function write(name: string, bytes: ByteString | null): Record<string, string> {
   return text === null ? { [`${name}Base64`]: btoa(bytes) } : { [name]: text };
 }
 
-/** @param entrance the directory of an address that names none */
+/** Parses a view from a URL. @param entrance the directory to show if the URL names none */
 export function readView(query: URLSearchParams, entrance: ByteString): BrowserView {
   const key = read(query, "key");
   const at = Number(query.get("at") ?? Number.NaN);
@@ -60,7 +60,7 @@ export function readView(query: URLSearchParams, entrance: ByteString): BrowserV
   };
 }
 
-/** The parameters of a view's address. */
+/** Returns the query parameters of a view's URL. */
 export function queryOf(view: BrowserView): Readonly<Record<string, string>> {
   const { prefix, key, at, showsTree = false } = view;
   const isImplied = key !== null && directoryOf(key) === prefix;
@@ -72,7 +72,7 @@ export function queryOf(view: BrowserView): Readonly<Record<string, string>> {
   };
 }
 
-/** Where the user can begin: the widest prefixes that they may read, in order. */
+/** Returns the widest prefixes that the user may read, in order. */
 export function rootsOf(grants: readonly Grant[]): readonly ByteString[] {
   const readable = grants.filter(({ verbs }) => verbs.includes("read"));
   const prefixes = [...new Set(readable.map(({ prefix }) => fromText(prefix)))].sort();

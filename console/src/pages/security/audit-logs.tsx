@@ -1,6 +1,6 @@
 /**
- * Whether the members record what clients do. Nodes serve no entries: these name the keys of all
- * applications, and `admin` doesn't include the right to read them.
+ * Shows the state of each member's audit log. Nodes don't serve the entries, because those name the
+ * keys of all applications, which the `admin` verb doesn't allow reading.
  */
 import type { MemberSecurity } from "@kvcluster/protocol";
 import type { JSX } from "preact";

@@ -8,8 +8,8 @@ const client = {
   ...{ requests: 1, watches: 2, leases: 0, requestsServed: 100, bytesServed: 0, rejected: 3 },
 };
 
-/** @param second of the members' clocks */
-function respondAt(
+/** Builds a security response. @param second the time on the members' clocks */
+function responseAt(
   second: number,
   ...members: readonly (readonly Partial<LimitedClient>[])[]
 ): ClusterSecurity {
@@ -26,9 +26,9 @@ function respondAt(
   };
 }
 
-test("the busiest member counts, since each has its own limits", () => {
-  const before = respondAt(0, [{}], [{}]);
-  const now = respondAt(5, [{ requestsServed: 110, watches: 4 }], [{ requestsServed: 140 }]);
+test("a client's usage is that of its busiest member, because each member has its own limits", () => {
+  const before = responseAt(0, [{}], [{}]);
+  const now = responseAt(5, [{ requestsServed: 110, watches: 4 }], [{ requestsServed: 140 }]);
   const [row, ...others] = clientUsage(now, before);
   assert.deepEqual(others, []);
   assert.deepEqual(Object.fromEntries(row?.uses ?? []), {
@@ -38,17 +38,17 @@ test("the busiest member counts, since each has its own limits", () => {
   assert.deepEqual([row?.rejected, row?.isAtLimit], [6, false]);
 });
 
-test("a rate is unknown at first, and after a restart", () => {
-  const restarted = respondAt(5, [{ requestsServed: 1 }]);
-  for (const before of [null, respondAt(0, []), respondAt(0, [{}])]) {
+test("a client's request rate is unknown at first, and after a member restarts", () => {
+  const restarted = responseAt(5, [{ requestsServed: 1 }]);
+  for (const before of [null, responseAt(0, []), responseAt(0, [{}])]) {
     const [row] = clientUsage(restarted, before);
     assert.deepEqual(row?.uses.get("requestsPerSecond"), { used: null, limit: 10 });
   }
 });
 
-test("who was rejected of late comes first", () => {
-  const before = respondAt(0, [{}, { subject: "a" }, { subject: "c" }]);
-  const now = respondAt(5, [{}, { subject: "a" }, { subject: "c", rejected: 4 }]);
+test("clients that were recently rejected are listed first", () => {
+  const before = responseAt(0, [{}, { subject: "a" }, { subject: "c" }]);
+  const now = responseAt(5, [{}, { subject: "a" }, { subject: "c", rejected: 4 }]);
   assert.deepEqual(
     clientUsage(now, before).map(({ subject }) => subject),
     ["c", "a", "b"],

@@ -1,4 +1,4 @@
-/** What clients use of what policies allow them. Each member counts for itself. Pure. */
+/** Computes how much of their limits clients use. Each member counts separately. Pure. */
 import {
   type ClientLimitName,
   type ClusterSecurity,
@@ -7,7 +7,7 @@ import {
 } from "@kvcluster/protocol";
 
 export interface Use {
-  /** On the member where it's highest; null: not known yet. */
+  /** The usage on the member where it's highest, or null if it isn't known yet. */
   readonly used: number | null;
   readonly limit: number;
 }
@@ -15,17 +15,17 @@ export interface Use {
 export interface ClientRow {
   readonly subject: string;
   readonly issuer: string;
-  /** It was rejected since the response before. */
+  /** Whether a request of this client was rejected since the previous poll. */
   readonly isAtLimit: boolean;
   readonly rejected: number;
-  /** Only of what is limited. */
+  /** The client's usage of each limit that applies to it. */
   readonly uses: ReadonlyMap<ClientLimitName, Use>;
 }
 
-/** A client at one member. */
+/** One member's report about one client. */
 interface Seen {
   readonly client: LimitedClient;
-  /** The same in the response before; null: it wasn't there. */
+  /** The same client's report in the previous poll, or null if it had none. */
   readonly before: LimitedClient | null;
   readonly seconds: number;
 }
@@ -47,7 +47,7 @@ function listSeen(now: ClusterSecurity, before: ClusterSecurity | null): readonl
   });
 }
 
-/** null: the member has just met the client, or has restarted. */
+/** Returns a client's rate, or null if the member has just seen it first or has restarted. */
 function rateOf(
   { client, before, seconds }: Seen,
   field: "requestsServed" | "bytesServed",

@@ -1,4 +1,4 @@
-/** The keys that values are encrypted with, and how far a rotation is. */
+/** Shows the keys that values are encrypted with, and the progress of a rotation. */
 import {
   clusterKeyUses,
   describeRotation,

@@ -1,4 +1,4 @@
-/** Clients with limits, and what they use of them. */
+/** Shows the clients that have limits, and how much of them they use. */
 import { type ClientLimitName, clientLimitNames } from "@kvcluster/protocol";
 import type { JSX } from "preact";
 import { formatBytes, formatCount, formatSubject } from "../../components/formats.ts";
@@ -20,7 +20,7 @@ function formatOf(name: ClientLimitName): (value: number) => string {
 
 function Cell({ name, use }: { name: ClientLimitName; use: Use | undefined }): JSX.Element {
   const format = formatOf(name);
-  // A phone has no space to show that nothing is limited.
+  // Cells without a limit are hidden on phones, to save space.
   if (use === undefined) return <td class="num dim unlimited">–</td>;
   return (
     <td class="num" data-l={titles[name]}>

@@ -21,7 +21,7 @@ import { summarize } from "./summary.ts";
 
 const REFRESH_MS = 5_000;
 
-/** The response before: rates are differences. */
+/** Returns the previous response, which is needed to compute rates. */
 function useBefore(value: ClusterSecurity | null): ClusterSecurity | null {
   const known = useRef({ value, before: value });
   if (known.current.value !== value) known.current = { value, before: known.current.value };

@@ -13,7 +13,7 @@ const peer = { ...client, port: "peer" } as const;
 const values = { keys: 9, sealingKey: "k1", pendingChanges: [] };
 const member = { name: "n1", time: "", audit: null, values, clients: [] };
 
-test("the sentence says what is encrypted", () => {
+test("the security page's headline says what is encrypted", () => {
   const cases = [
     [[client, peer], "ok", "Connections and values are encrypted"],
     [[peer], "warn", "Values are encrypted, connections of clients aren’t"],

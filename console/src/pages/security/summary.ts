@@ -14,7 +14,7 @@ function describeEncryption(security: ClusterSecurity): string {
   return `Values are encrypted, connections${rest} aren’t`;
 }
 
-/** What is encrypted, and how many findings there are. */
+/** Returns the headline: what is encrypted, and how many findings there are. */
 export function summarize(
   security: ClusterSecurity,
   findings: readonly Finding[],

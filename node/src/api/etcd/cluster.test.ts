@@ -13,7 +13,7 @@ test("members are listed with the addresses that clients of etcd can use", async
   assert.deepEqual(members[0]?.clientURLs, ["http://127.0.0.1:2380"]);
 });
 
-test("the list has a member's advertised address, also for a token without grants", async () => {
+test("the member list has a member's advertised address, also for a token without grants", async () => {
   await using etcd = await makeEtcd(
     "--listen.etcd=127.0.0.1:2380",
     "--advertise.etcdAddress=https://kv.example",

@@ -108,7 +108,7 @@ function loginFailed(cause?: ApiError): ApiError {
   return new ApiError("LOGIN_FAILED", "The name or the password is wrong.", { cause });
 }
 
-/** A JWT starts with `{"` in base64. */
+/** Matches a JWT, which starts with `{"` in base64. */
 const JWT_FORM = /^eyJ[\w-]+\.[\w-]+\.[\w-]+$/;
 
 /**
@@ -153,7 +153,7 @@ export const clusterMethods: Readonly<Record<string, Method>> = {
     }),
     forClients,
   ),
-  // RocksDB merges its files by itself.
+  // Defragment does nothing, because RocksDB compacts its files by itself.
   "/etcdserverpb.Maintenance/Defragment": unary(
     [DefragmentRequest, DefragmentResponse],
     (_, call) => ({ header: headerOf(call) }),

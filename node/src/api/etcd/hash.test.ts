@@ -39,7 +39,7 @@ test("the hash of a revision survives later writes and a compaction", async () =
   await assert.rejects(hashAt(etcd, latest + 1n), /11: .* is a future revision/);
 });
 
-test("the hash depends on the values of all pages, and not on their encryption", async () => {
+test("a revision's hash covers the values on all pages, regardless of their encryption", async () => {
   const hashWith = async (value: string): Promise<number> => {
     await using etcd = await makeEtcd();
     await put(etcd, "a", "1".repeat(1_500_000));
@@ -50,7 +50,7 @@ test("the hash depends on the values of all pages, and not on their encryption",
   assert.notEqual(await hashWith("2"), hash);
 });
 
-test("the hash needs admin and the right to read every key", async () => {
+test("the hash call requires admin and read permission for every key", async () => {
   await using etcd = await makeEtcd();
   for (const verb of ["admin", "read"] as const) {
     await assert.rejects(hashAt(etcd, 0n, [{ prefix: "", verbs: [verb] }]), /permission denied/);

@@ -6,7 +6,7 @@ import { ApiError } from "../../service/index.ts";
 import { type Call, callerOf, type Methods, unary } from "../rpc/index.ts";
 import { fromInt64 } from "./keys.ts";
 
-/** Half of the safe integers, so that the store never runs out of revisions. */
+/** Largest number in an import: half of the safe integers, so revisions never run out. */
 const NUMBER_MAX = 2n ** 52n;
 
 function toNumber(value: bigint): number {

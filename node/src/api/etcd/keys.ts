@@ -7,19 +7,19 @@ import { etcdError, etcdErrors } from "../rpc/index.ts";
 
 const noBytes = new Uint8Array(0);
 
-/** etcd writes "to the last key" as one zero byte. */
+/** Reports whether a range end is one zero byte, which is etcd's way to say "no upper bound". */
 function isOpen(end: Uint8Array): boolean {
   return end.length === 1 && end[0] === 0;
 }
 
-/** @throws GrpcError for an empty key */
+/** Converts etcd's key and range end to a key range. @throws GrpcError for an empty key */
 export function toRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   if (key.length === 0) throw etcdError(etcdErrors.emptyKey);
   if (rangeEnd.length === 0) return { start: key, end: null };
   return { start: key, end: isOpen(rangeEnd) ? noBytes : rangeEnd };
 }
 
-/** Whether no key can be in it: etcd finds nothing there, and the service would reject it. */
+/** Reports whether a range can hold no key. etcd accepts that, but the service rejects it. */
 export function isEmpty({ start, end }: KeyRange): boolean {
   return end !== null && end.length > 0 && Buffer.compare(start, end) >= 0;
 }
@@ -29,7 +29,7 @@ export function fromRevision(revision: bigint): Revision {
   return toRevision(Math.min(Math.max(Number(revision), 0), Number.MAX_SAFE_INTEGER));
 }
 
-/** Lease IDs are unsigned in the service, and signed in etcd's messages. */
+/** Converts a lease ID from signed, as in etcd's messages, to unsigned, as in the service. */
 export function fromInt64(value: bigint): bigint {
   return BigInt.asUintN(64, value);
 }
@@ -38,7 +38,7 @@ export function toInt64(value: bigint): bigint {
   return BigInt.asIntN(64, value);
 }
 
-/** @throws ApiError VALUE_UNREADABLE */
+/** Converts a key to etcd's `KeyValue`. @throws ApiError VALUE_UNREADABLE */
 export function toKeyValue({ key, metadata, value }: KeyOfRange, keysOnly = false): KeyValue {
   return {
     key,
@@ -52,7 +52,7 @@ export function toKeyValue({ key, metadata, value }: KeyOfRange, keysOnly = fals
 
 let lastCluster = { id: "", number: 0n };
 
-/** Cluster IDs are UUIDs, and etcd's have 64 bits. Every response needs the same one. */
+/** Converts the cluster's UUID to the 64-bit ID that etcd puts in every response. */
 export function toClusterId(id: string): bigint {
   if (id !== lastCluster.id) {
     lastCluster = { id, number: BigInt(`0x${id.replaceAll("-", "").slice(0, 16)}`) };
@@ -60,7 +60,7 @@ export function toClusterId(id: string): bigint {
   return lastCluster.number;
 }
 
-/** @param revision of a write: the state of this node may be older */
+/** Builds a header. @param atLeast a write's revision, which this node may not have yet */
 export function toHeader(
   {
     clusterId,

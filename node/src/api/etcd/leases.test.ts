@@ -1,4 +1,4 @@
-/** Leases of clients of etcd, where other clients write at the same time. */
+/** Tests etcd's Lease service while other clients write concurrently. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -19,7 +19,7 @@ import { until } from "../../../testing/api/http/api.ts";
 import { ISSUER } from "../../../testing/auth/auth.ts";
 import { inBatches } from "./leases.ts";
 
-test("batches keep the order and their limit, and end with the source's error", async () => {
+test("inBatches keeps the order and the batch limit, and ends with its source's error", async () => {
   let produced = 0;
   async function* source(): AsyncGenerator<number> {
     for (; produced < 10; produced += 1) yield produced;
@@ -52,7 +52,7 @@ function grant(etcd: TestEtcd) {
   );
 }
 
-/** @returns the revision */
+/** Writes a key with a lease. @returns the revision of the write */
 async function put(etcd: TestEtcd, key: string, lease: bigint): Promise<bigint> {
   const call = etcd.call("etcdserverpb.KV/Put", [PutRequest, PutResponse]);
   const { header } = await etcd.ask(call, putOf(key, "", { lease }));
@@ -77,7 +77,7 @@ test("the response for a revoked lease has the revision that deleted its keys", 
   assert.equal(header?.revision, revision + 1n);
 });
 
-test("the response for a renewed lease has a revision at which it existed", async (t) => {
+test("a lease renewal's response has a revision at which the lease existed", async (t) => {
   await using etcd = await makeEtcd();
   await grant(etcd);
   const revision = await put(etcd, "a", ID);
@@ -95,7 +95,7 @@ test("the response for a renewed lease has a revision at which it existed", asyn
   assert.deepEqual([TTL, header?.revision], [60n, revision]);
 });
 
-test("renewals on one stream share their rounds, and keep their order", async () => {
+test("lease renewals on one stream are batched, and get their responses in order", async () => {
   await using etcd = await makeEtcd();
   await grant(etcd);
   const renewal = [LeaseKeepAliveRequest, LeaseKeepAliveResponse] as const;
@@ -111,7 +111,7 @@ test("renewals on one stream share their rounds, and keep their order", async ()
   assert.ok(barriers < 100, `${barriers} rounds`);
 });
 
-test("the list of leases ends, also when a page ends with the highest ID", async () => {
+test("listing leases terminates even if a page ends with the highest possible ID", async () => {
   await using etcd = await makeEtcd();
   const lease = { type: "grantLease", ttlMs: 60_000, owner: "", leasesMax: 1000 } as const;
   for (let id = 2n ** 64n - 1000n; id < 2n ** 64n; id += 1n) {

@@ -1,4 +1,4 @@
-/** etcd's Lease service. TTLs are in seconds, and asking about a missing lease is no error. */
+/** etcd's Lease service. TTLs are in seconds, and querying a missing lease isn't an error. */
 
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
@@ -75,15 +75,15 @@ export async function* inBatches<T>(
   }
 }
 
-/** As etcd. */
+/** Minimum TTL of a lease, as in etcd. */
 const SECONDS_MIN = 2n;
 const SECONDS_MAX = 9_000_000_000n;
 const LEASES_PER_PAGE = 1000;
-/** Takes some 10 ms of the event loop. */
+/** Maximum number of renewals in a batch, which takes about 10 ms of the event loop. */
 const RENEWALS_PER_BATCH_MAX = 2048;
 /** The memory of a renewal until its response is sent. */
 const RENEWAL_BYTES = 256;
-/** So many renewals of a stream need no memory from the budget, so leases outlast a full one. */
+/** Renewals per stream that aren't charged to the memory budget, so leases survive a full one. */
 const UNCHARGED_RENEWALS = 32;
 /** The memory of a lease in a list that is being built. */
 const LISTED_LEASE_BYTES = 80;
@@ -108,7 +108,7 @@ async function grant(request: LeaseGrantRequest, call: Call): Promise<LeaseGrant
 
 async function revoke({ ID }: LeaseRevokeRequest, call: Call): Promise<LeaseRevokeResponse> {
   const { revision } = await call.service.leases.revoke(callerOf(call), fromInt64(ID));
-  // The one that deleted its keys, though others may have followed.
+  // Report the revision that deleted the lease's keys, even if later ones exist.
   return { header: toHeader({ ...positionOf(call), revision }) };
 }
 
@@ -117,11 +117,11 @@ function isMissing(error: unknown): boolean {
 }
 
 /**
- * A client renews all its leases on one stream. Whatever arrives while one batch is under way forms
- * the next one, so the rate doesn't depend on the latency between the nodes. Responses keep the
- * order of the requests. A forbidden lease counts as missing: an error would end the stream,
- * and with it the renewals of the client's own leases. For the same reason, a lease whose keys are
- * on a shard that is down gets no response, unless it's the stream's only one. Clients ask again.
+ * Serves lease renewals. A client renews all its leases on one stream. Renewals that arrive during
+ * one batch form the next, so the rate doesn't depend on the latency between the nodes. Responses
+ * keep the order of the requests. A forbidden lease counts as missing, because an error would end
+ * the stream and the client's other renewals. For the same reason, a lease with keys on a shard
+ * that is down gets no response, unless it's the stream's only one. Clients retry.
  */
 async function keepAlive(
   requests: AsyncIterable<LeaseKeepAliveRequest>,
@@ -176,7 +176,7 @@ async function timeToLive(
     return {
       ...about,
       header: toHeader(positionOf(call)),
-      // Some time has always passed: etcd never reports the whole TTL.
+      // Like etcd, never report the full TTL, since some time has always passed.
       TTL: toSeconds(Math.min(remainingMs, ttlMs - 1)),
       grantedTTL: toSeconds(ttlMs),
       keys,
@@ -214,7 +214,7 @@ export const leaseMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.Lease/LeaseKeepAlive": streaming(
     [LeaseKeepAliveRequest, LeaseKeepAliveResponse],
     keepAlive,
-    // As in etcd, a client that may not write is told that its leases are gone.
+    // As in etcd, a client without write permission sees its leases as expired.
     { ...reads, streams: "both", isOpenEnded: true },
   ),
   "/etcdserverpb.Lease/LeaseTimeToLive": unary(

@@ -33,10 +33,10 @@ import {
 } from "../rpc/index.ts";
 import { fromInt64, toHeader, toInt64, toKeyValue } from "./keys.ts";
 
-/** Time to live of the lease for a contender that brings none, as in etcd. */
+/** TTL of the lease that is created for a lock or election call without one, as in etcd. */
 const DEFAULT_TTL_MS = 60_000;
 
-/** The returned function doesn't check the token again: the call has taken effect by then. */
+/** Returns a header builder. It doesn't recheck the token, as the call has taken effect by then. */
 function headersOf(call: Call): (revision: number) => ResponseHeader {
   const caller = callerOf(call);
   return (revision) => toHeader({ ...call.service.gate.positionFor(caller), revision });
@@ -81,7 +81,7 @@ async function findLeader({ name }: LeaderRequest, call: Call): Promise<LeaderRe
   return toLeader(await call.service.locks.holderOf(callerOf(call), name, null), call);
 }
 
-/** Runs an operation if the key is still that of this leader. */
+/** Runs an operation only if the given election leader still holds its key. */
 async function asLeader(
   leader: LeaderKey | undefined,
   operation: (key: Uint8Array) => ClientOperation,
@@ -117,7 +117,7 @@ async function observe(
 
 const reads = { access: "read", holds: "keys" } as const;
 const writes = { access: "write", holds: "values", mutates: true } as const;
-/** These calls wait in the queue without a deadline. */
+/** Rules for lock and campaign calls, which wait in a queue without a deadline. */
 const waits = { ...writes, isOpenEnded: true };
 
 export const lockMethods: Readonly<Record<string, Method>> = {
@@ -147,7 +147,7 @@ export const lockMethods: Readonly<Record<string, Method>> = {
     async ({ leader }, call) => {
       const remove = (start: Uint8Array) =>
         ({ type: "delete", range: { start, end: null }, returnsPrevious: false }) as const;
-      // As in etcd, it also succeeds if the client is no longer the leader.
+      // As in etcd, resigning succeeds even if the client is no longer the leader.
       const { header } = await asLeader(leader, remove, call);
       return { header };
     },

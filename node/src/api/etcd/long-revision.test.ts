@@ -31,7 +31,7 @@ async function watchDeletion(etcd: TestEtcd, keys: number, value: string) {
   };
 }
 
-/** The client's window is full, in the first part of the response. */
+/** Waits until the first part of the response has filled the client's flow control window. */
 async function awaitFirstPart({ service }: TestEtcd): Promise<void> {
   for (let turns = 0; turns < 50; await turn()) {
     turns = Math.abs(service.watchBuffers.bytes - VALUE_BYTES) < 100 ? turns + 1 : 0;
@@ -45,7 +45,7 @@ test("a revision of 18 MB arrives as one response, with one event in memory", as
   await call.send(watchOf("quiet", "", { progressNotify: true })).next();
   await call.send(request).next();
   await awaitFirstPart(etcd);
-  // Neither progress nor a new watch may get between the parts.
+  // No progress notification or new watch may come between the parts of the response.
   t.mock.timers.tick(6_000);
   t.mock.timers.reset();
   call.send(watchOf("b", ""));
@@ -67,7 +67,7 @@ test("a compaction in the middle of a long response resets the call", async (t) 
   assert.deepEqual([(await call.ended).status, etcd.service.watchBuffers.bytes], [-1, 0]);
 });
 
-test("a revision that no client could read ends its watch, and says what to do", async (t) => {
+test("a revision too large for any client cancels its watch with advice in the error", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   const { call, request } = await watchDeletion(etcd, 4, "1".repeat(VALUE_BYTES));
   const { encode } = WatchResponse;

@@ -17,7 +17,7 @@ import { deleteOf, putOf, watchOf } from "../../../testing/api/grpc/requests.ts"
 import { until } from "../../../testing/api/http/api.ts";
 
 const KEYS = 2_000;
-/** Long keys make the history take many steps. */
+/** Long keys make reading the history take many steps. */
 const keys = Array.from({ length: KEYS }, (_, n) => `k/${10_000 + n}/`.padEnd(200, "x"));
 
 function start(): Promise<TestEtcd> {
@@ -47,7 +47,7 @@ async function deleteAll(etcd: TestEtcd): Promise<bigint> {
 
 async function heapBytes(): Promise<number> {
   setFlagsFromString("--expose-gc");
-  // The test runner forgets a promise only in a turn after its collection.
+  // The test runner releases a promise only one turn after its garbage collection, so repeat.
   for (let round = 0; round < 3; round += 1) {
     await turn();
     runInNewContext("gc")();
@@ -99,7 +99,7 @@ test("watches that resume together share the reads of the history", async (t) =>
 });
 
 for (const fragment of [false, true]) {
-  test(`a revision of many steps is delivered whole, with fragment=${fragment}`, async (t) => {
+  test(`a revision that takes many reads is delivered whole, with fragment=${fragment}`, async (t) => {
     await using etcd = await start();
     await putAll(etcd);
     const from = (startRevision: bigint) =>

@@ -20,7 +20,7 @@ import { until } from "../../../testing/api/http/api.ts";
 const BUDGET_BYTES = 4 * 1024 * 1024;
 const keys = Array.from({ length: 200 }, (_, n) => `k/${String(n).padStart(3, "0")}`);
 
-/** Values have many sizes and another order than their keys, and take 3 MB together. */
+/** Returns a key's test value. Values vary in size, sort unlike their keys, and total 3 MB. */
 function valueAt(key: string): string {
   const rank = (Number(key.slice(2)) * 37) % keys.length;
   return String(rank).padStart(3, "0") + "v".repeat((rank % 7) * 5000);
@@ -64,7 +64,7 @@ function keysOf(kvs: readonly KeyValue[]): readonly string[] {
   });
 }
 
-test("a response beyond the budget has one revision, whatever is written meanwhile", async (t) => {
+test("a range response larger than the memory budget has one revision despite concurrent writes", async (t) => {
   await using etcd = await filled();
   const { reader } = etcd.node.memory;
   const scan = reader.scan.bind(reader);
@@ -82,7 +82,7 @@ test("a response beyond the budget has one revision, whatever is written meanwhi
   await until(() => etcd.service.memory.responses.bytes === 0);
 });
 
-test("a sort beyond the budget returns every key once, in order", async () => {
+test("a sort larger than the memory budget returns every key once, in order", async () => {
   await using etcd = await filled();
   const descending = await list(etcd, { sortOrder: Order.DESCEND });
   assert.deepEqual(keysOf(descending.kvs), keys.toReversed());
@@ -92,7 +92,7 @@ test("a sort beyond the budget returns every key once, in order", async () => {
   assert.equal(etcd.service.memory.transactions.bytes, 0);
 });
 
-test("transactions and deletes return ranges beyond the budget", async () => {
+test("transactions and deletes can return ranges larger than the memory budget", async () => {
   await using etcd = await filled();
   const read = { request: { $case: "requestRange", value: all() } } as const;
   const { responses } = await transact(etcd, [read, put("k/200"), read]);
@@ -152,7 +152,7 @@ test("a long count doesn't block other ranges", async (t) => {
   assert.equal(other?.kvs.length, 1);
 });
 
-/** Keys without values that take most of the memory of one sort. */
+/** Starts a node whose keys have no values, but take most of the memory of one sort. */
 async function withSmallKeys(): Promise<TestEtcd> {
   const flags = [`--limits.memoryBudgetBytes=${2 * BUDGET_BYTES}`, "--limits.pageItemsMax=600"];
   const etcd = await makeEtcd(...flags, "--timeouts.requestDefaultMs=30000");
@@ -176,12 +176,12 @@ test("a sort that lacks memory only because of other requests can be retried", a
   await using etcd = await withSmallKeys();
   const { transactions } = etcd.service.memory;
   transactions.overdraw(null, BUDGET_BYTES);
-  // These use up what is set aside for light clients.
+  // These reservations use up the memory that is set aside for light clients.
   for (const subject of keys) transactions.overdraw({ issuer: "", subject }, 1024);
   await assert.rejects(list(etcd, { sortTarget: Target.CREATE }), /too many requests/);
 });
 
-test("a committed delete waits for the memory of its response", async (t) => {
+test("a committed delete waits for memory for its response instead of failing", async (t) => {
   await using etcd = await filled();
   const { responses } = etcd.service.memory;
   const other = { issuer: "", subject: "other" };

@@ -36,9 +36,9 @@ const sortOrders: readonly number[] = Object.values(Order);
 
 const nothing = { header: undefined, kvs: [], more: false, count: 0n } as const;
 
-/** Returns null for the order of the keys. @throws GrpcError */
+/** Returns a request's sort order, or null for plain key order. @throws GrpcError */
 function orderOf({ sortOrder, sortTarget }: RangeRequest): SortOrder | null {
-  // Enumerations are open: clients may send any number.
+  // Protobuf enums are open, so clients may send any number.
   if (!(sortTarget in sortTargets && sortOrders.includes(sortOrder))) {
     throw etcdError(etcdErrors.unknownOrder);
   }
@@ -70,7 +70,7 @@ export function toQuery(request: RangeRequest): RangeQuery {
   return order || filter ? { ...query, ...(order && { order }), ...(filter && { filter }) } : query;
 }
 
-/** The fields that are known once all keys have been read. */
+/** Returns the response fields that are known only after all keys have been read. */
 function totalsOf({ query, more, count }: Selection): Omit<RangeResponse, "header"> {
   return { kvs: [], more: more && query.limit !== 0, count: BigInt(count) };
 }
@@ -101,14 +101,14 @@ async function select(query: RangeQuery, consistency: Consistency, call: Call) {
   const { gate, keys } = call.service;
   const caller = callerOf(call);
   const isPast = consistency.revision !== null;
-  // This node must know whether a past revision is compacted. Other reads catch up by themselves.
+  // For a past revision, catch up to know whether it's compacted. Other reads catch up later.
   const position =
     isPast && consistency.stale === null && !gate.isSharded
       ? await gate.newestPositionFor(caller)
       : gate.positionFor(caller);
   const selection = await keys.select(caller, query, consistency);
-  // Clients watch from the header's revision on, so it's the one that was read. A read of a past
-  // revision reports the store's.
+  // The header has the revision that was read, because clients start watches from it. A read of a
+  // past revision reports the store's current revision instead.
   const header = async (): Promise<ResponseHeader> => {
     const read = await selection.revision();
     return toHeader({ ...position, revision: isPast ? await selection.latestRevision() : 0 }, read);
@@ -122,7 +122,7 @@ async function range(request: RangeRequest, call: Call): Promise<Uint8Array | La
   const { key, keysOnly } = request;
   const isKey = query.range.end === null && key.length <= call.limits.keyBytesMax;
   if (isKey && consistency.revision === null && query.limit !== 0 && !query.filter) {
-    // Gets that arrive together share one read of the engine.
+    // Single-key reads that arrive together share one read of the storage engine.
     const caller = callerOf(call);
     const position = call.service.gate.positionFor(caller);
     const { found, revision } = await call.service.keys.get(caller, {
@@ -131,7 +131,7 @@ async function range(request: RangeRequest, call: Call): Promise<Uint8Array | La
       stale: consistency.stale,
     });
     if (found !== null) return encodeGet(position, revision, { key, found, keysOnly });
-    // The revision of a get that finds nothing can be too low. This node has caught up by now.
+    // A missing key's revision can be too low, so read again. A local read suffices by now.
     consistency = { revision: null, stale: { maxAgeMs: null } };
   }
   const { selection, header } = await select(query, consistency, call);
@@ -139,7 +139,7 @@ async function range(request: RangeRequest, call: Call): Promise<Uint8Array | La
   return response.finish(await encodeRange(selection, response, header));
 }
 
-/** Memory of a key in a response, beside its bytes. */
+/** Memory that a key takes in a response, in addition to its bytes. */
 const KEY_OVERHEAD_BYTES = 256;
 
 /** Sends each page as a message. The last one also has the header and the totals. */
@@ -187,7 +187,7 @@ const reads = { access: "read", holds: "values" } as const;
 
 export const rangeMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.KV/Range": unary([RangeRequest, RangeResponse], range, reads),
-  // It ends by itself, unless its client doesn't read.
+  // A RangeStream call ends by itself, unless its client stops reading.
   "/etcdserverpb.KV/RangeStream": streaming([RangeRequest, RangeStreamResponse], streamRange, {
     ...reads,
     streams: "responses",

@@ -10,7 +10,7 @@ import { encodeGet, encodeKeyValues, encodePut, encodePuts } from "./responses.t
 
 const random = seededRandom(1);
 
-/** A power of two or the number before it, where the length of a varint can change. */
+/** Picks a random power of two, or one less, since a varint's length can change there. */
 function drawNumber(bitsMax = 54): number {
   const number = 2 ** Math.floor(random() * bitsMax) - Number(random() < 0.5);
   return Math.min(number, Number.MAX_SAFE_INTEGER);
@@ -27,7 +27,7 @@ function drawKey(): KeyOfRange {
   return { key: Buffer.alloc(1 + drawNumber(12), "key"), metadata, value: () => value };
 }
 
-test("random responses, also after one that failed", () => {
+test("random responses match the general codec's bytes, even after a failed encoding", () => {
   for (let round = 0; round < 2000; round += 1) {
     const revision = drawNumber();
     const clusterId = drawNumber().toString(16).padEnd(32, "0");

@@ -15,10 +15,10 @@ const txn = { succeeded: 2, responses: 3, responsePut: 2 } as const;
 const kv = { key: 1, createRevision: 2, modRevision: 3, version: 4, value: 5, lease: 6 } as const;
 
 const LENGTH_DELIMITED = 2;
-/** A tag and a varint. */
+/** Maximum size of an integer field: a tag and a varint. */
 const FIELD_BYTES_MAX = 11;
 const BUFFER_BYTES = 64 * 1024;
-/** A larger buffer is released after use. */
+/** Size of the largest buffer that is kept for reuse. */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
 
@@ -46,12 +46,12 @@ class FieldWriter {
     this.#at = 0;
   }
 
-  /** @param value a safe integer of at least 0 */
+  /** Writes an integer field. @param value a safe integer of at least 0 */
   number(field: number, value: number): void {
     if (value !== 0) this.#varint(field * 8, value);
   }
 
-  /** @param value unsigned */
+  /** Writes a 64-bit field. @param value unsigned */
   bigint(field: number, value: bigint): void {
     if (value === 0n) return;
     const buffer = this.#reserve(FIELD_BYTES_MAX);
@@ -67,7 +67,7 @@ class FieldWriter {
     this.raw(value);
   }
 
-  /** Begins a field whose `size` bytes follow. */
+  /** Writes the tag and length of a field. The caller then writes its `size` bytes. */
   begin(field: number, size: number): void {
     this.#varint(field * 8 + LENGTH_DELIMITED, size);
   }
@@ -104,11 +104,11 @@ class FieldWriter {
 }
 
 const out = new FieldWriter();
-/** Each value is decrypted here, and copied before the next one. */
+/** A shared buffer into which each value is decrypted. It's copied out before the next value. */
 const plaintext = new ArrayBuffer(BUFFER_BYTES);
 let cluster: { readonly id: string; readonly field: Uint8Array } | null = null;
 
-/** What a `ResponseHeader` says about the node. */
+/** The fields of a `ResponseHeader` that describe the responding node. */
 type Responder = Pick<Position, "clusterId" | "memberId" | "term">;
 
 function beginResponse({ clusterId, memberId, term }: Responder, revision: number): void {
@@ -144,7 +144,7 @@ export function encodePut(responder: Responder, revision: number): Uint8Array {
   return out.finish(allocateMessage);
 }
 
-/** Encodes the `TxnResponse` of a branch that has only such puts. */
+/** Encodes the `TxnResponse` of a branch that has only puts without previous values. */
 export function encodePuts(
   responder: Responder,
   revision: number,

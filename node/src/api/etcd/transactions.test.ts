@@ -33,7 +33,7 @@ function transact(etcd: TestEtcd, parts: Partial<TxnRequest>): Promise<TxnRespon
   });
 }
 
-/** Keys from `a` on, each with its value and lease. */
+/** Returns the keys from `a` on, each with its value and lease. */
 async function readAll(etcd: TestEtcd): Promise<readonly string[]> {
   const { responses } = await transact(etcd, { success: [read("a", { rangeEnd: bytes("\0") })] });
   const [found] = responses.map(({ response }) => response);
@@ -80,7 +80,7 @@ test("a put in a transaction keeps the value or the lease of a key that exists",
   assert.deepEqual(await readAll(etcd), before);
 });
 
-test("a put keeps a value that its node had not seen when it proposed", async () => {
+test("a put that keeps the existing value also keeps one that its node hadn't applied yet", async () => {
   await using etcd = await makeEtcd();
   const { memory } = etcd.node;
   const large = "x".repeat(5000);
@@ -107,7 +107,7 @@ test("a transaction needs only the leases of the branch that is executed", async
   );
 });
 
-test("a read of a past revision sees no later write, and a bad one changes nothing", async () => {
+test("a transaction's read of a past revision sees no later write, and an invalid one changes nothing", async () => {
   await using etcd = await makeEtcd();
   const revision = (await transact(etcd, { success: [put("a", "1")] })).header?.revision ?? 0n;
   await transact(etcd, { success: [put("a", "2")] });
@@ -136,7 +136,7 @@ test("transactions nest as deeply as in etcd", async () => {
   assert.deepEqual(await readAll(etcd), ["a=1, lease 0"]);
 });
 
-test("only serializable reads go without the leader, also for an empty range", async () => {
+test("only serializable reads succeed without a leader, even for an empty range", async () => {
   await using etcd = await makeEtcd();
   const { memory } = etcd.node;
   memory.reject("DEADLINE_EXCEEDED");

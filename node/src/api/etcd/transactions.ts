@@ -58,7 +58,7 @@ const numbers = {
 } as const;
 
 function toComparison({ key, rangeEnd, result, target, targetUnion }: Compare): ClientComparison {
-  // Enumerations are open: clients may send any number.
+  // Protobuf enums are open, so clients may send any number.
   if (!(result in operators && (target === Target.VALUE || target in numbers))) {
     const detail = `kvcluster: unknown comparison ${result} of ${target}`;
     throw new GrpcError(statusCodes.invalidArgument, detail);
@@ -71,7 +71,7 @@ function toComparison({ key, rangeEnd, result, target, targetUnion }: Compare): 
   }
   const [name, field] = numbers[target];
   const value = targetUnion?.$case === field ? targetUnion.value : 0n;
-  // Revisions and versions are numbers: a bigint would be as good, but slower.
+  // Revisions and versions are compared as numbers, because bigints are slower.
   const operand = name === "lease" ? fromInt64(value) : Number(value);
   return { range, operator, target: name, operand };
 }
@@ -145,7 +145,7 @@ const FIELDS = { range: 1, put: 2, delete: 3, transaction: 4, responses: 3 } as 
 class ResultEncoder {
   readonly #response: LargeResponse;
   readonly #revision: number;
-  /** The first change is yet to come. Until then, operations report the previous revision. */
+  /** True until an operation changes the store. Earlier ones report the previous revision. */
   #isBeforeChange: boolean;
 
   constructor(response: LargeResponse, { revision, results }: TransactionResult<LazyResult>) {
@@ -184,7 +184,7 @@ class ResultEncoder {
     }
   }
 
-  /** As in etcd, it has only the revision, and that of a nested transaction is empty. */
+  /** Builds an operation's header: as in etcd, only a revision, or empty for a nested Txn. */
   #innerHeader(result: LazyResult): ResponseHeader {
     const isNested = result.type === "transaction";
     if (!isNested && hasChanged(result)) this.#isBeforeChange = false;
@@ -203,7 +203,7 @@ class ResultEncoder {
   }
 }
 
-/** As etcd's IsTxnSerializable, except that comparisons alone are linearizable. */
+/** Matches etcd's IsTxnSerializable, except that comparisons alone are linearizable. */
 function isSerializable({ success, failure }: TxnRequest): boolean {
   const isStaleRead = ({ request }: RequestOp): boolean =>
     request?.$case === "requestRange" && request.value.serializable;
@@ -224,7 +224,7 @@ function callerFor(operation: ClientOperation, call: Call): Caller {
   return deletesRange(operation) ? { ...caller, deadlineMs: call.longDeadlineMs } : caller;
 }
 
-/** Their response is small, so it never has to wait for memory. */
+/** Maximum number of puts whose response is small enough to never wait for memory. */
 const SHORT_PUTS_MAX = 500;
 
 function isPlainPut(result: LazyResult): boolean {

@@ -36,7 +36,7 @@ test("a client that has closed its side of the stream still gets its events", as
   while (etcd.service.watches.count > 0) await turn();
 });
 
-test("a watch that can't be is rejected, and the others go on", async () => {
+test("an invalid watch request is rejected, and the stream's other watches continue", async () => {
   await using etcd = await makeEtcd();
   const call = watch(etcd);
   const { header } = await put(etcd, "a", "");
@@ -53,7 +53,7 @@ test("a watch that can't be is rejected, and the others go on", async () => {
   assert.equal((await call.send(watchOf("a", "")).next())?.watchId, 0n);
 });
 
-// Clients put the parts together, and begin again when they hear of another watch.
+// Clients join the parts of a revision, and start over if a response for another watch arrives.
 test("no other watch begins between the parts of a revision", async () => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   for (const key of ["a1", "a2", "a3"]) await put(etcd, key, "1".repeat(700_000));
@@ -80,7 +80,7 @@ test("no other watch begins between the parts of a revision", async () => {
   );
 });
 
-test("a watch that is canceled between the parts of a revision gets the rest", async (t) => {
+test("a watch that is canceled between the parts of a revision still gets the remaining parts", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   for (const key of ["a1", "a2", "a3"]) await put(etcd, key, "1".repeat(700_000));
   const codecs = [DeleteRangeRequest, DeleteRangeResponse] as const;
@@ -93,7 +93,7 @@ test("a watch that is canceled between the parts of a revision gets the rest", a
   await call.send(watchOf("a", "b", parts)).next();
   while (etcd.service.watchBuffers.bytes < 1_400_000) await turn();
   for (let i = 0; i < 10; i += 1) await turn();
-  // The quiet watch would report its progress now.
+  // Advance the clock until the idle watch is due for a progress notification.
   t.mock.timers.tick(6_000);
   t.mock.timers.reset();
   await put(etcd, "z", "1");
@@ -105,7 +105,7 @@ test("a watch that is canceled between the parts of a revision gets the rest", a
   assert.equal((await call.next())?.events.length, 1);
 });
 
-test("a watch that begins later gets no earlier progress notification", async () => {
+test("a watch that starts at a future revision gets no earlier progress notification", async () => {
   await using etcd = await makeEtcd();
   const call = watch(etcd);
   await call.send(watchOf("a", "", { startRevision: 100n })).next();

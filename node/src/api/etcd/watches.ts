@@ -35,16 +35,16 @@ import { fromRevision, isEmpty, toHeader, toKeyValue, toRange } from "./keys.ts"
 
 /** Events share a response up to this size. A single revision may be longer. */
 const RESPONSE_BYTES_MAX = 1024 * 1024;
-/** What an event takes beside its keys and values. */
+/** Bytes that an event takes in addition to its keys and values. */
 const EVENT_BYTES = 64;
 /**
- * Create requests that are read before the earlier ones have their responses, on one stream and on
- * all. They share read barriers, which each take a round trip to the leader.
+ * Maximum number of watch create requests that await their responses, per stream and per node.
+ * Reading ahead lets them share read barriers, which each take a round trip to the leader.
  */
 const READ_AHEAD_MAX = { stream: 256, node: 1024 } as const;
-/** A longer response counts against the memory budget until its client has read it. */
+/** Size above which a response counts against the memory budget until its client has read it. */
 const UNRESERVED_BYTES_MAX = 8_192;
-/** No gRPC client reads longer messages. */
+/** The longest message that any gRPC client can read. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 /** The ID in the response to a rejected create request. */
 const NO_WATCH = -1n;
@@ -54,7 +54,7 @@ const ALL_WATCHES = -1n;
 const CACHED_EVENTS_MAX = 256;
 const CACHED_EVENT_BYTES_MAX = 4_096;
 
-/** Errors that cancel one watch. Any other one ends the stream, and its client changes nodes. */
+/** Errors that cancel one watch. Other errors end the stream, so the client changes nodes. */
 const endsWatch: ReadonlySet<string> = new Set([
   "REVISION_COMPACTED",
   "FORBIDDEN",
@@ -91,7 +91,7 @@ function bytesOf({ kv, prevKv }: Event): number {
   );
 }
 
-/** See `WatchEncoder.addEvent`. */
+/** Appends the event for a change. See `WatchEncoder.addEvent`. */
 async function addEvent(events: Event[], change: Change, withPrevious: boolean): Promise<number> {
   const cache = withPrevious ? cacheWithPrevious : cacheWithoutPrevious;
   const reading = cache.get(change) ?? toEvent(change, withPrevious);
@@ -153,7 +153,7 @@ class Encoder implements WatchEncoder<Event> {
   }
 
   sendProgress(revision: number): Promise<void> | undefined {
-    // A watch may start at a future revision, which the others' headers would then report.
+    // Skip a watch that starts at a future revision, or other watches' headers would report it.
     if (!this.#progressNotify || revision > this.#watch.latest) return undefined;
     return this.owner.respond(this.id, revision, {});
   }
@@ -170,7 +170,7 @@ class WholeRevisionEncoder extends Encoder {
   }
 }
 
-/** One call of Watch. */
+/** Serves one Watch call: a stream with any number of watches. */
 class WatchCall {
   static #readAheadOfNode = 0;
   readonly #call: Call;
@@ -217,7 +217,7 @@ class WatchCall {
       case "cancelRequest":
         return await this.#cancel(requestUnion.value.watchId);
       case "progressRequest":
-        // The next request doesn't wait for the response.
+        // Read the next request without waiting for the response to this one.
         this.#stream
           .requestProgress((revision) => this.respond(ALL_WATCHES, revision, {}))
           .catch(this.#outcome.reject);
@@ -235,15 +235,15 @@ class WatchCall {
     this.#created = Promise.allSettled([opening, this.#created])
       .then(async () => {
         const opened = await opening.catch((error: unknown) => {
-          // If the stream ended, its client would repeat this request, and interrupt the watches
-          // on other shards each time.
+          // Cancel only this watch. If the stream ended, its client would repeat the request, and
+          // interrupt its watches on other shards each time.
           if (codeOf(error) !== "SHARD_UNAVAILABLE" || this.#watches.size === 0) throw error;
           return toGrpcError(error, false).message;
         });
         await tasks.run(() => this.#confirm(opened, request));
       })
       .catch((error: unknown) => {
-        // A later response would be taken for that of this request.
+        // End the stream, or the client would match a later response to this failed request.
         this.#outcome.reject(error);
         this.#stream.close();
       })
@@ -267,7 +267,7 @@ class WatchCall {
     try {
       const only = onlyOf(request.filters);
       return await this.#call.service.watches.open(callerOf(this.#call), {
-        // Nothing matches an empty range.
+        // If the filters exclude all events, watch an empty range.
         range: only === "none" ? { start, end: start } : range,
         from: startRevision > 0n ? fromRevision(startRevision) : null,
         only: only === "none" ? null : only,
@@ -296,7 +296,7 @@ class WatchCall {
     return id;
   }
 
-  /** Like etcd, it ignores an unknown ID. */
+  /** Cancels a watch. Like etcd, it ignores an unknown ID. */
   async #cancel(id: bigint): Promise<void> {
     const watch = this.#watches.get(id);
     if (watch === undefined) return;
@@ -314,7 +314,7 @@ class WatchCall {
     return this.#stream.inOrder(async () => await this.#call.service.scheduler.sends.run(send));
   }
 
-  /** See `WatchEncoder.sendFailure`. */
+  /** Reports a watch's failure to its client. See `WatchEncoder.sendFailure`. */
   async sendFailure(id: bigint, error: unknown): Promise<void> {
     if (!(error instanceof ApiError && endsWatch.has(error.code))) throw error;
     this.#watches.delete(id);
@@ -361,13 +361,13 @@ class WatchCall {
       });
       if (bytesLeft !== 0) throw new Error("a compaction has removed a previous value");
     } catch (error) {
-      // The client discards half a message, and resumes at the same revision.
+      // Reset the call. The client discards the partial message, and resumes at the same revision.
       client.destroy();
       throw error;
     }
   }
 
-  /** @param revision for the header. null: this node's revision */
+  /** Sends a response. @param revision for the header, or null for this node's revision */
   respond(id: bigint, revision: number | null, fields: Partial<WatchResponse>): Promise<void> {
     const message = WatchResponse.encode(this.#responseOf(id, revision, fields));
     return this.#call.client.send(message) ?? Promise.resolve();

@@ -1,4 +1,4 @@
-/** Requests that no well-behaved client sends, and clients that leave at the wrong moment. */
+/** Tests requests that no well-behaved client sends, and disconnects at the worst moment. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:http2";
@@ -38,7 +38,7 @@ function put(etcd: TestEtcd, key: string, value: string) {
   return etcd.ask(etcd.call(`${KV}/Put`, [PutRequest, PutResponse]), putOf(key, value));
 }
 
-/** Sends bytes as they are. */
+/** A codec that passes bytes through unchanged. */
 const unread = {
   encode: (message: Uint8Array) => message,
   decode: (message: Uint8Array) => message,
@@ -48,13 +48,13 @@ function errorsOf({ logged }: TestEtcd): readonly string[] {
   return logged.filter((line) => line.includes('"level":50'));
 }
 
-test("what no client should send is rejected, and leaves nothing in the log", async () => {
+test("malformed and abusive requests are rejected, and leave nothing in the log", async () => {
   await using etcd = await makeEtcd();
   for (const key of ["a", "b"]) await put(etcd, key, "1");
   const send = (method: string, message: Uint8Array) =>
     etcd.ask(etcd.call(`${KV}/${method}`, [unread, unread]), message);
   await assert.rejects(send("Range", Buffer.from([0x0a, 0x7f])), /^Error: 3: kvcluster: /);
-  // Each takes four bytes, and hundreds in memory.
+  // Each empty transaction takes four bytes on the wire, but hundreds in memory.
   const emptyTransactions = Buffer.alloc(400_000, Buffer.from([0x12, 0x02, 0x22, 0x00]));
   await assert.rejects(send("Txn", emptyTransactions), /^Error: 3: kvcluster: .* too long/);
   const ask = (more: Partial<RangeRequest>) =>
@@ -68,23 +68,23 @@ test("what no client should send is rejected, and leaves nothing in the log", as
   assert.deepEqual(errorsOf(etcd), []);
 });
 
-test("a client that cancels a call has left, and that is no error", async () => {
+test("a call that its client cancels isn't treated as a server error", async () => {
   await using etcd = await makeEtcd();
   const hold = Promise.withResolvers<void>();
   etcd.node.memory.gate = hold.promise;
   const call = etcd.call(`${KV}/Put`, [PutRequest, PutResponse]).send(putOf("a", "1"));
   while (etcd.node.memory.waiting === 0) await turn();
-  // Nobody reads it.
+  // The server never reads this second message.
   call.send(putOf("a", "2")).cancel();
   await call.ended;
-  // The server hears of it before it hears of another call.
+  // The server handles the cancellation before this later call.
   await etcd.ask(etcd.call("grpc.health.v1.Health/Check", [unread, unread], null), bytes(""));
   hold.resolve();
   await put(etcd, "b", "1");
   assert.deepEqual(errorsOf(etcd), []);
 });
 
-test("a contender that gives up leaves the queue, unless it asks again", async () => {
+test("a lock waiter that cancels its call leaves the queue, unless it calls again", async () => {
   await using etcd = await makeEtcd();
   const lockAs = (lease: bigint) => {
     const call = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
@@ -112,7 +112,7 @@ test("a contender that gives up leaves the queue, unless it asks again", async (
   assert.equal(await versionOf("job/b"), 1n);
 });
 
-test("a contender that loses its connection leaves the queue, also with an audit log", async () => {
+test("a lock waiter that loses its connection leaves the queue, also with an audit log", async () => {
   using directory = makeDirectory();
   await using etcd = await makeEtcd(`--audit.file=${directory.path}/audit.log`);
   const locks = [LockRequest, LockResponse] as const;
@@ -124,7 +124,7 @@ test("a contender that loses its connection leaves the queue, also with an audit
   };
   const other = etcd.connect();
   const waiting = other.call("v3lockpb.Lock/Lock", locks).send(lock).end();
-  // Its responses end with an error.
+  // The waiting call will fail when its connection is lost.
   const lost = waiting.next().catch(() => null);
   while ((await contenders()) < 2) await turn();
   other.disconnect();
@@ -168,7 +168,7 @@ test("unauthenticated clients can't send large messages", async () => {
   assert.equal((await login.ended).status, 3);
 });
 
-test("requests on a stream are scheduled, but not behind watch events", async (t) => {
+test("requests on a stream go through the scheduler, but don't queue behind watch events", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   t.mock.method(etcd.service.scheduler.sends, "run", () => new Promise(() => undefined));
   const turns = t.mock.method(TaskQueue.prototype, "run").mock;
@@ -178,7 +178,7 @@ test("requests on a stream are scheduled, but not behind watch events", async (t
   assert.equal(turns.callCount(), 100);
 });
 
-test("a client that locks without a lease gets one", async () => {
+test("a lock request without a lease is given a new lease", async () => {
   await using etcd = await makeEtcd();
   const lock = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
   const { key } = await etcd.ask(lock, { name: bytes("job"), lease: 0n });
@@ -211,7 +211,7 @@ test("a watch that opens after its stream has failed is closed again", async () 
   assert.equal(service.watches.count, 0);
 });
 
-test("a watch keeps little of the bytes that it arrived in", async (t) => {
+test("a watch keeps only a small buffer of its create request in memory", async (t) => {
   await using etcd = await makeEtcd();
   const opened = t.mock.method(etcd.service.watches, "open").mock;
   const request = WatchRequest.encode(watchOf("a", ""));
@@ -229,7 +229,7 @@ test("a watch keeps little of the bytes that it arrived in", async (t) => {
   assert.deepEqual(await call.ended, { status: 3, text: "etcdserver: request is too large" });
 });
 
-test("after the end of a watch, none of its events follow", async () => {
+test("a watch delivers no events after it has ended", async () => {
   await using etcd = await makeEtcd();
   for (const value of "123") await put(etcd, "a", value.repeat(1_048_576));
   const call = etcd.call("etcdserverpb.Watch/Watch", watches);
@@ -243,7 +243,7 @@ test("after the end of a watch, none of its events follow", async () => {
   assert.equal(received.at(-1), true);
 });
 
-test("a thousand questions for the progress at once have two responses", async () => {
+test("a thousand concurrent progress requests are coalesced into two responses", async () => {
   await using etcd = await makeEtcd();
   const call = etcd.call("etcdserverpb.Watch/Watch", watches);
   await call.send(watchOf("a", "")).next();
@@ -252,7 +252,7 @@ test("a thousand questions for the progress at once have two responses", async (
   for (let i = 0; i < 1000; i += 1) {
     call.send({ requestUnion: { $case: "progressRequest", value: {} } });
   }
-  // Its rejection shows that all questions were read.
+  // The rejection of this invalid watch shows that all progress requests were read.
   assert.ok((await call.send(watchOf("b", "a")).next())?.canceled);
   barrier.resolve();
   assert.deepEqual([(await call.next())?.watchId, (await call.next())?.watchId], [-1n, -1n]);
@@ -261,7 +261,7 @@ test("a thousand questions for the progress at once have two responses", async (
   call.end();
 });
 
-test("a quiet watch outlasts an election, and hears nothing of the future", async (t) => {
+test("an idle watch survives an election, and progress never reports a future revision", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   await put(etcd, "b", "");
   t.mock.timers.enable({ apis: ["setTimeout"] });
@@ -278,7 +278,7 @@ test("a quiet watch outlasts an election, and hears nothing of the future", asyn
   call.cancel();
 });
 
-test("a node that serves nothing any more sends its clients elsewhere", async () => {
+test("a removed node closes its connections, so that clients move to other nodes", async () => {
   await using etcd = await makeEtcd();
   await put(etcd, "a", "");
   etcd.node.phaseNow = "removed";

@@ -1,4 +1,4 @@
-/** Who may call what. Both tests cover the server's own list of methods, so none is forgotten. */
+/** Tests who may call which method. Both tests use the server's own list, so none is missed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Grant } from "@kvcluster/protocol";

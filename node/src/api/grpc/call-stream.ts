@@ -1,4 +1,4 @@
-/** The messages of one call on its stream. It reports all of them to the admission path. */
+/** Reads and writes the messages of one call, and reports each to admission control. */
 import { type AdmittedCall, ApiError, type TaskQueue } from "../../service/index.ts";
 import { type Client, hasLeft, type Messages, type Meter, statusCodes } from "../rpc/index.ts";
 import { type DelimitedReader, MessageReader, prefixOf } from "./framing.ts";
@@ -8,7 +8,7 @@ const responseFields = { ":status": "200", "content-type": "application/grpc" };
 const responseHeaders = encodeHeaders(responseFields);
 const okTrailers = encodeHeaders({ "grpc-status": "0" });
 
-/** Clients accept 8 KiB of trailers, and a byte can take three. */
+/** Maximum size of an error text. Clients accept 8 KiB of trailers, and escaping can triple it. */
 const TEXT_BYTES_MAX = 2_048;
 /** The memory that is reserved for each stream covers one request of this size. */
 const SMALL_MESSAGE_BYTES = 1_024;
@@ -21,7 +21,7 @@ function percentEncode(text: string): string {
 
 export interface Intake {
   readonly messageBytesMax: number;
-  /** A message counts from its arrival until the next one arrives, or the call is released. */
+  /** Accounts for each message from its arrival until the next one, or the call's release. */
   readonly admitted: AdmittedCall;
   /** Time limit for receiving a message. */
   readonly bodyMs: number;
@@ -40,13 +40,13 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   /** How long the current read has waited for the client. */
   #receivingMs = 0;
   #lastBytes = 0;
-  /** Why no more can be read. */
+  /** The error that ended reading, or null. */
   #failure: unknown = null;
   #isRequestComplete = false;
   #isReleased = false;
   #isEnded = false;
   #reading: PromiseWithResolvers<Uint8Array | null> | null = null;
-  /** Hundreds of watches may wait for it. */
+  /** Resolves when the stream takes output again. Hundreds of watches may wait for that. */
   #draining: PromiseWithResolvers<void> | null = null;
   #leaving: PromiseWithResolvers<void> | null = null;
 
@@ -80,27 +80,27 @@ export abstract class CallStream implements StreamListener, Messages, Client {
 
   abstract beginMessage(bytes: number, wireBytes?: number): void;
 
-  /** Does nothing after the call's end, which comes first when this node stops. */
+  /** Writes a part of a response. Does nothing if the call has ended, as at a node's shutdown. */
   abstract write(part: Uint8Array): Promise<void> | undefined;
 
   /** Sends the call's gRPC status. It's called once. */
   protected abstract finish(status: number, text: string): void;
 
-  /** Returns a promise to wait for if the client doesn't keep up. */
+  /** Returns a promise for the stream to drain, or undefined if the client keeps up. */
   protected whenDrained(): Promise<void> | undefined {
     if (!this.#stream.isFull) return undefined;
     this.#draining ??= Promise.withResolvers();
     return this.#draining.promise;
   }
 
-  /** Drops the requests that weren't read. Whatever the client still sends is dropped. */
+  /** Drops the unread requests, and anything that the client sends later. */
   release(): void {
     this.#isReleased = true;
     this.#reader.clear();
     this.#deliver();
   }
 
-  /** Only the first call has an effect. */
+  /** Ends the call with a gRPC status. Calling it again has no effect. */
   end(status: number, text: string): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
@@ -137,7 +137,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   tick(elapsedMs: number): void {
     const { bodyMs, mayBeSilent } = this.#intake;
     if (this.#reading === null || (mayBeSilent && this.#reader.pendingBytes === 0)) return;
-    // Compared before it's raised, because only a part of the first interval has passed.
+    // Check the limit before adding the time, because only a part of the first interval has passed.
     if (this.#receivingMs < bodyMs) this.#receivingMs += elapsedMs;
     else {
       const why = `a request took more than ${bodyMs} ms to arrive (timeouts.bodyMs)`;
@@ -192,7 +192,7 @@ export class GrpcCall extends CallStream {
   readonly #tasks: TaskQueue;
   #hasResponded = false;
 
-  /** @param tasks decompresses requests */
+  /** @param tasks the queue on which requests are decompressed */
   constructor(stream: ServerStream, intake: Intake, tasks: TaskQueue) {
     const reader = new MessageReader(intake.messageBytesMax, stream.headers.get("grpc-encoding"));
     super(stream, reader, intake);
@@ -201,7 +201,7 @@ export class GrpcCall extends CallStream {
     this.#tasks = tasks;
   }
 
-  /** Like etcd, it accepts gzip. Responses are never compressed, which gRPC allows. */
+  /** Reads the next request. Like etcd, it accepts gzip, but never compresses responses. */
   override read(): Promise<Uint8Array | null> {
     const message = super.read();
     return this.#stream.headers.has("grpc-encoding") ? this.#decompress(message) : message;

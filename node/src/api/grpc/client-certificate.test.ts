@@ -1,4 +1,4 @@
-/** Whose certificates stand for a token, and whose only open a connection. */
+/** Tests which client certificates replace a token, and which only allow a connection. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:http2";
@@ -30,7 +30,7 @@ interface CaCerts {
   readonly identityCa?: string;
 }
 
-/** Calls with a certificate and without a token. @returns whether it's served */
+/** Makes a call with a certificate and without a token. @returns whether it succeeded */
 async function isServed(client: CertificatePair, caCerts: CaCerts): Promise<boolean> {
   await using api = await makeApi();
   const { service, limits, timeouts, tlsMode, logger: log, metrics } = api.setup;
@@ -55,7 +55,7 @@ async function isServed(client: CertificatePair, caCerts: CaCerts): Promise<bool
   return status === statusCodes.ok;
 }
 
-test("only certificates of the identity CAs stand for a token", async () => {
+test("only certificates from the identity CAs can replace a token", async () => {
   const [visitor, known] = [await issue(clients), await issue(identities)];
   const both = { ca: clients.cert, identityCa: `${servers.cert}\n${identities.cert}` };
   assert.equal(await isServed(known, { identityCa: identities.cert }), true);

@@ -31,7 +31,7 @@ async function makeLimited(limits: ClientLimits) {
   }
 }
 
-test("a client of etcd over its rate gets etcd's error for it", async () => {
+test('an etcd client over its rate limit gets etcd\'s "too many requests" error', async () => {
   await using etcd = await makeLimited({ requestsPerSecond: 1 });
   const range = () => etcd.call("etcdserverpb.KV/Range", [RangeRequest, RangeResponse]);
   await etcd.ask(range(), rangeOf("a"));
@@ -50,7 +50,7 @@ test("a client of etcd that retries at once is slowed down", async () => {
   assert.ok(performance.now() - startedMs > 900);
 });
 
-test("one watch too many is canceled, and the others of its stream go on", async () => {
+test("a watch over the client's limit is canceled, and its stream's other watches continue", async () => {
   await using etcd = await makeLimited({ watches: 1 });
   const watch = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   watch.send(watchOf("a", "")).send(watchOf("b", ""));
@@ -63,7 +63,7 @@ test("one watch too many is canceled, and the others of its stream go on", async
   watch.cancel();
 });
 
-test("a client that waits for a lock has sent a request, and has none in flight", async () => {
+test("a waiting lock call counts against the request rate, but not as a request in flight", async () => {
   await using etcd = await makeLimited({ requestsPerSecond: 1, requestsInFlight: 1 });
   const lock = (name: string) => {
     const call = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
@@ -73,7 +73,7 @@ test("a client that waits for a lock has sent a request, and has none in flight"
   assert.deepEqual(await lock("b").ended, { status: 8, text: "etcdserver: too many requests" });
 });
 
-test("renewals over the rate are late, and their stream lives on", async () => {
+test("lease renewals over the rate limit are delayed, and their stream stays open", async () => {
   await using etcd = await makeLimited({ requestsPerSecond: 20 });
   const grant = etcd.call("etcdserverpb.Lease/LeaseGrant", [LeaseGrantRequest, LeaseGrantResponse]);
   const { ID } = await etcd.ask(grant, { ID: 0n, TTL: 60n });

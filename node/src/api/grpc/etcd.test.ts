@@ -78,7 +78,7 @@ function textsOf(kvs: readonly KeyValue[]): readonly string[] {
 
 const all = { rangeEnd: bytes("\0") };
 
-test("revisions: only what changes something advances them", async () => {
+test("only requests that change a key advance the revision", async () => {
   await using etcd = await makeEtcd();
   const start = (await put(etcd, putOf("z", "1"))).header?.revision ?? 0n;
   assert.equal((await put(etcd, putOf("a", "1"))).header?.revision, start + 1n);
@@ -92,7 +92,7 @@ test("revisions: only what changes something advances them", async () => {
   );
 });
 
-test("ranges: limits, orders and filters, with the number of all keys", async () => {
+test("a range applies limits, sort orders and filters, and reports the total key count", async () => {
   await using etcd = await makeEtcd("--limits.pageItemsMax=2", "--limits.pageItemsDefault=2");
   const created = (await put(etcd, putOf("k1", "c"))).header?.revision ?? 0n;
   for (const [key, value] of ["k2 b", "k3 a", "k4 d", "k5 e"].map((pair) => pair.split(" "))) {
@@ -128,7 +128,7 @@ test("a sorted range with a limit, or a count, needs no memory for the other key
     "--limits.pageItemsDefault=3",
     "--limits.memoryBudgetBytes=4194304",
   );
-  // Six of these values fit into a response.
+  // Only six of these keys' values fit into a response.
   const keys = [..."abcdefghijklmnopqrst"];
   for (const key of keys) await put(etcd, putOf(key, key.repeat(20_000)));
   const ask = async (shape: Partial<RangeRequest>) => {
@@ -146,7 +146,7 @@ test("a sorted range with a limit, or a count, needs no memory for the other key
   assert.deepEqual(await ask(counted), [[], false, 20n]);
 });
 
-test("a streamed range comes in pages, and the last one has the rest", async () => {
+test("a streamed range arrives in pages, and the last page has the header and totals", async () => {
   await using etcd = await makeEtcd("--limits.pageItemsMax=2", "--limits.pageItemsDefault=2");
   for (const key of ["a", "b", "c"]) await put(etcd, putOf(key, key));
   const call = etcd.call(`${KV}/RangeStream`, [RangeRequest, RangeStreamResponse]);
@@ -161,7 +161,7 @@ test("a streamed range comes in pages, and the last one has the rest", async () 
   assert.equal((await call.ended).status, 0);
 });
 
-test("the next page of a list has the number of keys without counting them again", async (t) => {
+test("the next page of a list reports the key count without counting again", async (t) => {
   await using etcd = await makeEtcd();
   for (const key of ["a", "b", "c"]) await put(etcd, putOf(key, key));
   const counted = t.mock.method(etcd.node.memory.reader, "scan").mock;
@@ -175,7 +175,7 @@ test("the next page of a list has the number of keys without counting them again
   assert.deepEqual(counts, [false, true, false]);
 });
 
-test("a transaction: comparisons, nested responses with headers, its own writes", async () => {
+test("a transaction compares, returns nested responses with headers, and sees its own writes", async () => {
   await using etcd = await makeEtcd();
   const create: TxnRequest = {
     compare: [changedAt("lock", 0n)],
@@ -255,7 +255,7 @@ test("a put can keep the existing value or lease", async () => {
   await assert.rejects(put(etcd, missing), /^Error: 3: etcdserver: key not found$/);
 });
 
-test("leases: what is missing is a response, not an error", async () => {
+test("a missing lease yields a normal response instead of an error", async () => {
   await using etcd = await makeEtcd();
   const lease = "etcdserverpb.Lease";
   const granted = await etcd.ask(
@@ -286,7 +286,7 @@ test("leases: what is missing is a response, not an error", async () => {
   assert.equal(found.TTL, -1n);
 });
 
-test("watches share a stream, and its progress covers them all", async () => {
+test("watches share a stream, and one progress response covers all of them", async () => {
   await using etcd = await makeEtcd();
   const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   const first = await call.send(watchOf("a", "b", { prevKv: true })).next();
@@ -313,7 +313,7 @@ test("watches share a stream, and its progress covers them all", async () => {
   assert.equal((await call.ended).status, 0);
 });
 
-test("what is compacted is rejected with the revision that is left", async () => {
+test("a request for a compacted revision is rejected with the oldest remaining revision", async () => {
   await using etcd = await makeEtcd();
   let revision = 0n;
   for (const value of "1234") {
@@ -341,7 +341,7 @@ test("what is compacted is rejected with the revision that is left", async () =>
   call.end();
 });
 
-test("contenders get a lock one after the other, and its key has the lease's number", async () => {
+test("waiters get a lock one after the other, and each waiter's key contains its lease ID", async () => {
   await using etcd = await makeEtcd();
   const grants = [LeaseGrantRequest, LeaseGrantResponse] as const;
   const lockAs = async (ID: bigint) => {
@@ -366,7 +366,7 @@ test("contenders get a lock one after the other, and its key has the lease's num
   assert.deepEqual(order, ["unlocked", "second"]);
 });
 
-test("a leader is elected, proclaims and resigns, and everybody sees it", async () => {
+test("an election's leader campaigns, proclaims and resigns, and observers see each step", async () => {
   await using etcd = await makeEtcd();
   const name = bytes("boss");
   const grants = [LeaseGrantRequest, LeaseGrantResponse] as const;
@@ -382,7 +382,7 @@ test("a leader is elected, proclaims and resigns, and everybody sees it", async 
   assert.equal(await seen(), "anna 2");
   observing.cancel();
   const resign = () => etcd.call("v3electionpb.Election/Resign", [ResignRequest, ResignResponse]);
-  // The second time, there's nothing left to resign from.
+  // Resign twice. The second call succeeds although the client is no longer the leader.
   for (let i = 0; i < 2; i += 1) await etcd.ask(resign(), { leader });
   const late = etcd.call("v3electionpb.Election/Proclaim", [ProclaimRequest, ProclaimResponse]);
   await assert.rejects(
@@ -393,7 +393,7 @@ test("a leader is elected, proclaims and resigns, and everybody sees it", async 
   await assert.rejects(etcd.ask(asked, { name }), /^Error: 2: election: no leader$/);
 });
 
-test("a token opens what it grants, in every call", async () => {
+test("every call allows only what its token grants", async () => {
   await using etcd = await makeEtcd();
   const denied = /^Error: 7: etcdserver: permission denied$/;
   await put(etcd, putOf("secret", "1"));

@@ -13,7 +13,7 @@ function* push(reader: MessageReader, piece: Buffer): Generator<Buffer> {
 const texts = ["", "a", "a longer message", "b".repeat(300)];
 const sent = Buffer.concat(texts.map((text) => frame(Buffer.from(text))));
 
-test("messages arrive whole, however the body was cut", () => {
+test("messages arrive whole, however the body is split into pieces", () => {
   for (let size = 1; size <= sent.length; size += 1) {
     const reader = new MessageReader(1000);
     const got: string[] = [];
@@ -24,7 +24,7 @@ test("messages arrive whole, however the body was cut", () => {
   }
 });
 
-test("a message that is too long is rejected before it arrives", () => {
+test("a message that is too long is rejected before its body arrives", () => {
   const reader = new MessageReader(10);
   const prefix = frame(Buffer.alloc(11)).subarray(0, 5);
   assert.throws(() => [...push(reader, prefix)], /request is too large/);
@@ -36,7 +36,7 @@ test("a compressed message without an encoding is rejected", () => {
   assert.throws(() => [...push(new MessageReader(10), compressed)], /unsupported compression/);
 });
 
-test("a message that comes byte by byte takes no more memory than another", () => {
+test("a message that arrives byte by byte takes no extra memory", () => {
   setFlagsFromString("--expose-gc");
   const collect: () => void = runInNewContext("gc");
   const reader = new MessageReader(1_000_000);
@@ -52,7 +52,7 @@ test("a message that comes byte by byte takes no more memory than another", () =
   assert.ok(grown < 20_000_000, `${grown} bytes`);
 });
 
-test("a byte after a long message doesn't keep that message in memory", () => {
+test("one buffered byte after a long message doesn't keep that message in memory", () => {
   const reader = new MessageReader(1_000_000);
   const next = frame(Buffer.alloc(0));
   reader.append(Buffer.concat([frame(Buffer.alloc(300_000)), next]));

@@ -19,13 +19,13 @@ export abstract class DelimitedReader {
   /** Whether the call will end soon, so that its message may share memory with others. */
   isBrief = false;
   readonly #prefixBytes: number;
-  /** Its first `#bytes` have arrived. */
+  /** The receive buffer. Its first `#bytes` bytes are filled. */
   #buffer: Buffer = noBytes;
   #bytes = 0;
   /** Size of the next message with its prefix, or 0 until that is known. */
   #wanted = 0;
 
-  /** @param prefixBytes precede each message, and aren't part of it */
+  /** @param prefixBytes the size of the prefix before each message, which isn't part of it */
   constructor(prefixBytes: number) {
     this.#prefixBytes = prefixBytes;
   }
@@ -42,7 +42,7 @@ export abstract class DelimitedReader {
     return this.#bytes;
   }
 
-  /** Copies the piece, which is a view of a larger buffer. Clients can send bytes one by one. */
+  /** Appends a copy of a piece, which is a view of a larger buffer and may be a single byte. */
   append(piece: Buffer): void {
     const bytes = this.#bytes + piece.length;
     if (bytes > this.#buffer.length) {
@@ -53,7 +53,7 @@ export abstract class DelimitedReader {
     this.#bytes = bytes;
   }
 
-  /** Returns null until the next message is complete. @throws GrpcError */
+  /** Returns the next message, or null until it's complete. @throws GrpcError */
   take(): Buffer | null {
     this.#wanted ||= this.measure(this.#buffer, this.#bytes);
     if (this.#wanted === 0 || this.#bytes < this.#wanted) return null;
@@ -97,10 +97,10 @@ export class MessageReader extends DelimitedReader {
     this.#encoding = encoding;
   }
 
-  /** @throws GrpcError if the message is damaged or too large */
+  /** Decompresses a message. @throws GrpcError if the message is damaged or too large */
   decompress(message: Uint8Array): Uint8Array {
     try {
-      // A copy, because a short result is a view of zlib's whole buffer.
+      // Copy the result, because a short one is a view of zlib's whole buffer.
       return new Uint8Array(gunzipSync(message, { maxOutputLength: this.#bytesMax }));
     } catch (error) {
       if (error instanceof RangeError) throw etcdError(etcdErrors.tooLarge);

@@ -24,7 +24,7 @@ import { bytes, rangeOf, watchOf } from "../../../testing/api/grpc/requests.ts";
 import { makeApi, problemOf, until } from "../../../testing/api/http/api.ts";
 
 const flags = ["--raft.electionTimeoutMs=200", "--raft.heartbeatIntervalMs=20", "--raft.tickMs=10"];
-/** `replica.healthCheckMs` and five election timeouts. */
+/** Staleness at which streams end: `replica.healthCheckMs` plus five election timeouts. */
 const AGE_MS_MAX = 1500;
 
 async function openStreams(etcd: TestEtcd, call: TestEtcd["call"]): Promise<Promise<Ended>[]> {
@@ -52,7 +52,7 @@ async function openStreams(etcd: TestEtcd, call: TestEtcd["call"]): Promise<Prom
 
 for (const [needsLeader, text] of [
   [true, /^etcdserver: no leader$/],
-  // After etcd's text, its Go client would give the watch up instead of resuming it elsewhere.
+  // With etcd's error text, the Go client would drop the watch instead of resuming it elsewhere.
   [false, /^kvcluster: STALENESS_EXCEEDED/],
 ] as const) {
   test(`all streams end on a node that is cut off (hasleader: ${needsLeader})`, async () => {
@@ -78,7 +78,7 @@ for (const [needsLeader, text] of [
   });
 }
 
-test("hasleader rejects even a serializable call at once", async () => {
+test("a node without a leader rejects even a serializable call at once if it has hasleader", async () => {
   await using etcd = await makeEtcd();
   etcd.node.memory.hasLeader = false;
   const get = (call: TestEtcd["call"]) =>
@@ -105,7 +105,7 @@ test("a node that is cut off accepts its first connection, for serializable read
   session.destroy();
 });
 
-test("a restarted node serves no stale read until it has caught up with itself", async () => {
+test("a restarted node serves no stale read until it has recovered its previous state", async () => {
   await using api = await makeApi();
   const { memory } = api.node;
   Object.assign(memory, { isRecovering: true, staleness: null });
@@ -118,7 +118,7 @@ test("a restarted node serves no stale read until it has caught up with itself",
   assert.deepEqual([statusCode, headers["x-kv-staleness"]], [404, "unknown"]);
 });
 
-test("a node that is applying a long entry gets 30 s, as long as it has a leader", async (t) => {
+test("a node that is applying a long entry may be stale for 30 s, as long as it has a leader", async (t) => {
   await using api = await makeApi(...flags);
   const { memory } = api.node;
   const status = memory.status();

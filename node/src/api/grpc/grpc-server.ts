@@ -1,6 +1,6 @@
 /**
  * gRPC over HTTP/2. Each call is one stream: the path names the method, the body holds the
- * messages, and the trailers say how it ended. Other requests go to the JSON gateway (gateway/),
+ * messages, and the trailers hold the status. Other requests go to the JSON gateway (gateway/),
  * whose calls differ only in their format.
  */
 import {
@@ -49,12 +49,12 @@ export interface GrpcServerSetup extends ListenerSetup {
 }
 
 /** Errors of a node that has stopped serving and may never serve again. */
-const servesNothing: ReadonlySet<string> = new Set(["REMOVED", "CORRUPT", "NEWER_VERSION"]);
+const notServingCodes: ReadonlySet<string> = new Set(["REMOVED", "CORRUPT", "NEWER_VERSION"]);
 /** Memory of an open stream without its headers, as measured for an idle watch stream. */
 export const STREAM_BYTES: number = 8 * 1024;
-/** Objects and fields of a comparison and of an operation in each branch, in JSON. */
+/** JSON objects and fields allowed for one comparison plus one operation in each branch. */
 const JSON_PARTS_PER_OPERATION = 40;
-/** For any request but a transaction. */
+/** Base allowance of JSON objects and fields, enough for any request but a transaction. */
 const JSON_PARTS_MIN = 256;
 
 /** What to use instead of etcd's unsupported methods, by path prefix. */
@@ -72,7 +72,7 @@ function unknownMethod(path: string): GrpcError {
   return new GrpcError(statusCodes.unimplemented, `${what}${advice}`);
 }
 
-/** For the audit log. Other errors of a method, such as a lost election, aren't rejections. */
+/** Returns the rejection to audit, or null for other errors, such as a lost election. */
 function toRejection(error: GrpcError): ApiError | null {
   const { invalidArgument, unimplemented } = statusCodes;
   if (error.status !== invalidArgument && error.status !== unimplemented) return null;
@@ -83,7 +83,7 @@ function toRejection(error: GrpcError): ApiError | null {
 type AnyStream = Pick<ServerStream, "headers" | "idleMsMax" | "abort" | "claim">;
 
 interface Target {
-  /** "unknown" without a method, because a client chooses the path. */
+  /** The method's name, or "unknown" if there's none, because clients can send any path. */
   readonly name: string;
   readonly path: string;
   readonly method: Method | undefined;
@@ -110,19 +110,19 @@ export class GrpcServer {
     this.#setup = { ...setup, log: limitErrorLines(setup.log) };
     this.#methods = new Map(Object.entries(withReflection(setup.methods)));
     this.#stopMonitor = service.freshness.monitor((problem) => {
-      // Only a node that has been up to date can become stale. It still serves serializable reads.
+      // Going stale implies that the node was once ready. It still serves serializable reads.
       this.#hasBegun = true;
       for (const [messages, request] of this.#streams) {
         const { status, message } = this.#statusOf(problem, request);
         messages.end(status, message);
-        this.#drainIfUseless(problem.code, request);
+        this.#drainIfNotServing(problem.code, request);
       }
     });
     this.#listener = new Listener(setup, {
       headerNames,
       frames: service.scheduler.frames,
       connections: service.connections,
-      // As with etcd: clients send a share of their calls to any node that accepts connections.
+      // Like etcd, wait until ready: clients send calls to any node that accepts connections.
       acceptsConnections: () => {
         this.#hasBegun ||= service.health.check("/readyz", false).status === 200;
         // Patroni changes nodes only when it can't connect, and a removed etcd member exits.
@@ -143,7 +143,7 @@ export class GrpcServer {
 
   /** Stops accepting calls, and aborts those that outlast the shutdown grace period. */
   close(): Promise<void> {
-    // Their clients continue at another node.
+    // End all streams, so that their clients continue on another node.
     this.#stopMonitor();
     for (const one of this.#streams.keys()) {
       one.end(statusCodes.unavailable, "etcdserver: server stopped");
@@ -153,7 +153,7 @@ export class GrpcServer {
 
   #handle(stream: ServerStream, origin: Origin): CallStream | null {
     const { headers } = stream;
-    // Browsers send this type to another site only after a preflight request, which fails.
+    // Requiring this content type keeps out cross-site browser requests, whose preflight fails.
     if (headers.get("content-type")?.startsWith("application/grpc") !== true) {
       return this.#handleJson(toExchange(stream), origin);
     }
@@ -185,7 +185,7 @@ export class GrpcServer {
     const setup = { ...intake, method, partsMax, queue: service.scheduler.bodies };
     const messages = new JsonCall(exchange, setup);
     if (!holdStream(messages, exchange)) {
-      // The rejection isn't charged to the budget, so it must not stay in memory.
+      // Drop the stream at once, because its rejection isn't charged to the memory budget.
       exchange.reject();
       messages.end(...etcdErrors.tooMany);
     } else if (typeof routed === "string") this.#start(exchange, messages, target);
@@ -282,20 +282,20 @@ export class GrpcServer {
     const code = error instanceof ApiError ? error.code : `GRPC_${status}`;
     if (status === statusCodes.internal && !messages.destroyed)
       this.#setup.log.error({ err: cause }, `${path} failed`);
-    this.#drainIfUseless(code, request);
+    this.#drainIfNotServing(code, request);
     const delay = messages.admitted.finish(error instanceof ApiError ? error : toRejection(error));
     if (delay === undefined || messages.destroyed) messages.end(status, message);
     else void delay.then(() => messages.end(status, message));
     return code;
   }
 
-  /** Clients look for another node only when their connection ends. */
-  #drainIfUseless(code: string, { origin }: Request): void {
-    if (servesNothing.has(code)) origin.connection.drain();
+  /** Drains the connection if this node no longer serves, since only then do clients move. */
+  #drainIfNotServing(code: string, { origin }: Request): void {
+    if (notServingCodes.has(code)) origin.connection.drain();
   }
 }
 
-/** Charges a stream until it closes, which can be long after its response. False: no room. */
+/** Charges a stream's memory until it closes, even after its response. False if there's no room. */
 function holdStream({ admitted }: CallStream, stream: AnyStream): boolean {
   let bytes = STREAM_BYTES;
   for (const value of stream.headers.values()) bytes += value.length;

@@ -15,7 +15,7 @@ const day = validForDays(1);
 const ca = await createCa("Everybody", day);
 const certificate = await issueCertificate(ca, ["127.0.0.1"], day);
 
-/** A server that takes certificates for tokens. */
+/** Starts a server that accepts client certificates in place of tokens. */
 async function listen(...flags: readonly string[]) {
   const api = await makeApi(...flags);
   const current = () => ({
@@ -51,7 +51,7 @@ test("while clients switch to TLS, plain ones are served on the same port", asyn
   }
 });
 
-test("a client whose certificate has expired connects again and shows its new one", async (t) => {
+test("a client whose certificate has expired reconnects and presents its new one", async (t) => {
   await using server = await listen();
   const options = { ca: ca.cert, ...certificate };
   const session = connect(`https://127.0.0.1:${server.port}`, options);
@@ -70,14 +70,14 @@ test("a client whose certificate has expired connects again and shows its new on
   await closed;
 });
 
-test("who connects and says nothing is cut off", { timeout: 60_000 }, async () => {
+test("a client that connects and sends nothing is disconnected", { timeout: 60_000 }, async () => {
   await using server = await listen("--timeouts.headersMs=100");
   const socket = connectPlain(server.port, "127.0.0.1");
   await once(socket, "connect");
   await once(socket.resume(), "close");
 });
 
-test("at the limit of connections, a client gets in and an open watch stays", async () => {
+test("at the connection limit, a new client is accepted and an open watch survives", async () => {
   await using server = await listen("--limits.connectionsMax=2");
   const call = async (method: string) => {
     const session = connect(`https://127.0.0.1:${server.port}`, { ca: ca.cert, ...certificate });

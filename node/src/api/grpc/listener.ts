@@ -23,7 +23,7 @@ import {
   type StreamListener,
 } from "./http2/index.ts";
 
-/** After this long without a packet, the system checks whether a client is still there. */
+/** Idle time after which the kernel sends TCP keepalive probes to a client. */
 const SILENT_MS = 30_000;
 /** How often time limits are checked. One timer for all costs less than one for each call. */
 const TICK_MS = 1_000;
@@ -31,9 +31,9 @@ const TICK_MS = 1_000;
 export interface ListenerSetup {
   readonly limits: LimitsConfig;
   readonly timeouts: TimeoutsConfig;
-  /** null: plaintext. */
+  /** The source of the server's certificate, or null for plaintext. */
   readonly certificate: CertificateSource | null;
-  /** Ignored without a certificate. */
+  /** The TLS mode, which is ignored without a certificate. */
   readonly tlsMode: TlsMode;
 }
 
@@ -82,7 +82,7 @@ function createSecureServer(setup: ListenerSetup, certificate: CertificateSource
     ALPNProtocols: ["h2", "http/1.1", "http/1.0"],
     handshakeTimeout: headersMs,
     requestCert: context.ca !== undefined,
-    // A client without a certificate may have a token.
+    // Only a client CA makes a certificate mandatory. Otherwise, a client may use a token.
     rejectUnauthorized: certificate.current().ca !== undefined,
   });
   server.on("tlsClientError", (_, socket) => socket.destroy());
@@ -95,7 +95,7 @@ export class Listener {
   readonly #setup: ListenerSetup;
   readonly #handler: Handler;
   readonly #server: Server;
-  /** Includes those whose TLS handshake isn't over. */
+  /** All open sockets, including those that are still in their TLS handshake. */
   readonly #sockets = new Set<Socket>();
   readonly #connections = new Map<AnyConnection, Socket>();
   /** Connections whose clients haven't sent anything yet. */
@@ -120,7 +120,7 @@ export class Listener {
     this.#server.on(usable, (socket: Socket) => this.#serve(socket));
   }
 
-  /** Resolves with `host:port`, where the port is the real one. */
+  /** Starts listening. Resolves with `host:port`, with the port that was actually bound. */
   async listen(host: string, port: number): Promise<string> {
     this.#server.listen({ host, port });
     await once(this.#server, "listening");

@@ -1,4 +1,4 @@
-/** What the headers of a call say: its credentials, its deadline, and whether it needs a leader. */
+/** Reads a call's headers: its credentials, its deadline, and whether it needs a leader. */
 import type { LimitsConfig, TimeoutsConfig } from "../../config/index.ts";
 import {
   type AdmittedCall,
@@ -20,7 +20,7 @@ export const headerNames: ReadonlySet<string> = new Set([
   "grpc-encoding",
   "grpc-timeout",
   "hasleader",
-  // For the JSON gateway.
+  // The `grpc-metadata-` headers are for the JSON gateway.
   "grpc-metadata-token",
   "grpc-metadata-hasleader",
   "origin",
@@ -36,7 +36,7 @@ const unitsMs: Readonly<Record<string, number>> = {
   n: 1e-6,
 };
 
-/** Milliseconds from now, or null if the client names no deadline. */
+/** Returns the call's timeout in milliseconds, or null if the client sets no deadline. */
 function readTimeout(headers: RequestHeaders): number | null {
   const timeout = headers.get("grpc-timeout");
   const found = timeout === undefined ? null : /^(\d{1,8})([HMSmun])$/.exec(timeout);
@@ -45,7 +45,7 @@ function readTimeout(headers: RequestHeaders): number | null {
 
 /** Each connection's last token. The token cache finds the same string without hashing it. */
 const bearers = new WeakMap<Origin, ReadonlyMap<string, string>>();
-/** Bounds the memory of a connection. */
+/** Length of the longest token that a connection caches, which bounds its memory. */
 const KEPT_TOKEN_CHARS_MAX = 2048;
 
 function toBearer(token: string, origin: Origin): string {
@@ -57,7 +57,7 @@ function toBearer(token: string, origin: Origin): string {
   return authorization;
 }
 
-/** Clients of etcd send a bare token. Others send it as HTTP clients do. */
+/** Returns a call's credentials. etcd clients send a bare token, others an HTTP bearer token. */
 function authorizationOf(headers: RequestHeaders, origin: Origin): string | undefined {
   const token = headers.get("token") ?? headers.get("grpc-metadata-token");
   if (token) return toBearer(token, origin);
@@ -66,7 +66,7 @@ function authorizationOf(headers: RequestHeaders, origin: Origin): string | unde
   return `Bearer ${authorization}`;
 }
 
-/** A call on etcd's port, as the admission path sees it. */
+/** A call on etcd's port, as admission control sees it. */
 export class StreamSource implements CallSource {
   readonly name: string;
   readonly authorization: string | undefined;
@@ -86,7 +86,7 @@ export class StreamSource implements CallSource {
 
   rejectCertificate(error: unknown): unknown {
     if (!(error instanceof ApiError && error.code === "TOKEN_EXPIRED")) return error;
-    // Clients present a new certificate only when they reconnect, which they avoid.
+    // Make the client reconnect, since it presents a new certificate only on a new connection.
     this.#origin.connection.drain();
     const detail = "kvcluster: the client's certificate has expired";
     return new GrpcError(statusCodes.unavailable, detail);
@@ -115,11 +115,11 @@ interface Request {
   readonly client: Client & { readonly admitted: AdmittedCall };
 }
 
-/** Returns a call as its method sees it. */
+/** Builds the `Call` object that is passed to a method. */
 export function toCall({ service, limits, timeouts }: Shared, request: Request): Call {
   const { headers, peer, rules, client } = request;
   const { requestDefaultMs, requestMaxMs } = timeouts;
-  // The deadline of an open-ended call is for all of it, not for each of its requests.
+  // An open-ended call's deadline covers the whole call, so it doesn't apply to each request.
   const askedMs = rules.isOpenEnded ? null : readTimeout(headers);
   const deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
   return {

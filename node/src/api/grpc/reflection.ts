@@ -9,7 +9,7 @@ import { GrpcError, type Methods, statusCodes, streaming } from "../rpc/index.ts
 
 const NAME_CHARS_MAX = 256;
 
-/** Methods, fields and inner enumerations are found by what contains them. */
+/** Reports whether a file defines a symbol. Methods, fields and nested enums match by parent. */
 function hasSymbol(file: FileDescriptor, symbol: string): boolean {
   return [...file.services, ...file.types, ...file.enums].some(({ name }) =>
     `${symbol}.`.startsWith(`${file.package}.${name}.`),
@@ -46,7 +46,7 @@ function respond(
   return { $case: "files", value: { files: [...files] } };
 }
 
-/** Adds the methods that describe the given ones. */
+/** Adds the reflection methods, which describe the given methods. */
 export function withReflection(methods: Methods): Methods {
   const files = describeApi(methods);
   const reflect = streaming(

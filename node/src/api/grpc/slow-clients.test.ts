@@ -1,4 +1,4 @@
-/** Clients that take their time to read what they asked for. */
+/** Tests clients that are slow to read their responses. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect } from "node:net";
@@ -33,12 +33,12 @@ test("a connection takes calls while long responses wait to be read", async () =
   await assert.rejects(put(etcd, "", ""), /^Error: 3: etcdserver: key is not provided$/);
 });
 
-test("what came before the end of a call waits for a slow client", async (t) => {
+test("a slow client still receives the responses that were sent before its call ended", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   for (const key of ["a", "quiet"]) await call.send(watchOf(key, "")).next();
-  // More than the client's window takes.
+  // Write more than fits in the client's flow control window.
   for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(40_000));
   // The node is cut off, which ends the call.
   Object.assign(etcd.node.memory, { hasLeader: false, staleness: 60_000 });
@@ -52,13 +52,13 @@ test("what came before the end of a call waits for a slow client", async (t) => 
   assert.deepEqual(await call.ended, { status: 14, text: "etcdserver: no leader" });
 });
 
-test("what a node has sent before it ends arrives, and its clients go elsewhere", async () => {
+test('at shutdown, a slow client gets its queued responses and then "server stopped"', async () => {
   const etcd = await makeEtcd();
   const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   await call.send(watchOf("a", "")).next();
   for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(40_000));
   const closed = etcd[Symbol.asyncDispose]();
-  // It has a response, which comes after the end.
+  // The response to this cancel request is produced only after the call has ended.
   call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 0n } } }).end();
   for (let i = 0; i < 200; i += 1) await turn();
   let response = await call.next();
@@ -67,7 +67,7 @@ test("what a node has sent before it ends arrives, and its clients go elsewhere"
   await closed;
 });
 
-test("nothing is read for a client that has left", BOUNDED, async (t) => {
+test("the store isn't read for a client that has disconnected", BOUNDED, async (t) => {
   await using etcd = await makeEtcd(
     "--limits.pageItemsMax=1",
     "--limits.pageItemsDefault=1",
@@ -80,27 +80,31 @@ test("nothing is read for a client that has left", BOUNDED, async (t) => {
   while (pages.callCount() < 2) await turn();
   for (let i = 0; i < 100; i += 1) await turn();
   call.cancel();
-  // The server hears of it before it hears of another call.
+  // The server handles the cancellation before this later call.
   await assert.rejects(put(etcd, "", ""));
   for (let i = 0; i < 100; i += 1) await turn();
   assert.ok(pages.callCount() < 10, `${pages.callCount()} pages`);
 });
 
-// Without the end of the grace period, it would wait for the client.
-test("a client that never closes its connection doesn't keep a node", BOUNDED, async () => {
-  const etcd = await makeEtcd("--timeouts.shutdownGraceMs=100");
-  const port = Number(etcd.address.split(":")[1]);
-  const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
-  socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
-  await once(socket.resume(), "data");
-  await etcd[Symbol.asyncDispose]();
-  socket.destroy();
-});
+// Without the limit of the grace period, the shutdown would wait for this client forever.
+test(
+  "a client that never closes its connection doesn't block a node's shutdown",
+  BOUNDED,
+  async () => {
+    const etcd = await makeEtcd("--timeouts.shutdownGraceMs=100");
+    const port = Number(etcd.address.split(":")[1]);
+    const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+    socket.write("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
+    await once(socket.resume(), "data");
+    await etcd[Symbol.asyncDispose]();
+    socket.destroy();
+  },
+);
 
-test("events that wait for memory hold none: they are read again", async (t) => {
+test("watch events that wait for memory hold none, and are read again later", async (t) => {
   await using etcd = await makeEtcd("--limits.memoryBudgetBytes=4194304");
   const keys = ["a1", "a2", "a3"];
-  // Each is larger than a client's guaranteed share.
+  // Each value is larger than a client's guaranteed share of memory.
   for (const key of keys) await put(etcd, key, "1".repeat(40_000));
   const { watchBuffers } = etcd.service;
   const other = { destroyed: false, destroy: () => undefined };

@@ -27,14 +27,14 @@ test("the oldest unauthenticated streams are closed in favor of new ones", async
   const session = connect(`http://${etcd.address}`).on("error", () => undefined);
   const oldest = once(session.request(check), "error");
   for (let i = 0; i < tooMany; i += 1) session.request(check).on("error", () => undefined);
-  // etcd's client opens its watches again after this code, but not after CANCEL.
+  // etcd's client reopens its watches after INTERNAL_ERROR, but not after CANCEL.
   assert.match(String(await oldest), /INTERNAL_ERROR/);
   const [headers] = await once(session.request(check).end(frame(Buffer.alloc(0))), "response");
   assert.equal(headers["grpc-status"], undefined);
   session.destroy();
 });
 
-test("streams without watches count, until they're closed", async () => {
+test("streams without watches count against the memory budget until they're closed", async () => {
   await using etcd = await makeEtcd(
     "--timeouts.shutdownGraceMs=0",
     "--limits.memoryBudgetBytes=4194304",
@@ -45,7 +45,7 @@ test("streams without watches count, until they're closed", async () => {
   assert.equal((await calls.at(-1)?.ended)?.status, -1);
 });
 
-test("a gateway call without memory leaves the other calls of its connection alone", async (t) => {
+test("a gateway call that is rejected for memory doesn't affect its connection's other calls", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   const session = connect(`http://${etcd.address}`);
   const reserve = t.mock.method(etcd.service.memory.streams, "tryReserve").mock;

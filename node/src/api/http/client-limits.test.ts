@@ -44,7 +44,7 @@ test("a client over its rate gets 429 with Retry-After on every route", async ()
   assert.equal(await status("/livez"), 200);
 });
 
-test("what a client may not have counts, too", async () => {
+test("forbidden requests count against the rate limit, too", async () => {
   await using on = await makeLimited({ requestsPerSecond: 1 });
   const headers = { authorization: on.api.bearer([{ prefix: "a/", verbs: ["read"] }]) };
   const put = { method: "PUT", body: "v", headers };
@@ -52,14 +52,14 @@ test("what a client may not have counts, too", async () => {
   assert.equal((await on.ask("/v1/kv/a", put)).status, 429);
 });
 
-test("values count in both directions", async () => {
+test("both written and read values count against the byte rate limit", async () => {
   await using on = await makeLimited({ bytesPerSecond: 1000 });
   assert.equal((await on.ask("/v1/kv/a", { method: "PUT", body: "v".repeat(900) })).status, 201);
   assert.equal((await on.ask("/v1/kv/a")).status, 200);
   assert.equal((await on.ask("/v1/kv/a")).status, 429);
 });
 
-test("a watch counts as a watch, and no longer as a request in flight", async () => {
+test("an open watch counts against the watch limit, not as a request in flight", async () => {
   await using on = await makeLimited({ requestsInFlight: 1, watches: 1 });
   const leaving = new AbortController();
   const watch = await on.ask("/v1/watch?prefix=a", { signal: leaving.signal });
@@ -73,7 +73,7 @@ test("a watch counts as a watch, and no longer as a request in flight", async ()
   await next.body?.cancel();
 });
 
-test("a client sees its limits", async () => {
+test("/v1/access reports the client's limits", async () => {
   const limits = { requestsPerSecond: 100, watches: 7 };
   await using on = await makeLimited(limits);
   assert.deepEqual((await (await on.ask("/v1/access")).json()).limits, limits);

@@ -27,7 +27,7 @@ export interface HttpServerOptions {
   readonly config: Config;
   readonly metrics: RequestMetrics;
   readonly logger: ApiLog;
-  /** Without one, the server speaks plain HTTP. */
+  /** The source of the server's certificate. Without one, the server uses plain HTTP. */
   readonly certificate?: CertificateSource | null;
 }
 

@@ -12,7 +12,7 @@ import { apiRoutes } from "./create.ts";
 
 const run = promisify(execFile);
 
-test("every command of docs/api.md prints what is shown", async () => {
+test("every command in docs/api.md prints the output that the page shows", async () => {
   await using api = await makeApi();
   using directory = makeDirectory();
   const address = await api.server.listen("127.0.0.1:0");

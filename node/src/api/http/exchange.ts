@@ -60,9 +60,9 @@ export interface ExchangePorts {
   readonly logger: ApiLog;
   readonly metrics: RequestMetrics;
   readonly responses: ResponseLimits;
-  /** The longest time that a request read at `nowMs` may have waited. */
+  /** Returns the longest time that a request read at `nowMs` may have waited since it arrived. */
   readonly waitedMs: (nowMs: number, socket: Socket) => number;
-  /** True while the server closes or its node leaves the Service: connections are not kept. */
+  /** True while the server closes or its node leaves the Service, which disables keep-alive. */
   readonly closing: () => boolean;
   readonly ended: (exchange: Exchange) => void;
 }
@@ -74,7 +74,7 @@ export interface RawExchange {
   readonly response: ServerResponse | PlainResponse;
 }
 
-/** A rejected upload of up to so many bytes is read to its end, so that its connection can stay. */
+/** Size of the largest rejected upload that is read to its end to keep its connection open. */
 const DRAIN_BYTES_MAX = 65_536;
 
 /** True when the rest of the body is too long, or of unknown length, to wait for. */
@@ -84,13 +84,13 @@ function leavesLongBody(request: RawExchange["request"]): boolean {
   return Number(request.headers["content-length"] ?? 0) > DRAIN_BYTES_MAX;
 }
 
-/** The write has taken effect, so the error must not look retryable. */
+/** Builds the error for a write whose response failed. It took effect, so it isn't retryable. */
 function responseFailed(cause: unknown): ApiError {
   const why = "the request may have taken effect, but its response could not be sent";
   return new ApiError("OUTCOME_UNKNOWN", why, { cause, outcome: "unknown" });
 }
 
-/** Any website can make a browser send requests, with its visitor's client certificate. */
+/** Detects browsers, since any website can make one send its visitor's client certificate. */
 function isFromBrowser({ origin, "sec-fetch-site": site }: IncomingHttpHeaders): boolean {
   return origin !== undefined || site !== undefined;
 }
@@ -98,9 +98,9 @@ function isFromBrowser({ origin, "sec-fetch-site": site }: IncomingHttpHeaders):
 export class Exchange implements CallSource {
   readonly requestId: string;
   readonly target: Target;
-  /** null when no route has this path and method. */
+  /** The request's route, or null if no route has this path and method. */
   readonly route: Route | null;
-  /** Set by `OpenExchanges`. */
+  /** The exchange's position in `OpenExchanges`, which sets it. */
   index = -1;
   readonly authorization: string | undefined;
   readonly certificate: ClientCertificate | null;
@@ -112,7 +112,7 @@ export class Exchange implements CallSource {
   #startedAt = performance.now();
   readonly #waitedMs: number;
   #ended = false;
-  /** Whether its connection ends with it. */
+  /** Whether the connection closes after this response. */
   #isLast = false;
 
   constructor(
@@ -144,7 +144,7 @@ export class Exchange implements CallSource {
   }
 
   rejectCertificate(error: unknown): unknown {
-    // It has expired, and clients show a new one only when they connect again.
+    // The certificate has expired, and clients present a new one only when they reconnect.
     this.#isLast = true;
     return error;
   }
@@ -153,7 +153,7 @@ export class Exchange implements CallSource {
     this.socket.destroy();
   }
 
-  /** The longest time since the first bytes of the request reached this machine. */
+  /** Returns an upper bound on the time since the request's first bytes reached this machine. */
   sinceArrivalMs(): number {
     return performance.now() - this.#startedAt + this.#waitedMs;
   }
@@ -186,7 +186,7 @@ export class Exchange implements CallSource {
     this.#ended = true;
     const failedAt = performance.now();
     void delay.then(() => {
-      // The node wasn't slow, so no alert must fire.
+      // Exclude the deliberate delay from the request's latency, so that no alert fires.
       this.#startedAt += performance.now() - failedAt;
       this.#reject(apiError);
     });
@@ -194,10 +194,10 @@ export class Exchange implements CallSource {
 
   #reject(apiError: ApiError): void {
     const response = problemResponse(apiError, this.requestId, this.#ports.facts.clusterId());
-    // Behind a Service, a new connection leads to another node.
+    // Close the connection after a node error. Behind a Service, a new one can reach another node.
     this.#isLast ||= concernsNode(apiError.code);
     this.#end(response.status, apiError.code, apiError);
-    // Too late for a status: cutting the connection is the only way to say that it failed.
+    // If the status was already sent, closing the connection is the only way to signal failure.
     if (this.#response.headersSent) this.#response.destroy();
     else this.#write(response.status, response.headers, response.body);
   }
@@ -221,9 +221,9 @@ export class Exchange implements CallSource {
     response.end(pieces.at(-1) ?? "");
   }
 
-  /** Reserves memory for a body. @returns its header @throws ApiError OVERLOADED */
+  /** Reserves memory for a body. @returns its Content-Length header @throws ApiError OVERLOADED */
   #hold(length: number, status: number): readonly string[] {
-    // An error is short, and there would be no other way to report that it doesn't fit.
+    // Errors reserve no memory. They're short, and a failed reservation couldn't be reported.
     if (status < 400) this.#ports.responses.hold(this, this.#response, length);
     this.admitted.count(length);
     return ["content-length", String(length)];

@@ -17,7 +17,7 @@ import { toRevision } from "../../kv/index.ts";
 import { ApiError } from "../../service/api-error.ts";
 import { decodeContinue, encodeContinue } from "./request/continue-token.ts";
 
-/** Picks inputs. */
+/** Picks random inputs for the fuzzer. */
 class Dice {
   readonly #random: () => number;
   constructor(seed: number) {
@@ -254,7 +254,7 @@ function hasMissedOwnDeadline(
   return reply.body === "" || JSON.parse(reply.body).code === "DEADLINE_EXCEEDED";
 }
 
-/** The one member must stay, and the node must go on serving: the test is of decoding. */
+/** Disables draining and member removal, so that the node keeps serving the fuzzed requests. */
 function keepAlive(api: TestApi): void {
   api.node.drain = async () => {};
   const { memory } = api.node;
@@ -280,7 +280,7 @@ function makeClient(port: number, authorization: string) {
       const headers = { authorization, ...length, ...options.headers };
       const request = httpRequest({ host: "127.0.0.1", port, agent, method, path, headers });
       request.on("error", (error) => {
-        // What is not HTTP gets its 400 with a body: nobody can know that it was meant as a HEAD.
+        // Invalid HTTP gets a 400 with a body, since the server can't know it was meant as a HEAD.
         const isAfterHead =
           method === "HEAD" && Reflect.get(error, "code") === "HPE_CLOSED_CONNECTION";
         if (isAfterHead) resolve({ statusCode: 400, body: "" });
@@ -373,7 +373,7 @@ test("a mangled continue token is rejected, never followed", () => {
   }
 });
 
-test("random bytes on a socket get a 4xx or closed, and the server lives", async () => {
+test("random bytes on a socket get a 4xx or a closed connection, and the server survives", async () => {
   await using api = await makeApi("--timeouts.headersMs=2000", "--timeouts.bodyMs=4000");
   const address = await api.server.listen("127.0.0.1:0");
   const port = Number(address.slice(address.lastIndexOf(":") + 1));

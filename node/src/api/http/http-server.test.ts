@@ -16,7 +16,7 @@ test("requests pipelined on one connection get their responses in order", async 
   assert.equal(wire.closed, false);
 });
 
-test("a chunked body is a value; the absolute form of a target is understood", async () => {
+test("a chunked body is stored as a value, and an absolute-form request target is accepted", async () => {
   await using on = await listen();
   await using wire = await on.open();
   wire.send("PUT http://any.host/v1/kv/a HTTP/1.1", HOST, on.auth, "Transfer-Encoding: chunked");
@@ -35,7 +35,7 @@ test("a write of HTTP/1.0 without a length is rejected instead of storing nothin
   assert.equal(on.api.node.memory.proposals, 0);
 });
 
-test("bytes that are no HTTP get a problem document and the connection is closed", async () => {
+test("bytes that aren't HTTP get a problem document, and the connection is closed", async () => {
   await using on = await listen();
   for (const bytes of ["hello", "GET / HTTP/9.9", "FOO /v1/kv/a HTTP/1.1", "GET /a b HTTP/1.1"]) {
     await using wire = await on.open();
@@ -47,7 +47,7 @@ test("bytes that are no HTTP get a problem document and the connection is closed
   }
 });
 
-test("headers above the limit are HEADERS_TOO_LARGE", async () => {
+test("headers above the size limit get HEADERS_TOO_LARGE", async () => {
   await using on = await listen();
   await using wire = await on.open();
   wire.send("GET /livez HTTP/1.1", HOST, `X-Filler: ${"a".repeat(40_000)}`);
@@ -56,7 +56,7 @@ test("headers above the limit are HEADERS_TOO_LARGE", async () => {
   assert.match(wire.received, /"code":"HEADERS_TOO_LARGE"/);
 });
 
-test("headers that come too slowly are REQUEST_TIMEOUT", async () => {
+test("headers that arrive too slowly get REQUEST_TIMEOUT", async () => {
   await using on = await listen("--timeouts.headersMs=100");
   await using wire = await on.open();
   wire.socket.write("GET /livez HTTP/1.1\r\nX-");
@@ -65,7 +65,7 @@ test("headers that come too slowly are REQUEST_TIMEOUT", async () => {
   assert.match(wire.received, /"code":"REQUEST_TIMEOUT"/);
 });
 
-test("a body that comes too slowly is REQUEST_TIMEOUT, and nothing is written", async () => {
+test("a body that arrives too slowly gets REQUEST_TIMEOUT, and nothing is written", async () => {
   await using on = await listen("--timeouts.headersMs=100", "--timeouts.bodyMs=200");
   await using wire = await on.open();
   wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 10");
@@ -95,7 +95,7 @@ for (const [name, start] of Object.entries({ TCP: listen, TLS: listenSecurely })
   });
 }
 
-test("an expectation other than 100-continue is EXPECTATION_FAILED", async () => {
+test("an Expect header other than 100-continue gets EXPECTATION_FAILED", async () => {
   await using on = await listen();
   await using wire = await on.open();
   wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Expect: a miracle", "Content-Length: 0");
@@ -145,7 +145,7 @@ test("compressed transfer codings are rejected", async () => {
   assert.deepEqual(wire.statuses, [415]);
 });
 
-test("a client that goes away in its upload leaves nothing behind", async () => {
+test("a client that disconnects during its upload leaves no state behind", async () => {
   await using on = await listen();
   const wire = await on.open();
   wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 100");
@@ -156,7 +156,7 @@ test("a client that goes away in its upload leaves nothing behind", async () => 
   assert.equal(on.api.node.memory.proposals, 0);
 });
 
-test("requests beyond the limit in flight are OVERLOADED; probes are not", async () => {
+test("requests beyond the in-flight limit get OVERLOADED, but health probes don't", async () => {
   await using on = await listen("--limits.requestsInFlightMax=1");
   const { promise, resolve } = Promise.withResolvers<void>();
   on.api.node.memory.gate = promise;
@@ -173,7 +173,7 @@ test("requests beyond the limit in flight are OVERLOADED; probes are not", async
   assert.deepEqual(first.statuses, [404]);
 });
 
-test("at the limit, a connection displaces an anonymous one, and no client's", async () => {
+test("at the connection limit, anonymous connections are evicted before authenticated ones", async () => {
   for (const start of [listen, listenSecurely]) {
     await using on = await start("--limits.connectionsMax=1");
     await using client = await on.open();
@@ -188,7 +188,7 @@ test("at the limit, a connection displaces an anonymous one, and no client's", a
   }
 });
 
-test("a draining node serves, and moves its clients to other connections", async () => {
+test("a draining node still serves, but makes its clients reconnect", async () => {
   await using on = await listen();
   await using idle = await on.open();
   on.api.node.phaseNow = "draining";
@@ -201,7 +201,7 @@ test("a draining node serves, and moves its clients to other connections", async
   assert.match(busy.received, /connection: close/i);
 });
 
-test("closing serves the connections that are open, and takes no new ones", async () => {
+test("a closing server serves its open connections, and accepts no new ones", async () => {
   useLoopClock();
   await using on = await listen();
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -239,7 +239,7 @@ test("shutdown notifies a client before closing its connection", async () => {
   await closed;
 });
 
-test("closing serves a client that pauses between its requests", async (t) => {
+test("a closing server serves a client that pauses between its requests", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   await using on = await listen();
   await using wire = await on.open();
@@ -256,7 +256,7 @@ test("closing serves a client that pauses between its requests", async (t) => {
   await closed;
 });
 
-test("closing serves a request that arrived while the process was held up", async (t) => {
+test("a closing server serves a request that arrived while the process was paused", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   await using on = await listen();
   await using wire = await on.open();
@@ -272,7 +272,7 @@ test("closing serves a request that arrived while the process was held up", asyn
   await closed;
 });
 
-test("closing serves connections that wait to be accepted", async () => {
+test("a closing server serves the connections in its accept queue", async () => {
   await using on = await listen();
   const clients = Array.from({ length: 10 }, async (_, n) => {
     await using wire = await on.open();
@@ -280,19 +280,19 @@ test("closing serves connections that wait to be accepted", async () => {
     await wire.untilClosed();
     return wire.statuses.join();
   });
-  // The system has made the connections now. The server takes one of them in each turn.
+  // The kernel has established the connections by now. The server accepts one in each turn.
   await setImmediate();
   await on.api.server.close();
   assert.deepEqual(await Promise.all(clients), Array(10).fill("201"));
 });
 
-test("closing serves clients that connect until they have noticed", async () => {
+test("a closing server keeps accepting connections while clients are still arriving", async () => {
   useLoopClock();
   await using on = await listen();
   const closed = on.api.server.close();
   const noticedMs = performance.now() + 300;
   let connectedMs = performance.now();
-  // On a busy machine, the server may have seen no client for long enough earlier.
+  // Stop early after a long gap, as on a busy machine, since the server may have closed by then.
   while (performance.now() < Math.min(noticedMs, connectedMs + 100)) {
     connectedMs = performance.now();
     await using wire = await on.open();
@@ -304,7 +304,7 @@ test("closing serves clients that connect until they have noticed", async () => 
   await assert.rejects(Wire.open(on.address), { code: "ECONNREFUSED" });
 });
 
-test("closing cuts what is still busy after the grace period", async () => {
+test("a closing server cuts the connections that are still busy after the grace period", async () => {
   await using on = await listen("--timeouts.shutdownGraceMs=50");
   const { promise, resolve } = Promise.withResolvers<void>();
   on.api.node.memory.gate = promise;
@@ -317,7 +317,7 @@ test("closing cuts what is still busy after the grace period", async () => {
   resolve();
 });
 
-test("closing does not wait for a connection that has not sent a whole request", async () => {
+test("a closing server doesn't wait for a connection that hasn't sent a whole request", async () => {
   useLoopClock();
   await using on = await listen("--timeouts.shutdownGraceMs=60000");
   await using silent = await on.open();
@@ -333,7 +333,7 @@ test("closing does not wait for a connection that has not sent a whole request",
   await half.untilClosed();
 });
 
-test("closing lets a large response reach its slow reader", async () => {
+test("a closing server lets a large response reach its slow reader", async () => {
   useLoopClock();
   await using on = await listen(
     "--limits.valueBytesMax=30000000",
@@ -356,7 +356,7 @@ test("closing lets a large response reach its slow reader", async () => {
   await closed;
 });
 
-test("a backup that its client leaves is closed; more than the limit are OVERLOADED", async () => {
+test("a backup is closed if its client disconnects, and too many backups get OVERLOADED", async () => {
   await using on = await listen("--limits.snapshotStreamsMax=1");
   const { api } = on;
   const payload = Buffer.alloc(1_000_000, 1);

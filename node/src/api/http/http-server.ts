@@ -40,7 +40,7 @@ import type { Call, Method, Route } from "./route.ts";
 
 declare module "fastify" {
   interface FastifyRequest {
-    /** Set when the request is admitted, before its body is read. */
+    /** The request's exchange, set when it's admitted and before its body is read. */
     exchange: Exchange;
     /** The body before it was parsed. */
     bytes: Uint8Array;
@@ -73,7 +73,7 @@ function noCompiler(): never {
 
 interface Connection {
   readonly readyMs: number;
-  /** Those without a response. They stop waiting when the connection closes. */
+  /** The exchanges that have no response yet. They stop waiting when the connection closes. */
   readonly exchanges: Exchange[];
 }
 
@@ -87,7 +87,7 @@ export class ApiServer {
   readonly app: FastifyInstance;
   readonly setup: ServerSetup;
   readonly #ports: ExchangePorts;
-  /** All connections, also those whose TLS handshake isn't over. */
+  /** All connections, including those that are still in their TLS handshake. */
   readonly #accepted = new Set<Socket>();
   /** Connections that are ready for HTTP. */
   readonly #sockets = new Map<Socket, Connection>();
@@ -144,7 +144,7 @@ export class ApiServer {
     this.#register();
   }
 
-  /** Requests that have no response yet. */
+  /** The number of requests that have no response yet. */
   get inFlight(): number {
     return this.#inFlight.size;
   }
@@ -154,7 +154,7 @@ export class ApiServer {
     return this.setup.service.memory.uploads.bytes;
   }
 
-  /** Listens; resolves with `host:port`, where the port is the real one. */
+  /** Starts listening. Resolves with `host:port`, with the port that was actually bound. */
   async listen(hostPort: string): Promise<string> {
     const at = hostPort.lastIndexOf(":");
     const host = hostPort.slice(0, at).replace(/^\[(.*)\]$/, "$1");
@@ -261,7 +261,7 @@ export class ApiServer {
       request.exchange.fail(error);
     });
     app.addHook("onRequest", (request, reply, done) => {
-      // Where no route matched, none has admitted it.
+      // Admit a request that matched no route here, since no route's hook has done so.
       if (request.is404) this.#admit(null, { request, reply }, done);
       else done();
     });
@@ -293,7 +293,7 @@ export class ApiServer {
       method: route.method,
       url: route.url,
       schema: route.schema,
-      // One for each route: to ask fastify for a request's route builds an object each time.
+      // Each route has its own hook, because looking up a request's route in fastify allocates.
       onRequest: (request, reply, done) => this.#admit(route, { request, reply }, done),
       handler: (request, reply) => {
         // The exchange writes the response, so that it's the same as on the fast path.
@@ -303,7 +303,7 @@ export class ApiServer {
     });
   }
 
-  /** The same steps as in `#register`, on the fast path. */
+  /** Serves a request on the fast path, with the same steps as in `#register`. */
   #servePlain(request: PlainRequest, raw: RawExchange): Exchange {
     const target = splitTarget(request.url);
     const route =
@@ -334,7 +334,7 @@ export class ApiServer {
     }
   }
 
-  /** Validates in the same order as fastify. @throws ApiError */
+  /** Validates a fast-path request in the same order as fastify. @throws ApiError */
   #validatePlain(route: Route, request: PlainRequest, target: Target): Input {
     const { headers, body: bytes } = request;
     const { schema } = route;
@@ -362,7 +362,7 @@ export class ApiServer {
     return this.#open(route, about, { socket, request: request.raw, response: reply.raw });
   }
 
-  /** Decides everything that can be decided from the headers. Calls `done` unless it rejects. */
+  /** Admits or rejects a request based on its headers alone. Calls `done` unless it rejects. */
   #admit(
     route: Route | null,
     { request, reply }: { readonly request: FastifyRequest; readonly reply: FastifyReply },
@@ -470,7 +470,7 @@ function afterVerification({ admitted }: Exchange, next: () => void): void {
   void admitted.verifying.then(next);
 }
 
-/** Runs before the body is read, so a rejected request costs almost nothing. @throws ApiError */
+/** Checks a request before its body is read, so that a rejection is cheap. @throws ApiError */
 function checkAdmitted({ route, admitted }: Exchange, request: RawExchange["request"]): void {
   if (route !== null && route.access !== "public") checkSupported(request, route.headerNames);
   if (admitted.rejection !== null) throw admitted.rejection;

@@ -6,7 +6,7 @@ function made(count: number): Indexed[] {
   return Array.from({ length: count }, () => ({ index: -1 }));
 }
 
-test("whatever the order in which exchanges end, just the others are left", () => {
+test("the list keeps exactly the open exchanges, in whatever order the others end", () => {
   const all = made(5);
   for (const first of all) {
     for (const second of all) {
@@ -21,7 +21,7 @@ test("whatever the order in which exchanges end, just the others are left", () =
   }
 });
 
-test("one that never was in, or ended before, changes nothing", () => {
+test("deleting an exchange that was never added, or was already deleted, changes nothing", () => {
   const open = new OpenExchanges<Indexed>();
   const [one, other, stranger] = made(3);
   assert.ok(one && other && stranger);

@@ -6,7 +6,7 @@
 
 /** An entry stores its own index, so it can be deleted without a search. */
 export interface Indexed {
-  /** Set by `OpenExchanges` alone. */
+  /** The entry's position in the list. Only `OpenExchanges` sets it. */
   index: number;
 }
 
@@ -22,7 +22,7 @@ export class OpenExchanges<T extends Indexed> {
     this.#list.push(exchange);
   }
 
-  /** Ignores an exchange that isn't in the list. */
+  /** Removes an exchange, or does nothing if it isn't in the list. */
   delete(exchange: T): void {
     const { index } = exchange;
     if (this.#list[index] !== exchange) return;
@@ -32,7 +32,7 @@ export class OpenExchanges<T extends Indexed> {
     last.index = index;
   }
 
-  /** In no order. */
+  /** Returns the open exchanges, in no particular order. */
   values(): Iterable<T> {
     return this.#list;
   }

@@ -9,13 +9,13 @@ import { jsonResponse, route } from "./route.ts";
 
 const document = JSON.parse(JSON.stringify(await describeApi()));
 
-test("the document is valid OpenAPI 3.1", async () => {
+test("the API description is valid OpenAPI 3.1", async () => {
   const outcome = await new Validator().validate(structuredClone(document));
   assert.deepEqual(outcome.errors ?? [], []);
   assert.equal(outcome.valid, true);
 });
 
-test("the document has every registered route and no other", async () => {
+test("the OpenAPI document has every registered route and no other", async () => {
   await using api = await makeApi();
   const documented = Object.entries(document.paths).flatMap(([path, operations]) =>
     Object.keys(Object(operations)).map((method) => `${method.toUpperCase()} ${path}`),
@@ -45,7 +45,7 @@ test("operation ids are unique, references resolve, every parameter is described
   }
 });
 
-test("a public route gets no data, and no route is declared twice", async () => {
+test("a public route has no access to data, and no route is declared twice", async () => {
   await using api = await makeApi();
   const open = route({
     method: "GET",

@@ -17,7 +17,7 @@ export type QueryOf<P extends TProperties> = { readonly [Name in keyof P]?: Stat
 /** A complete request that matches its route's schema. */
 export interface Call<Query = Fields, Body = unknown> {
   readonly caller: Caller;
-  /** Missing if another node has admitted and forwarded the request. */
+  /** The admitted call. It's missing if another node has admitted and forwarded the request. */
   readonly admitted?: AdmittedCall;
   readonly service: Service;
   readonly limits: LimitsConfig;
@@ -27,7 +27,7 @@ export interface Call<Query = Fields, Body = unknown> {
   /** Path parameters, decoded. */
   readonly params: Readonly<Record<string, string>>;
   readonly query: Query;
-  /** Parsed JSON, or the bytes of a `binary` body. */
+  /** The request body: parsed JSON, or bytes if the schema is `binary`. */
   readonly body: Body;
 }
 
@@ -35,7 +35,7 @@ export interface Call<Query = Fields, Body = unknown> {
 export interface PlainResponse {
   readonly type: "plain";
   readonly status: number;
-  /** Name, value, name, value, … beside those that every response has. */
+  /** Headers in addition to the common ones, as a flat list: name, value, name, value, … */
   readonly headers: readonly string[];
   readonly body: string | Uint8Array;
 }
@@ -63,26 +63,26 @@ export interface RouteOptions<Query extends TProperties, Body>
   extends Pick<BodyRules, "emptyBody" | "jsonBytesMax" | "partsLimit">,
     Partial<Pick<MethodRules, "isOpenEnded" | "isLogin">> {
   readonly method: Method;
-  /** In fastify's syntax: `/v1/cluster/members/:id`. */
+  /** The route's path in fastify's syntax, such as `/v1/cluster/members/:id`. */
   readonly url: string;
   readonly access: Access;
-  /** Its handler may return a `StreamResponse`. */
+  /** Set if the route's handler may return a `StreamResponse`. */
   readonly streams?: "responses";
-  /** Changes data or membership, so an unexpected failure leaves the outcome unknown. */
+  /** Whether the route changes data or membership, so a failure can leave its outcome unknown. */
   readonly mutates: boolean;
   readonly schema: {
     readonly summary: string;
     readonly params?: TProperties;
-    /** Other parameters are rejected, except `timeout`. */
+    /** The schema of the query parameters. Any others are rejected, except `timeout`. */
     readonly querystring?: Query;
-    /** A conditional header (RFC 9110 §13.1) that isn't listed here is rejected. */
+    /** The schema of the headers. An unlisted conditional header (RFC 9110 §13.1) is rejected. */
     readonly headers?: TProperties;
-    /** JSON, unless the schema is `binary`. */
+    /** The schema of the body, which is JSON unless the schema is `binary`. */
     readonly body?: TUnsafe<Body>;
-    /** By status. Every route can also respond with a problem document. */
+    /** The response schemas by status. Every route can also respond with a problem document. */
     readonly response: Readonly<Record<number, TSchema>>;
   };
-  /** @throws ApiError or ReplicaError. Rejects malformed input before it changes anything. */
+  /** Serves a request. It rejects bad input before any change. @throws ApiError, ReplicaError */
   readonly handler: (call: Call<QueryOf<NoInfer<Query>>, NoInfer<Body>>) => Promise<Response>;
 }
 
@@ -90,9 +90,9 @@ export interface RouteOptions<Query extends TProperties, Body>
 export interface Route extends BodyRules, MethodRules {
   readonly method: Method;
   readonly url: string;
-  /** In OpenAPI's syntax, for metrics and logs: `/v1/cluster/members/{id}`. */
+  /** The path in OpenAPI's syntax, for metrics and logs: `/v1/cluster/members/{id}`. */
   readonly path: string;
-  /** The method and the path. */
+  /** The route's name: its HTTP method and its path. */
   readonly name: string;
   readonly mutates: boolean;
   /** fastify's `schema` option. */
@@ -109,7 +109,7 @@ export interface Route extends BodyRules, MethodRules {
   /** Validates headers on the fast path. @throws ApiError INVALID_HEADER */
   readonly checkHeaders: (headers: Fields) => void;
   handler(call: Call<object>): Promise<Response>;
-  /** Set by `shardRoute`: responds for this node's shard, without forwarding. */
+  /** Handles a request for this node's own shard, without forwarding. Set by `shardRoute`. */
   handleHere?(call: Call<object>): Promise<Response>;
 }
 

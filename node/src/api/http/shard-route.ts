@@ -11,7 +11,7 @@ import {
   route,
 } from "./route.ts";
 
-/** The node that forwards it has validated it. */
+/** A request that another node has validated and forwarded to this one. */
 type Forwarded = Pick<Route, "method" | "url"> & Pick<Call<object>, "params" | "query" | "body">;
 
 const shardParameter = Type.Integer({
@@ -41,7 +41,7 @@ async function forward(
 ): Promise<Response | null> {
   const { shard } = query;
   if (shard === undefined) {
-    // Member IDs repeat in every shard, and a proxy has picked this one by chance.
+    // Member IDs repeat across shards, so a change through a proxy must name its shard.
     const isProxied = headers["x-forwarded-for"] !== undefined || headers.forwarded !== undefined;
     if (!(mutates && isProxied && service.gate.isSharded)) return null;
     throw new ApiError("INVALID_PARAMETER", "the store has several shards: name one with ?shard=");

@@ -3,7 +3,7 @@
  *
  * A gRPC message starts with its length, so all of it is encoded before the first byte is sent. A
  * list that doesn't fit in memory is only measured then, and encoded again while it's sent. This
- * relies on a property of protobuf: concatenated messages decode as one, with the lists of all.
+ * relies on a property of protobuf: concatenated messages decode as one, with their lists joined.
  */
 import { ApiError } from "../../service/index.ts";
 import { type Call, type Messages, SMALL_RESPONSE_BYTES } from "./method.ts";
@@ -18,9 +18,9 @@ export type Encoded = readonly (
   | { readonly length: number; readonly encode: Encode }
 )[];
 
-/** One response can keep this part of the memory budget. */
+/** One response can hold at most the memory budget divided by this number. */
 const BUDGET_DIVISOR = 8;
-/** The limit of protobuf and of etcd. */
+/** The maximum message size of protobuf and of etcd. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 const LENGTH_DELIMITED = 2;
 
@@ -28,7 +28,7 @@ function lengthOf(encoded: Encoded): number {
   return encoded.reduce((sum, { length }) => sum + length, 0);
 }
 
-/** Encodes a message as a field of another one. @param field its number, below 16 */
+/** Encodes a message as a field of another message. @param field the field's number, below 16 */
 export function embed(field: number, message: Encoded): Encoded {
   const prefix = [field * 8 + LENGTH_DELIMITED];
   let rest = lengthOf(message);
@@ -43,7 +43,7 @@ export class LargeResponse {
   #keptBytes = 0;
   #heldBytes = 0;
   #listedBytes = 0;
-  /** The largest piece of the lists that are encoded again. */
+  /** Size of the largest piece of the lists that didn't fit in memory and are encoded twice. */
   #pieceBytesMax = 0;
 
   constructor(call: Call) {
@@ -85,7 +85,7 @@ export class LargeResponse {
     this.#keep(0);
   }
 
-  /** Resolves when the client has read all but the end. A failure resets the stream. */
+  /** Sends the response, and resolves once it's nearly all read. A failure resets the stream. */
   async send(messages: Messages): Promise<void> {
     const message = this.#message;
     const length = lengthOf(message);
@@ -97,7 +97,7 @@ export class LargeResponse {
     try {
       for (const part of message) await this.#write(part);
     } catch (error) {
-      // A status can't follow half a message.
+      // Reset the stream, because a gRPC status can't follow a partial message.
       client.destroy();
       throw error;
     }

@@ -12,20 +12,20 @@ import {
 } from "../../service/index.ts";
 import { GrpcError, hasLeft, statusCodes } from "./status.ts";
 
-/** The version of etcd that a node reports. Clients choose features by it. */
+/** The etcd version that a node reports, which clients use to decide which features exist. */
 export const ETCD_VERSION = "3.7.0";
 
 /** Measures a response in its client's format, which may be JSON. */
 export interface Meter {
-  /** Takes the same parts as `Client.write`, one at a time. */
+  /** Measures one part of the response, as it would be passed to `Client.write`. */
   add(part: Uint8Array): Promise<void>;
-  /** In bytes. */
+  /** Returns the measured size in bytes. */
   total(): number;
 }
 
 /** The stream of a call. */
 export interface Client extends Pick<Messages, "send"> {
-  /** The client has left, or was cut off. */
+  /** Whether the client has disconnected, or was disconnected by this node. */
   readonly destroyed: boolean;
   destroy(): unknown;
   /** Resolves when the client has left, or when this node has ended the call. */
@@ -37,7 +37,7 @@ export interface Client extends Pick<Messages, "send"> {
    * @param wireBytes the total of a meter. Streams need it to send the response as one HTTP chunk.
    */
   beginMessage(bytes: number, wireBytes?: number): void;
-  /** Returns a promise to wait for if the client doesn't keep up. */
+  /** Writes a part of a response. Returns a promise to await if the client doesn't keep up. */
   write(part: Uint8Array): Promise<void> | undefined;
 }
 
@@ -45,36 +45,36 @@ export interface Client extends Pick<Messages, "send"> {
 export interface Call {
   readonly service: Service;
   readonly limits: LimitsConfig;
-  /** Its identity, memory and rates. What it holds of a response is released when it ends. */
+  /** The call's identity, memory and rate limits. Its response memory is released at its end. */
   readonly admitted: AdmittedCall;
   readonly peer: Caller["peer"];
-  /** The client sent `hasleader` (etcd's `WithRequireLeader`). */
+  /** Whether the client sent `hasleader` (etcd's `WithRequireLeader`). */
   readonly needsLeader: boolean;
   /** The timeout of each request of the call. */
   readonly deadlineMs: number;
-  /** The same for a request that can take long: the maximum, unless the client has set one. */
+  /** The timeout of a slow request: the node's maximum, unless the client has set one. */
   readonly longDeadlineMs: number;
   readonly client: Client;
 }
 
-/** The requests and responses of a call. The methods know no more of the transport. */
+/** The requests and responses of a call. It's all that a method sees of the transport. */
 export interface Messages {
-  /** Resolves with null after the last request. One read at a time. */
+  /** Reads the next request, or null after the last one. Only one read may be pending. */
   read(): Promise<Uint8Array | null>;
-  /** Returns a promise to wait for if the client doesn't keep up. */
+  /** Sends a response. Returns a promise to await if the client doesn't keep up. */
   send(message: Uint8Array): Promise<void> | undefined;
 }
 
 /** A method with its codecs, and what a transport must know to serve it. */
 export interface Method extends Signature, MethodRules {
-  /** The call changes something: if it fails unexpectedly, its outcome is unknown. */
+  /** Whether the call changes something, so an unexpected failure leaves its outcome unknown. */
   readonly mutates: boolean;
   readonly serve: (messages: Messages, call: Call) => Promise<void>;
 }
 
-/** In addition to the longest value, for keys and the fields of a message. */
+/** Bytes that a request may have in addition to the longest value, for keys and other fields. */
 const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
-/** In addition to two keys. */
+/** Bytes that a request without values may have in addition to two keys. */
 const KEYS_OVERHEAD_BYTES = 8 * 1024;
 
 /** The maximum size of a request, by what it can contain. */
@@ -88,7 +88,7 @@ const requestSizes: Readonly<Record<Declaration["holds"], MethodRules["requestBy
 /** What the definition of a method must state. The flags are false by default. */
 export interface Declaration extends Partial<Pick<Method, "mutates" | "isOpenEnded" | "isLogin">> {
   readonly access: Access;
-  /** The most that a request can contain. */
+  /** The largest kind of content that a request can have, which sets its size limit. */
   readonly holds: "values" | "keys" | "credentials";
 }
 
@@ -105,7 +105,7 @@ export type Methods = Readonly<Record<string, Method>>;
  */
 const PARTS_MAX = { values: 80_001, keys: 64, credentials: 64 } as const;
 
-/** @throws GrpcError for bytes that aren't such a message */
+/** Decodes a request message. @throws GrpcError if the bytes are invalid */
 function decode<T>(codec: Message<T>, bytes: Uint8Array, { holds }: Declaration): T {
   try {
     return codec.decode(bytes, PARTS_MAX[holds]);
@@ -120,10 +120,10 @@ export function callerOf({ admitted, deadlineMs }: Call): Caller {
   return admitted.caller(Math.max(1, deadlineMs - admitted.waitedMs));
 }
 
-/** Responses up to this size are bounded by the number of calls alone. */
+/** Size up to which a response reserves no memory. The limit on calls bounds such responses. */
 export const SMALL_RESPONSE_BYTES = 8_192;
 
-/** Until its client has read it. @throws ApiError if the memory budget is exhausted */
+/** Reserves a response's memory until it's read. @throws ApiError if the budget is exhausted */
 function holdResponse({ length }: Uint8Array, call: Call, mutates: boolean): void {
   if (length <= SMALL_RESPONSE_BYTES) return;
   try {
@@ -197,7 +197,7 @@ export function streaming<Request, Response>(
   };
 }
 
-/** @throws ApiError OVERLOADED, or as `AdmittedCall.authorizeResponse` */
+/** Sends a stream's next response. @throws ApiError OVERLOADED, or as `authorizeResponse` does */
 async function sendNext(message: Uint8Array, { admitted, client }: Call): Promise<void> {
   const heldBytes = message.length > SMALL_RESPONSE_BYTES ? message.length : 0;
   if (heldBytes > 0) admitted.holdResponse(heldBytes);
@@ -217,8 +217,8 @@ async function* decodeAll<T>(
   for (;;) {
     const bytes = await messages.read();
     if (bytes === null) return;
-    // A copy, because a watch keeps its key, and with it all memory that the key is a view of.
-    // Through the scheduler, because one read from a socket can hold thousands of messages.
+    // Copy the bytes, since a watch keeps its key and thus the buffer that the key is a view of.
+    // Decode through the scheduler, because one read from a socket can hold thousands of messages.
     yield await call.service.scheduler.streamRequests.run(() => decodeOne(new Uint8Array(bytes)));
   }
 }

@@ -1,4 +1,4 @@
-/** Every error, judged by what etcd's Go client does next (client/v3: retry.go, watch.go). */
+/** Checks each error against how etcd's Go client reacts (client/v3: retry.go, watch.go). */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { concernsNode, errorTable, isErrorCode } from "@kvcluster/protocol";
@@ -19,7 +19,7 @@ test("clients log in again only if a new token can help", () => {
   );
 });
 
-test("after an error of one node, clients repeat reads and new watches at another", () => {
+test("after an error that affects one node, clients retry reads and new watches on another", () => {
   for (const error of errors.filter(({ code }) => concernsNode(code))) {
     assert.equal(toGrpcError(error, false).status, statusCodes.unavailable, error.code);
     assert.throws(() => toCancelReason(error), error);

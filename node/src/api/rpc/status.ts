@@ -1,6 +1,6 @@
 /**
- * Errors as etcd's clients expect them. They compare texts, so these are etcd's, letter by letter.
- * An error that etcd doesn't have keeps our own code and text.
+ * Errors as etcd's clients expect them. Clients compare error texts, so the texts match etcd's
+ * exactly. An error that etcd doesn't have keeps our own code and text.
  *
  * A status is chosen by what clients do next (retry.go and `isHaltErr` in etcd's client/v3).
  * docs/etcd.md has the table.
@@ -27,13 +27,13 @@ export const statusCodes = {
   unauthenticated: 16,
 } as const;
 
-/** How a call ends when it fails. */
+/** The gRPC status and message with which a failed call ends. */
 export class GrpcError extends Error {
   override readonly name = "GrpcError";
   readonly status: number;
 
   constructor(status: number, detail: string) {
-    // As with an ApiError, the stack is never used, and a flood would spend its time on it.
+    // As with ApiError, skip the stack trace. It's never used, and is costly during a flood.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 0;
     super(detail);
@@ -108,7 +108,7 @@ const rows: Partial<Record<ErrorCode, Row>> = {
   OVERLOADED: tooMany,
   LIMIT_REACHED: tooMany,
   MEMBER_NOT_FOUND: etcdErrors.memberNotFound,
-  // A client without a token tries `invalid auth token` a hundred times.
+  // After `invalid auth token`, a client without a token would retry a hundred times.
   UNAUTHENTICATED: etcdErrors.noUser,
   LOGIN_FAILED: etcdErrors.authFailed,
   TOKEN_INVALID: invalidToken,
@@ -126,8 +126,8 @@ const rows: Partial<Record<ErrorCode, Row>> = {
 };
 
 /**
- * For errors with their own text. Clients try another node only after UNAVAILABLE. That includes
- * CORRUPT, which concerns one node, while etcd's DATA_LOSS is an alarm of the whole cluster.
+ * Returns the status for an error that etcd lacks. Clients try another node only after UNAVAILABLE.
+ * So CORRUPT, which concerns one node, gets that instead of etcd's cluster-wide DATA_LOSS.
  */
 function ownStatusOf(code: ErrorCode): number {
   const { retryable, status } = errorInfo(code);
@@ -136,7 +136,7 @@ function ownStatusOf(code: ErrorCode): number {
   return status === 400 ? invalidArgument : failedPrecondition;
 }
 
-/** Stops the work for a client that has disconnected. It's never sent. */
+/** Creates the error that stops the work for a disconnected client. It's never sent. */
 export function hasLeft(): GrpcError {
   return new GrpcError(statusCodes.canceled, "the client has left");
 }
@@ -155,7 +155,7 @@ function fromApi(error: ApiError): GrpcError {
   return row === undefined ? withOwnText(error) : etcdError(row);
 }
 
-/** @param mutates the call changes something: an unexpected failure leaves its outcome unknown */
+/** Converts any error. @param mutates whether an unexpected error leaves the outcome unknown */
 export function toGrpcError(error: unknown, mutates: boolean): GrpcError {
   return error instanceof GrpcError ? error : fromApi(toApiError(error, mutates));
 }

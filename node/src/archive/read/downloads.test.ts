@@ -4,7 +4,7 @@ import { SampleArchive } from "../../../testing/archive/sample-archive.ts";
 import { codeOf } from "../../shards/index.ts";
 import { readLog } from "./downloads.ts";
 
-/** The entries 2 to 8, followed by the code of an error. */
+/** Reads the entries 2 to 8. Returns their indexes, followed by the error code if it fails. */
 async function read(archive: SampleArchive): Promise<string> {
   let found = "";
   try {
@@ -21,7 +21,7 @@ async function read(archive: SampleArchive): Promise<string> {
 
 const start = (): SampleArchive => new SampleArchive().log(1, 4);
 
-test("each entry comes once, whatever the overlaps and the hours of the segments", async () => {
+test("each log entry is read once, however segments overlap and whichever hours they're in", async () => {
   const archive = start().log(2, 3).log(3, 6, { timeMs: 1e9 }).log(3, 5).log(7, 8);
   assert.equal(await read(archive), "2345678");
 });
@@ -32,7 +32,7 @@ test("a damaged segment matters only if no other one has its entries", async () 
   assert.equal(await read(archive.log(5, 7)), "2345678");
 });
 
-test("the entries end before a gap or a fork", async () => {
+test("reading the archived log stops before a gap or a fork", async () => {
   assert.equal(await read(start().log(6, 8)), "234 ARCHIVE_GAP");
   assert.equal(await read(start().log(3, 8, { forkAt: 4 })), "23 ARCHIVE_FORKED");
 });

@@ -12,17 +12,17 @@ import {
 } from "../objects.ts";
 import { type Archive, ArchiveError } from "../ports.ts";
 
-/** A day has thousands of small segments, so their latency must overlap. */
+/** Limits on prefetching. A day has thousands of small segments, so downloads must overlap. */
 const AHEAD_MAX = { objects: 16, bytes: 6 * 1024 * 1024 };
 
-/** A smaller buffer may share its memory with others. */
+/** Size of the smallest buffer that is freed explicitly. A smaller one may share its memory. */
 const FREED_BYTES_MIN = 256 * 1024;
 
 interface Sized {
   readonly objectBytes: number;
 }
 
-/** A download's error surfaces only when the caller awaits it. */
+/** Downloads objects ahead, in order. An error is thrown only when the caller reaches it. */
 async function* prefetch<T extends Sized>(
   items: AsyncIterable<T> | Iterable<T>,
   read: (item: T) => Promise<Uint8Array>,
@@ -39,7 +39,7 @@ async function* prefetch<T extends Sized>(
   yield* queue;
 }
 
-/** The chunks of a full backup's snapshot, each valid until the next. @throws ArchiveError */
+/** Yields a full backup's snapshot chunks, each valid until the next. @throws ArchiveError */
 export async function* readFull(
   archive: Archive,
   directory: string,
@@ -55,19 +55,19 @@ export async function* readFull(
   for await (const { download } of prefetch(parts, read)) {
     const part = await download;
     yield* partFormat.read(new ByteReader(part));
-    // Left to the garbage collector, the parts make it take a third of a restore's CPU time.
+    // Free each part at once, or garbage collection would take a third of a restore's CPU time.
     if (part.length >= FREED_BYTES_MIN && part.buffer instanceof ArrayBuffer)
       part.buffer.transfer(0);
   }
 }
 
-/** The entries in (after, last]. */
+/** The log entries to read: those with an index in (after, last]. */
 interface Wanted {
   readonly after: number;
   readonly last: number;
 }
 
-/** Ordered by their first index, also where directories overlap. */
+/** Yields the wanted segments by their first index, even where directories overlap. */
 export async function* listSegments(
   { store }: Archive,
   catalog: Catalog,
@@ -105,7 +105,7 @@ export async function* readLog(
   const read = (one: Segment) => readObject(archive, pathOf(one), { id: one.id, index: one.last });
   let next = wanted.after + 1;
   let tip: LogPiece = { path: "", entries: [], hash: null };
-  // Held back until all segments that overlap it have been compared with it.
+  // Entries that are held back until they've been compared with all overlapping segments.
   let held: LogPiece[] = [];
   let damage: DamageError | null = null;
   // A full backup's own last segment shows whether the later ones are from the same cluster.
@@ -150,7 +150,7 @@ function forked(detail: string): ArchiveError {
   return new ArchiveError("ARCHIVE_FORKED", `${detail}: ${advice}`);
 }
 
-/** The first index at which both have an entry, but not the same. */
+/** Returns the first index at which two lists of entries have different entries. */
 function findFork(earlier: readonly Entry[], later: readonly Entry[]): number | undefined {
   const offset = (later[0]?.index ?? 0) - (earlier[0]?.index ?? 0);
   return earlier.slice(offset, offset + later.length).find(({ term, data }, at) => {

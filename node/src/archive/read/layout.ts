@@ -1,7 +1,7 @@
 /**
- * Which shards a store had at a target, and which keys each of them owned. Shards are restored by
- * separate processes, and all of them must derive the same layout. A shard's state is by definition
- * the result of its replay. Samples save that replay unless the state changed near the target.
+ * Derives which shards a store had at a restore target, and which keys each owned. Separate
+ * processes restore the shards, and all must derive the same layout. A shard's state is the result
+ * of replaying its log. State samples avoid that replay unless the state changed near the target.
  */
 import type { RestoreTarget } from "@kvcluster/protocol";
 import { ByteReader } from "../../codec/index.ts";
@@ -27,9 +27,9 @@ import { listSegments, readLog } from "./downloads.ts";
 
 export interface RestoredShard {
   readonly catalog: Catalog;
-  /** As `restoreShards` returns it. undefined: the store isn't sharded. */
+  /** The shard's state as `restoreShards` returns it, or undefined in an unsharded store. */
   readonly state: ShardState | undefined;
-  /** With a time: of the state that the layout assumes. At a revision, that can still change. */
+  /** Fingerprint of the assumed state. Only set for a time, as it can vary within a revision. */
   readonly fingerprint?: string;
 }
 
@@ -41,7 +41,7 @@ export interface LayoutRequest {
   replay(catalog: Catalog): Promise<ShardState | undefined>;
 }
 
-/** @returns the shards by number. @throws ArchiveError */
+/** Derives a restore's layout. @returns the shards by number @throws ArchiveError */
 export async function readLayout(request: LayoutRequest): Promise<readonly RestoredShard[]> {
   const { archive, store, target } = request;
   const home = await stateAt(request, store.home);
@@ -67,7 +67,7 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
     const larger = known.map((one) => one.map).filter((one) => one.shards.length > shards.length);
     map = newestMap([map, ...larger]);
   }
-  // An idle store can change its map without a revision, so readers may see different versions.
+  // Reset the map's version: an idle store can change it without a revision, so readers may differ.
   const states = shards.map(({ state }) => ({ ...state, map: { ...map, version: 1 } }));
   const prefixes = [...new Set(shards.flatMap(({ state }) => state.map.prefixes))].sort();
   const settled = (target.type === "time" ? states : finishMoves(states)).map((one) => ({
@@ -88,9 +88,9 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
 }
 
 /**
- * A release has a higher revision than the whole copy. So at a revision that includes the release,
- * the target has the range, even if its own writes have passed that revision before the adoption.
- * The source may have forgotten the release: it's the last decided move of a range without owner.
+ * Completes the moves whose source has released the range. A release has a higher revision than the
+ * whole copy, so the target shard has the range, even if it hadn't adopted it at that revision. If
+ * the source has forgotten the release, it's the last decided move of a range without an owner.
  */
 function finishMoves(states: readonly ShardState[]): readonly ShardState[] {
   const finished = [...states];
@@ -106,7 +106,7 @@ function finishMoves(states: readonly ShardState[]): readonly ShardState[] {
   return finished;
 }
 
-/** The last entry of a replay up to a time. Only the entries tell it, because clocks can jump. */
+/** Finds the last entry to replay for a time. It reads the entries, because clocks can jump. */
 async function indexAt(
   { archive, target }: LayoutRequest,
   catalog: Catalog,
@@ -146,7 +146,7 @@ async function stateAt(request: LayoutRequest, catalog: Catalog): Promise<ShardS
       states.push(shardStateFormat.read(new ByteReader(plain)));
     }
   } catch (error) {
-    // An old sample may outlive its key.
+    // An old state sample may be encrypted with a key that no longer exists.
     const lacksKey = error instanceof ArchiveError && error.code === "ARCHIVE_KEY_MISSING";
     if (!(error instanceof DamageError || lacksKey)) throw error;
     return await replay(catalog);

@@ -15,22 +15,22 @@ import { Timelines } from "./timelines.ts";
 export interface PromotionRequest extends Omit<PromotionPosition, "type" | "nowMs"> {
   readonly archive: Archive;
   nowMs(): number;
-  /** Pauses between two listings. */
+  /** Waits between two listings of the archive. `awaited` describes what is still missing. */
   wait(awaited: string): Promise<void>;
-  /** Throws if the standby couldn't restore this. The primary isn't fenced before it has passed. */
+  /** Throws if the standby couldn't restore this point. It runs before the primary is fenced. */
   check(branch: Branch): Promise<unknown>;
 }
 
 export interface Promotion extends Branch {
-  /** The archive has every write that the primary has acknowledged, and it accepts no more. */
+  /** Whether the archive has every acknowledged write, and the primary accepts no more. */
   readonly isLossless: boolean;
   /** Why a forced promotion couldn't fence the primary; empty if it could. */
   readonly fenceError: string;
 }
 
 /**
- * A planned promotion waits until the primary's demotion is archived, however long that takes. A
- * standby can repeat its promotion with the same ID.
+ * Promotes a standby. A planned promotion waits until the primary's demotion is archived, however
+ * long that takes. A standby can repeat its promotion with the same ID.
  *
  * @throws ArchiveError TIMELINE_REPLACED if another standby has taken over, or is doing so
  */
@@ -43,7 +43,7 @@ export async function promote(request: PromotionRequest): Promise<Promotion> {
     const history = await timelines.readAll();
     const decision = decide(history, { ...request, type: "promotion", nowMs: nowMs() });
     if (decision.type === "reject") {
-      // Fences of an earlier attempt stay: the standby may have been promoted with them.
+      // Withdraw only this attempt's fences. An earlier attempt may have promoted the standby.
       await withdraw(request, history, fenced);
       throw decision.error;
     }
@@ -91,7 +91,7 @@ export async function openLastSegment(archive: Archive, catalog: Catalog): Promi
   throw new ArchiveError("ARCHIVE_DAMAGED", `${directory} has no segment`);
 }
 
-/** Writes the marker at which the old leader demotes its shard, with the key that it used last. */
+/** Writes the marker that makes the old leader demote its shard, with the key it used last. */
 async function fence(
   archive: Archive,
   catalog: Catalog,
@@ -102,7 +102,7 @@ async function fence(
   await archive.store.put(path, archive.cipher.seal(path, NO_BYTES));
 }
 
-/** Two standbys that see each other both give up, and either can then try again. */
+/** Withdraws this standby's fences. Two rival standbys both do so, and either can then retry. */
 async function withdraw(
   { archive, standby }: PromotionRequest,
   history: History,

@@ -22,7 +22,7 @@ function select({ store }: SampleArchive, target: RestoreTarget = LATEST) {
   return new Timelines(store).select(null, target);
 }
 
-test("in a chain of timelines, the target selects one", async () => {
+test("in a chain of timelines, the restore target selects the timeline", async () => {
   const archive = begin("b", 20, { ...begin("a", 1), parent: "a" });
   assert.equal((await select(archive)).id, "b");
   assert.equal((await select(archive, { type: "time", timeMs: 50 })).id, "a");
@@ -30,7 +30,7 @@ test("in a chain of timelines, the target selects one", async () => {
   await assert.rejects(select(new SampleArchive()), { code: "ARCHIVE_EMPTY" });
 });
 
-test("neither a blank cluster nor a copy hides the real one, unless it was promoted", async () => {
+test("a blank cluster's or a copy's timeline isn't chosen over the real one, unless promoted", async () => {
   await assert.rejects(select(begin("b", 20, begin("a", 1))), { code: "TIMELINE_AMBIGUOUS" });
   const real = begin("a", 1);
   await assert.rejects(select(begin("b", 5, { ...real, parent: "a" })), {
@@ -42,11 +42,11 @@ test("neither a blank cluster nor a copy hides the real one, unless it was promo
   );
 });
 
-test("a timeline that has begun twice is one", async () => {
+test("a timeline that was recorded twice counts as one", async () => {
   assert.equal((await select(begin("a", 2, begin("a", 1)))).id, "a");
 });
 
-test("the latest point is one that all shards have, and never one before a gap", async () => {
+test("the latest restorable point is one that all shards have, and never one before a gap", async () => {
   const home = begin("a", 1).sample(1, ["s"]);
   const shard = new SampleArchive("s", home.store).fulls(1).log(2, 4);
   const latest = async () => pinTarget(await select(home), LATEST);
@@ -55,12 +55,12 @@ test("the latest point is one that all shards have, and never one before a gap",
   await assert.rejects(latest(), { code: "ARCHIVE_GAP" });
   shard.fulls(13);
   await assert.rejects(latest(), { code: "ARCHIVE_GAP" });
-  // The sample of the shard's removal is ahead of the log.
+  // The state sample that records the shard's removal is ahead of the archived log.
   home.log(11, 14).sample(20, []);
   assert.deepEqual(await latest(), { type: "revision", revision: 14 });
 });
 
-test("a store is demoted once all shards have archived the highest demotion", async () => {
+test("a store counts as demoted once all shards have archived up to the latest demotion", async () => {
   const home = begin("a", 1).sample(1, ["s"]).log(11, 12, { demotedAt: 12 });
   const shard = new SampleArchive("s", home.store).fulls(1).log(2, 4, { demotedAt: 4 });
   assert.equal(isDemoted(await select(home)), false);

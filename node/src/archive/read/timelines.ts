@@ -1,4 +1,4 @@
-/** Lists the timelines of an archive, and what each has. It reads only names. */
+/** Lists an archive's timelines and their contents. It reads only object names. */
 
 import type { RestorablePeriod, RestoreTarget, TimelineSummary } from "@kvcluster/protocol";
 import { type Catalog, CatalogReader, lastIndexOf, listMarkers, listNames } from "../catalog.ts";
@@ -9,10 +9,10 @@ import { advertised, membershipsOf, periodsOf, restrict } from "../periods.ts";
 import type { ObjectStore } from "../ports.ts";
 import { endMsOf, isDemoted, type StoreCatalog } from "../store-catalog.ts";
 
-/** Oldest first. */
+/** Lists an archive's timelines, oldest first. */
 export async function listTimelines(store: ObjectStore): Promise<readonly NamedTimeline[]> {
   const all = await listNames(store, TIMELINES, timelineName);
-  // Two copies of a cluster can each give one timeline a name.
+  // Drop duplicates, since two copies of a cluster can each record the same timeline.
   return all
     .filter(({ id }, at) => id !== all[at - 1]?.id)
     .map(({ objectBytes: _, ...timeline }) => timeline)
@@ -24,7 +24,7 @@ export class Timelines {
   readonly #isCautious: boolean;
   readonly #readers = new Map<string, CatalogReader>();
 
-  /** @param isCautious see `CatalogReader` */
+  /** @param isCautious omits the segments that a rival writer's pending claim could invalidate */
   constructor(store: ObjectStore, isCautious = false) {
     this.#isCautious = isCautious;
     this.#store = store;
@@ -39,7 +39,7 @@ export class Timelines {
       catalogs.set(directory, catalog);
       periods = restrict(periods, periodsOf(catalog), membership);
     }
-    // A sample precedes its segments, so the log may not have reached a shard's removal yet.
+    // A state sample is uploaded before its segments, so the log may lack a shard's removal yet.
     const lastIndex = lastIndexOf(home);
     const reached = Math.max(
       0,
@@ -50,7 +50,7 @@ export class Timelines {
     return { ...timeline, home, shards: [home, ...others], catalogs, periods };
   }
 
-  /** Oldest first. */
+  /** Returns the catalogs of all timelines, oldest first. */
   async readAll(): Promise<readonly StoreCatalog[]> {
     const all: StoreCatalog[] = [];
     for (const timeline of await listTimelines(this.#store)) all.push(await this.read(timeline));
@@ -58,9 +58,9 @@ export class Timelines {
   }
 
   /**
-   * The periods that may be advertised, because they stay restorable. While a clone's claim is
-   * pending, the original's last segment may still become foreign. A clone that claims after this
-   * listing of the markers sees all segments of `store`, and branches instead.
+   * Returns the periods that are sure to stay restorable. While a clone's claim is pending, the
+   * original's last segment may still be invalidated. A clone that claims after this listing of the
+   * markers sees all segments of `store`, and starts a new timeline instead.
    */
   async settledPeriods(store: StoreCatalog): Promise<readonly RestorablePeriod[]> {
     for (const catalog of store.shards) {
@@ -75,7 +75,7 @@ export class Timelines {
     return store.periods;
   }
 
-  /** See `chooseTimeline`. */
+  /** Selects the timeline to restore. See `chooseTimeline`. */
   async select(id: string | null, target: RestoreTarget): Promise<StoreCatalog> {
     const named = id && (await listTimelines(this.#store)).find((one) => one.id === id);
     return named ? await this.read(named) : chooseTimeline(await this.readAll(), id, target);
@@ -89,7 +89,7 @@ export class Timelines {
   }
 }
 
-/** @param all the archive's timelines */
+/** Summarizes a timeline. @param all the archive's timelines */
 export function summarize(store: StoreCatalog, all: readonly StoreCatalog[]): TimelineSummary {
   const { id, name, namespace, origin, parent, parentRevision, beganAtMs, shards, home } = store;
   const fullBackups = shards.flatMap(({ fulls }, shard) =>

@@ -18,10 +18,10 @@ import { WriteHold } from "./write-hold.ts";
 const TICK_MS = 100;
 /** How long a shutdown waits for the last segment. */
 const FLUSH_MS = 2000;
-/** After this time, the next leader has archived what a former one has left. */
+/** Time within which a new leader is assumed to have archived its predecessor's backlog. */
 const HANDOVER_MS = 15_000;
 
-/** `timeline` and `branch` are what the shards ask of each other. */
+/** The backup actions that a leader executes. Only shards send `timeline` and `branch`. */
 export const BACKUP_ACTIONS = [
   "status",
   "flush",
@@ -34,18 +34,18 @@ export const BACKUP_ACTIONS = [
 ] as const;
 export type BackupAction = (typeof BACKUP_ACTIONS)[number];
 
-/** A leader's response to an action. */
+/** A shard leader's response to a backup action. */
 export interface ShardReport extends ShardClaim {
   /** The shard's directory in the archive. */
   readonly directory: string;
-  /** Only from shard 0, once it has begun a timeline. */
+  /** The store's timeline. Only shard 0 reports it, once it has begun one. */
   readonly home: HomeTimeline | null;
   readonly otherTimelines: BackupStatus["otherTimelines"];
-  /** See `membershipsOf`. */
+  /** When each other shard was part of the store, by directory. See `membershipsOf`. */
   readonly memberships: Readonly<Record<string, RestorablePeriod>>;
 }
 
-/** @param others the reports of shards 1, 2 and so on */
+/** Combines all shards' backup reports. @param others the reports of shards 1, 2 and so on */
 export function combineReports(home: ShardReport, others: readonly ShardReport[]): BackupStatus {
   // A shard that has just left reports nothing, and shard 0 hasn't listed its objects yet.
   const unknown = Object.entries(home.memberships).filter(
@@ -114,7 +114,7 @@ export class Archiver {
       this.#stopTicks = runtime.every(TICK_MS, () => this.#tick());
   }
 
-  /** For a shutdown, in which all other members may be stopping too. */
+  /** Uploads the last entries at shutdown, since all other members may be stopping too. */
   async flush(): Promise<void> {
     await (this.#leadership ?? this.#former?.leadership)?.flush(FLUSH_MS);
   }
@@ -125,7 +125,7 @@ export class Archiver {
     this.#leadership?.end();
   }
 
-  /** Returns null unless this node leads. */
+  /** Returns the shard's backup status, or null unless this node is the leader. */
   status(): ShardBackupStatus | null {
     const { replica, shard, clusterId, destination } = this.#setup;
     const { raft, state } = replica.status();
@@ -143,7 +143,7 @@ export class Archiver {
     };
   }
 
-  /** Every action can be repeated. @throws ReplicaError NO_LEADER unless this node leads */
+  /** Runs an action. All are idempotent. @throws ReplicaError NO_LEADER if not the leader */
   async execute(action: BackupAction, deadlineMs: number): Promise<ShardReport> {
     const { replica } = this.#setup;
     if (action === "demote")
@@ -164,7 +164,7 @@ export class Archiver {
     return report;
   }
 
-  /** Returns null unless this node leads. */
+  /** Returns the shard's backup report, or null unless this node is the leader. */
   report(): ShardReport | null {
     const status = this.status();
     if (status === null) return null;
@@ -190,8 +190,8 @@ export class Archiver {
   }
 
   /**
-   * A standby may take over for as long as the archive ends with the demotion. So the store stays
-   * read-only until the cancellation is archived, which may be after the deadline.
+   * Cancels a demotion. A standby may take over as long as the archive ends with it, so the store
+   * stays read-only until the cancellation is archived, which may be after the deadline.
    */
   async #cancelDemotion(deadlineMs: number): Promise<void> {
     const { replica, runtime, destination } = this.#setup;
@@ -202,7 +202,7 @@ export class Archiver {
     const isCopy = archive?.restored && archive.restored.origin !== "recovery";
     if (archive === undefined || isCopy) return await this.#forcePromotion();
     if (destination === null || this.#leadership?.tenure.rejection) return;
-    // The response must reach the client in time.
+    // Leave a quarter of the deadline for the response to reach the client.
     const deadline = new Deadline(runtime, deadlineMs * 0.75);
     const cancellation = createId(runtime.wallMs(), () => runtime.random());
     await replica.propose({ type: "archive", step: { type: "cancel", cancellation } }, deadlineMs);
@@ -210,7 +210,7 @@ export class Archiver {
       await sleep(runtime, POLL_MS);
   }
 
-  /** Doesn't wait for the archive. But it ends a fence only if the archive no longer has it. */
+  /** Ends a demotion without waiting for the archive. A fence is cleared only if it's gone. */
   async #forcePromotion(): Promise<void> {
     const { tenure } = this.#leadership ?? {};
     const { demotedAt, archive } = this.#setup.replica.status().state.settings;
@@ -257,7 +257,7 @@ export class Archiver {
     this.#leadership.tick(archive, isHolding);
   }
 
-  /** While backups are being turned on again, the other members mustn't wait for this leader. */
+  /** Releases the members' held writes, so they don't wait while backups are being re-enabled. */
   #releaseHolds(archive: ArchiveState, term: number): void {
     if (archive.checkedTerm === term) return;
     const { index, revision, timeMs, keys, inheritedKeys, timeline } = archive;

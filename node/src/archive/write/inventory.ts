@@ -1,4 +1,4 @@
-/** The leader's picture of its shard's archive: the last listing, and its own uploads since. */
+/** The leader's view of its shard's archive: the last listing, plus its own uploads since. */
 import type { RestorablePeriod } from "@kvcluster/protocol";
 import { type Catalog, CatalogReader, listNames } from "../catalog.ts";
 import { type StateSample, type Subject, TIMELINES, timelineName } from "../names.ts";
@@ -23,18 +23,18 @@ function union(one: Coverage, other: Coverage): Coverage {
 }
 
 export class Inventory {
-  /** null before the first listing. */
+  /** The result of the last listing, or null before the first one. */
   catalog: Catalog | null = null;
   coverage: Coverage = NOTHING;
   hasOtherTimelines = true;
   readonly #store: ObjectStore;
   readonly #reader: CatalogReader;
   readonly #isHome: boolean;
-  /** A listing that is running may miss these. */
+  /** Recent uploads, which a listing in progress may miss. */
   #recent = NOTHING;
-  /** Uploaded since the last listing. Only those that change the shards. */
+  /** The state samples uploaded since the last listing that change the set of shards. */
   #samples: StateSample[] = [];
-  /** The periods of shards that have left the store, by directory. */
+  /** The restorable periods of shards that have left the store, by directory. */
   #formerShards = new Map<string, readonly RestorablePeriod[]>();
 
   /** @param isHome whether this is shard 0 */
@@ -50,7 +50,7 @@ export class Inventory {
     this.#recent = union(this.#recent, { ...NOTHING, ...uploaded });
   }
 
-  /** @returns whether the shards differ from those in the sample before it */
+  /** Records a state sample. @returns whether its shards differ from the previous sample's */
   addSample(sample: StateSample): boolean {
     const before = this.#samples.at(-1) ?? this.catalog?.samples.at(-1);
     const differs = before?.shards.join() !== sample.shards.join();
@@ -76,7 +76,7 @@ export class Inventory {
       if (!catalog.samples.at(-1)?.shards.includes(shard))
         former.set(shard, periodsOf(await new CatalogReader(this.#store, shard).read()));
     }
-    // Its own may not be listed yet, but it is before any full backup.
+    // The leader's own timeline may not be listed yet, but it always is once a full backup exists.
     this.hasOtherTimelines = timelines.length > 1 || catalog.fulls.length === 0;
     this.#formerShards = former;
     this.catalog = catalog;
@@ -98,7 +98,7 @@ export class Inventory {
     return membershipsOf([...(this.catalog?.samples ?? []), ...this.#samples]);
   }
 
-  /** On shard 0, without the times that need a former shard's missing objects. */
+  /** The restorable periods. Shard 0 omits those that need a former shard's missing objects. */
   periods(): readonly RestorablePeriod[] {
     const former = [...this.memberships()].filter(([, one]) => this.#isHome && !isOngoing(one));
     return former.reduce(

@@ -29,14 +29,14 @@ import { Task } from "./task.ts";
 import { propose, Tenure } from "./tenure.ts";
 import { Uploader } from "./uploader.ts";
 
-/** Of periods and full backups in a status. */
+/** Maximum number of restorable periods, and of full backups, that a status lists. */
 export const REPORTED_MAX = 10;
-/** A new leader repeats the uploads since the last checkpoint, and followers keep that much log. */
+/** Log size, in segments, that forces a checkpoint. It bounds re-uploads and followers' logs. */
 const OBJECTS_PER_CHECKPOINT = 2;
-/** A denied delete doesn't end a retention pass, but this many do. */
+/** Number of failed deletes that end a retention pass. */
 const FAILED_DELETES_MAX = 100;
 export const POLL_MS = 20;
-/** These say nothing about the bucket. */
+/** Error codes that indicate a problem of the cluster, not of the bucket. */
 const CLUSTER_ERRORS = ["NO_LEADER", "SHARD_UNAVAILABLE"];
 const CLOCK_ERROR_MS_MAX = 600_000;
 /** A bucket that can be listed, but has rejected uploads for this long, is treated as full. */
@@ -74,10 +74,10 @@ export class Leadership {
   #isCheckpointDue = false;
   #scanDueAtMs = 0;
   #reclaimAtMs = 0;
-  /** A requested flush ends with the first listing after this entry is archived. */
+  /** The entry that a requested flush waits for. It ends at the first listing after its upload. */
   #flushIndex: number | null = null;
   #retention: { readonly catalog: Catalog; readonly plan: RetentionPlan } | null = null;
-  /** No kept object is from before this entry. */
+  /** The index of the oldest entry that any retained object covers. */
   #oldestIndex = 0;
   #full = { requests: 0, bytes: 0, id: "" };
   #schedule: { readonly afterMs: number; readonly dueMs: number | null } | null = null;
@@ -97,7 +97,7 @@ export class Leadership {
       verify: () => this.#check("markers"),
       isLeader: () => !this.#hasEnded,
       onGap,
-      // The listing finds a former shard's periods, and a checkpoint gives all a common time.
+      // If the shards changed, list the former shards' periods, and checkpoint for a common time.
       onSample: (sample) => {
         if (!this.inventory.addSample(sample)) return;
         this.#scanDueAtMs = 0;
@@ -118,7 +118,7 @@ export class Leadership {
     };
   }
 
-  /** Running tasks stop after their current request. */
+  /** Ends this term's archiving. Running tasks stop after their current request. */
   end(): void {
     this.#hasEnded = true;
   }
@@ -127,7 +127,7 @@ export class Leadership {
     this.#full.requests += 1;
   }
 
-  /** The checkpoint is an entry with a later time, so the present moment becomes restorable. */
+  /** Requests a checkpoint and its upload, which makes the present moment restorable. */
   requestFlush(): void {
     this.#isCheckpointDue = true;
     this.#flushIndex = this.#setup.replica.status().raft.lastIndex + 1;
@@ -145,7 +145,7 @@ export class Leadership {
     await Promise.race([this.#log.flush().catch(tolerate), sleep(runtime, leftMs)]);
   }
 
-  /** @param isHolding whether this node still holds its first writes */
+  /** Starts the tasks that are due. @param isHolding whether this node still holds its writes */
   tick(archive: ArchiveState, isHolding: boolean): void {
     const { options, storage, runtime, replica } = this.#setup;
     const { log, full, list, checkpoint } = this.#tasks;
@@ -225,7 +225,7 @@ export class Leadership {
     return this.#flushIndex !== null && this.#flushIndex <= this.#log.index;
   }
 
-  /** Brings retention forward when uploads begin to fail, because it may free space. */
+  /** Runs retention early when uploads begin to fail, because it may free space. */
   #noteBlocked(hasLogFailed: boolean): void {
     const { log, full } = this.#tasks;
     const hasNoSpace = [log, full].some(({ problem }) => problem !== null && isFull(problem));
@@ -240,7 +240,7 @@ export class Leadership {
     this.#scanDueAtMs = Math.min(this.#scanDueAtMs, this.#setup.runtime.monotonicMs() + delayMs);
   }
 
-  /** Call it after a listing. */
+  /** Reports whether the bucket should be treated as full. Call it after a listing. */
   #isOutOfSpace(): boolean {
     if (this.#blocked === null) return false;
     const nowMs = this.#setup.runtime.monotonicMs();
@@ -249,7 +249,7 @@ export class Leadership {
     return this.#blocked.isFull || nowMs - this.#blocked.listedAtMs >= BLOCKED_MS_MAX;
   }
 
-  /** A bucket that has lost the leader's claim has probably lost backups, too. */
+  /** Rechecks the timeline. If the leader's claim is gone, backups are probably lost too. */
   async #check(depth: "markers" | "lineage"): Promise<void> {
     const { runtime, options, uploader, log } = this.#setup;
     const { tenure } = this;
@@ -270,7 +270,7 @@ export class Leadership {
       if (!this.tenure.isAcquired) await this.tenure.acquire();
       await this.#log.flush();
     } catch (error) {
-      // A branch isn't a failure. Another Leadership takes over at the next tick.
+      // Moving to a new timeline isn't a failure. A new `Leadership` takes over at the next tick.
       const { archive } = this.#setup.replica.status().state.settings;
       if (archive?.timeline.id === this.timeline) throw error;
       tolerate(error);
@@ -278,8 +278,8 @@ export class Leadership {
   }
 
   /**
-   * The archive no longer ends with the demotion. A standby that has fenced the timeline since
-   * sees that, and one that did so before is seen here (read/promotion.ts).
+   * Makes the store writable once its cancellation is archived. A standby that fences the timeline
+   * later sees the cancellation, and an earlier fence is seen here (read/promotion.ts).
    */
   async #resume(cancellation: string): Promise<void> {
     await this.tenure.check("lineage");
@@ -287,7 +287,7 @@ export class Leadership {
     await propose(this.#setup, { type: "resume", cancellation });
   }
 
-  /** It also gives an idle store an entry, which proves that nothing has changed until then. */
+  /** Proposes a checkpoint. For an idle store, that entry proves that nothing has changed. */
   #checkpoint(before: ArchiveState): Promise<unknown> {
     this.#bytesSinceCheckpoint = 0;
     this.#isCheckpointDue = false;
@@ -319,7 +319,7 @@ export class Leadership {
     return (
       (this.#lost.isLosing && this.#lost.unlisted === null) ||
       this.#tasks.full.problem !== null ||
-      // The newest one is incomplete or damaged.
+      // The newest full backup is incomplete or damaged.
       (catalog.manifests.at(-1)?.index ?? 0) > (coverage.fulls.at(-1)?.index ?? 0) ||
       !this.inventory.reaches(this.#log.index) ||
       this.#log.index - (coverage.fulls.at(-1)?.index ?? 0) >= options.fullEntriesMax ||
@@ -349,7 +349,7 @@ export class Leadership {
     log.info({ revision: full.revision, bytes: full.bytes }, "archived a full backup");
   }
 
-  /** Uploads everything that precedes the manifest. */
+  /** Uploads all of a full backup except its manifest. */
   async #prepareFull(archive: ArchiveState): Promise<FullBackup> {
     const { uploader, replica } = this.#setup;
     const full = await uploadParts(this.#setup, this.#full.id, (bytes) => {
@@ -357,9 +357,9 @@ export class Leadership {
       this.#checkLeader();
     });
     if (this.inventory.coverage.fulls.length > 0) await uploader.renewKeys().catch(tolerate);
-    // Commits every entry that was appended before the backup's time.
+    // This checkpoint commits every entry that was appended before the backup's time.
     await this.#checkpoint(replica.status().state.settings.archive ?? archive);
-    // So that the backup is never ahead of the segments and the state samples.
+    // Flush the log, so that the backup is never ahead of the segments and the state samples.
     await this.#log.flush();
     return full;
   }
@@ -374,7 +374,7 @@ export class Leadership {
     const { tenure, inventory, neighbors } = this;
     const isDue = runtime.monotonicMs() >= this.#scanDueAtMs || this.#tasks.list.problem !== null;
     if (!isDue) await this.#check("lineage");
-    // A leader's own claim changes nothing that a listing would show.
+    // Ignore the leader's own claim, which is no reason for a new listing.
     const namesOf = (markers: readonly Marker[] = []): string =>
       JSON.stringify(markers.filter(({ id }) => id !== tenure.writer));
     if (isDue || namesOf(tenure.markers) !== namesOf(inventory.catalog?.markers)) {
@@ -389,7 +389,7 @@ export class Leadership {
   async #scan(): Promise<void> {
     const { replica, uploader, destination } = this.#setup;
     const expected = this.#lost.unlisted;
-    // First, so that only the running backup can get a manifest that the listing misses.
+    // List the parts first, so only the running backup can get a manifest that the catalog misses.
     const { directories } = await destination.store.list(`${uploader.directory}/parts`);
     const partIds = directories.filter((id) => !this.#tasks.full.isRunning || id !== this.#full.id);
     const catalog = await this.inventory.scan();
@@ -426,7 +426,7 @@ export class Leadership {
     if (pass === null) return;
     const errors: unknown[] = [];
     for await (const path of obsoletePaths(store, pass.catalog, pass.plan)) {
-      // Markers and samples tell the next pass what is left to delete.
+      // After any failure, keep the markers and samples, so the next pass knows what to delete.
       const errorsMax = /\/(markers|states)\//.test(path) ? 1 : FAILED_DELETES_MAX;
       if (this.#hasEnded || errors.length >= errorsMax) break;
       await store.delete(path).catch((error: unknown) => errors.push(error));

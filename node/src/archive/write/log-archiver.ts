@@ -25,8 +25,8 @@ import type { EnabledSetup } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
 /**
- * Each read waits for a turn of the writer thread, so it must take more than a turn appends. But it
- * also keeps that thread from appending, and each entry may need a system call.
+ * Maximum entries per log read. Each read waits for a turn of the writer thread, so it must exceed
+ * what a turn appends. But it also blocks appends, and each entry may need a system call.
  */
 const READ_ENTRIES_MAX = 2 * 1024;
 
@@ -40,36 +40,36 @@ interface ReadSegment {
 
 export interface LogEvents {
   readonly writer: string;
-  /** Throws unless the timeline is still this leader's. */
+  /** Throws unless this leader still owns the timeline. */
   verify(): Promise<unknown>;
-  /** Once it's false, a backlog is left to the next leader. */
+  /** Whether this node still leads. If not, the backlog is left to the next leader. */
   isLeader(): boolean;
   onSample(sample: StateSample): void;
   onSegment(range: LogRange, bytes: number): void;
-  /** The log has lost entries that weren't archived. Called once for consecutive losses. */
+  /** Called when the log has lost entries that weren't archived, once for consecutive losses. */
   onGap(): void;
 }
 
-/** The state up to which a flush archives. */
+/** The state of the store up to which a flush uploads the log. */
 interface Goal extends StateSummary {
-  /** No entry after it has an earlier time. */
+  /** The earliest time that any later entry can have. */
   readonly openMs: number;
 }
 
 export class LogArchiver {
-  /** Entries up to here are archived, or lost. */
+  /** The index up to which all entries are either archived or lost. */
   index: number;
   point: RestorePoint;
-  /** The request to end a demotion that the archive ends with; or empty. */
+  /** The ID of the demotion cancellation that the archive ends with, or empty. */
   cancellation = "";
   readonly #setup: EnabledSetup & { readonly uploader: Uploader };
   readonly #events: LogEvents;
   #queue: Promise<unknown> = Promise.resolve();
-  /** Of the last state sample. */
+  /** The fingerprint of the last state sample. */
   #fingerprint = "";
   #sample: { readonly path: string; readonly plain: Uint8Array } | null = null;
   #isInGap = false;
-  /** The checkpoint at which this leader began. */
+  /** The index of the checkpoint at which this leader began to archive. */
   readonly #startIndex: number;
   /** The time of the oldest entry that isn't archived. */
   #pendingSinceMs: number | null = null;
@@ -91,16 +91,16 @@ export class LogArchiver {
     this.#own = setup.replica.status().state;
   }
 
-  /** Call it at each tick, because it also notes when an entry begins to wait. */
+  /** Returns the archive's lag. Call it at each tick, as it also notes when a wait begins. */
   lagMs(): number {
     const nowMs = this.#setup.runtime.wallMs();
     if (this.#state.appliedIndex > this.index) this.#pendingSinceMs ??= nowMs;
-    // `kv demote` takes 0 as the proof that no entry is waiting.
+    // Return 0 only if no entry is waiting, because `kv demote` relies on that.
     if (this.#pendingSinceMs === null) return 0;
     return Math.max(1, Math.floor(nowMs - this.#pendingSinceMs));
   }
 
-  /** Uploads everything that is applied now. Calls take turns. @throws ArchiveError */
+  /** Uploads all entries applied so far. Calls run one at a time. @throws ArchiveError */
   flush(): Promise<void> {
     const run = (): Promise<void> => this.#flush();
     const done = this.#queue.then(run, run);
@@ -108,7 +108,7 @@ export class LogArchiver {
     return done;
   }
 
-  /** Stores the last state sample again if it isn't listed. Without it, no later point restores. */
+  /** Re-uploads the last state sample if it's missing, since later restores depend on it. */
   async repairSample({ directory, samples }: Catalog): Promise<void> {
     const own = this.#sample;
     if (own !== null && !samples.some((one) => samplePath(directory, one) === own.path))
@@ -141,7 +141,7 @@ export class LogArchiver {
     }
   }
 
-  /** Lets a restore of another shard learn this one's ranges without replaying it. */
+  /** Uploads a state sample, from which a restore learns this shard's ranges without a replay. */
   async #sampleState(state: StateSummary): Promise<void> {
     const { settings, appliedIndex: index, revision } = state;
     const { sharding } = settings;
@@ -168,9 +168,9 @@ export class LogArchiver {
 
   async #uploadSegment({ writer, last, term, latestMs }: ReadSegment, goal: Goal): Promise<void> {
     const { uploader, runtime } = this.#setup;
-    // The state is known only at the goal.
+    // The store's state is known only for the last entry of this flush.
     const state = last === goal.appliedIndex ? goal : null;
-    // A time is restorable only if the next entry can't be of the same millisecond.
+    // A millisecond is restorable only once no further entry can have the same time.
     const closedMs = latestMs < (state?.openMs ?? 0) ? latestMs : latestMs - 1;
     const point = {
       revision: (state ?? this.point).revision,
@@ -201,12 +201,12 @@ export class LogArchiver {
     this.#unverified = null;
   }
 
-  /** The log lacks the next entry. That is no gap if another leader has archived it. */
+  /** Skips entries trimmed from the log. That's no gap if another leader has archived them. */
   async #skipTrimmed(goal: Goal): Promise<void> {
     const { destination, uploader, replica } = this.#setup;
     let archived = this.#state.settings.archive?.index ?? 0;
     if (this.index === this.#startIndex) {
-      // The last leader went on after its checkpoint, and this one has since got a snapshot.
+      // The previous leader may have archived past its checkpoint before this node got a snapshot.
       const { ranges } = await new CatalogReader(destination.store, uploader.directory).read();
       const { firstIndex } = replica.status().raft;
       archived = Math.max(archived, ranges.find(({ last }) => last + 1 >= firstIndex)?.last ?? 0);
@@ -217,7 +217,7 @@ export class LogArchiver {
     }
     if (!this.#isInGap) this.#events.onGap();
     this.#isInGap = true;
-    // What remains of the backlog would be useless: no full backup precedes it.
+    // Skip the rest of the backlog, which is useless without a full backup before it.
     this.index = goal.appliedIndex;
   }
 
@@ -228,7 +228,7 @@ export class LogArchiver {
     } = this.#setup;
     let writer = new ByteWriter();
     let [last, term, latestMs] = [after, 0, 0];
-    // A further read isn't worth a turn if the segment is almost full.
+    // Stop when the segment is almost full, as another read isn't worth a writer thread turn.
     while (last < goalIndex && writer.length < objectBytes * 0.75) {
       const to = toLogIndex(Math.min(goalIndex, last + READ_ENTRIES_MAX));
       const entries = await new Promise<readonly Entry[]>((resolve) => {

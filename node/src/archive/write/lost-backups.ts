@@ -1,5 +1,5 @@
 /**
- * Notices a bucket that accepts a full backup, and doesn't have it a moment later. Each such loss
+ * Detects a bucket that accepts a full backup, but doesn't list it a moment later. Each such loss
  * makes the next full backup due, so the leader would otherwise upload the store in a loop.
  */
 import type { Catalog } from "../catalog.ts";
@@ -8,17 +8,17 @@ import { rangeAt } from "../periods.ts";
 import type { ArchiveError } from "../ports.ts";
 import type { ArchiverSetup } from "./setup.ts";
 
-/** What the next listing must have. */
+/** An uploaded full backup that the next listing must include. */
 export interface Uploaded {
   readonly fullId: string;
-  /** An entry in the last segment before the manifest; null after a gap. */
+  /** The index of an entry in the last segment before the manifest, or null after a gap. */
   readonly index: number | null;
 }
 
 export class LostBackups {
-  /** Set from the second loss in a row. A single one may be someone's delete, and is repaired. */
+  /** The error after two lost backups in a row. One may be a manual delete, and is repaired. */
   problem: ArchiveError | null = null;
-  /** The last upload, until a listing that began after it has ended. */
+  /** The last uploaded full backup, until a listing that began after the upload has finished. */
   unlisted: Uploaded | null = null;
   readonly #setup: Pick<ArchiverSetup, "runtime" | "options">;
   #count = 0;
@@ -38,7 +38,7 @@ export class LostBackups {
     return this.#setup.runtime.monotonicMs() < this.#retryAtMs;
   }
 
-  /** @param expected `unlisted` as it was when the listing began */
+  /** Checks a listing for a lost backup. @param expected `unlisted` when the listing began */
   check({ directory, fulls, markers, ranges }: Catalog, expected: Uploaded | null): void {
     if (expected === null) return;
     if (this.unlisted === expected) this.unlisted = null;

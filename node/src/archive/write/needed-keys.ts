@@ -13,9 +13,9 @@ export function keysInUse({ replica, keys }: ArchiverSetup): readonly string[] {
 
 interface KeyFacts {
   readonly inUse: readonly string[];
-  /** The applied index. */
+  /** The index of the last applied log entry. */
   readonly index: number;
-  /** No kept object is from before this entry. */
+  /** The index of the oldest entry that any retained object covers. */
   readonly oldestIndex: number;
 }
 

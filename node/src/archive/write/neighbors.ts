@@ -3,16 +3,16 @@ import { findLastSegment } from "../catalog.ts";
 import { directoryOf, type NamedTimeline } from "../names.ts";
 import type { EnabledSetup } from "./setup.ts";
 
-/** Only the newest timelines are checked. Each costs about three requests. */
+/** How many of the newest timelines are checked. Each costs about three requests. */
 const CHECKED_MAX = 10;
-/** A running cluster archives an entry with each checkpoint. */
+/** Missed checkpoints after which a timeline counts as inactive. A live cluster archives each. */
 const SILENT_CHECKPOINTS_MAX = 3;
 
 export class Neighbors {
-  /** They accept writes, and were archived recently and after this cluster's timeline began. */
+  /** Other writable timelines that archived recently, and since this cluster's timeline began. */
   active: readonly NamedTimeline[] = [];
   readonly #setup: EnabledSetup;
-  /** Each update checks only the one that was checked least recently. */
+  /** Inactive timelines. Each update rechecks only the one that was checked least recently. */
   readonly #silent = new Set<string>();
 
   constructor(setup: EnabledSetup) {

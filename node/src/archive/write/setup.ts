@@ -8,7 +8,7 @@ import type { RetentionPolicy } from "../retention.ts";
 export interface ArchiverOptions extends RetentionPolicy, StoreName {
   /** Time between two segments. */
   readonly intervalMs: number;
-  /** A segment or a part ends once it has this size. */
+  /** The size at which a log segment or a part of a full backup is complete. */
   readonly objectBytes: number;
   /** Time between two checkpoints, and between two checks for new markers. */
   readonly checkpointMs: number;
@@ -19,11 +19,11 @@ export interface ArchiverOptions extends RetentionPolicy, StoreName {
 }
 
 export interface Destination extends Archive {
-  /** Empty if neither recovery keys nor a key service are configured. */
+  /** Returns the keys to archive, or none without recovery keys or a key service. */
   recoverableKeys(): readonly RecoverableKey[];
   /** The first scheduled time of a full backup after `timeMs`, or null if there is none. */
   nextFullMs(timeMs: number): number | null;
-  /** Set if `nextFullMs` doesn't follow the configured schedule. */
+  /** The error to report if `nextFullMs` doesn't follow the configured schedule. */
   readonly scheduleProblem?: { readonly code: string; readonly message: string };
 }
 
@@ -32,13 +32,13 @@ export interface HomeTimeline {
   readonly timeline: Timeline;
   readonly inheritedShards: readonly string[];
   readonly isReplaced: boolean;
-  /** It's read-only, and may neither continue nor branch. */
+  /** Whether shard 0 is read-only, and may neither continue its timeline nor start a new one. */
   readonly isRejected: boolean;
-  /** Whether it has claimed the timeline. */
+  /** Whether shard 0 has claimed the timeline. */
   readonly isConfirmed: boolean;
 }
 
-/** What shard 0 needs from the report of a further shard. */
+/** The part of another shard's report that shard 0 needs. */
 export interface ShardClaim {
   readonly status: ShardBackupStatus;
   /** Whether the leader has claimed the shard's directory. */
@@ -47,17 +47,17 @@ export interface ShardClaim {
 
 export interface ArchiverSetup {
   readonly clusterId: string;
-  /** 0 in an unsharded store. */
+  /** The shard's number, which is 0 in an unsharded store. */
   readonly shard: number;
   /**
-   * Sends an action to the leader of shard 0. Left out, or resolving to null: this shard isn't a
-   * further shard of a store. @throws ReplicaError
+   * Sends an action to the leader of shard 0. It's absent or resolves to null if this is shard 0 or
+   * isn't part of a sharded store. @throws ReplicaError
    */
   askHome?(action: "timeline" | "branch"): Promise<{ readonly home: HomeTimeline | null } | null>;
-  /** On shard 0: sends an action to the leaders of all further shards. @throws ReplicaError */
+  /** On shard 0, sends an action to the leaders of all other shards. @throws ReplicaError */
   askOthers?(action: "timeline"): Promise<readonly ShardClaim[]>;
   readonly options: ArchiverOptions;
-  /** null: backups are off. */
+  /** Where backups are uploaded, or null if backups are off. */
   readonly destination: Destination | null;
   readonly replica: Pick<ReplicaService, "status" | "propose" | "readBarrier">;
   readonly storage: Pick<Storage, "readEntries" | "openSnapshot" | "stats">;

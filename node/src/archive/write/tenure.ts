@@ -33,7 +33,7 @@ export function propose({ replica }: ArchiverSetup, step: ArchiveStep): Promise<
   return replica.propose({ type: "archive", step }, PROPOSAL_MS);
 }
 
-/** Proposes the timeline that follows the present one. This precedes all of its uploads. */
+/** Proposes the timeline that follows the current one, before anything is uploaded to it. */
 function begin(
   setup: ArchiverSetup,
   term: number,
@@ -63,7 +63,7 @@ export function beginTimeline(setup: ArchiverSetup, term: number): Promise<unkno
   return begin(setup, term, { id: setup.clusterId });
 }
 
-/** The timeline has ended for this leader. The next tick continues with the new state. */
+/** Builds the error for a timeline that has ended. The next tick continues with the new state. */
 function superseded(why: string): ArchiveError {
   return new ArchiveError("NO_LEADER", why);
 }
@@ -74,17 +74,17 @@ function unverified(shard: number): ArchiveError {
 
 export class Tenure {
   readonly writer: string;
-  /** The archive was found to be this cluster's own. Until then, nothing may be deleted. */
+  /** Whether the archive is known to be this cluster's own. Until then, nothing may be deleted. */
   isVerified = false;
-  /** It has claimed its directory, and has found no rival. */
+  /** Whether the leader has claimed its directory, and has found no rival. */
   isConfirmed = false;
-  /** Set while the leader may neither continue nor branch. */
+  /** The error while the leader may neither continue its timeline nor start a new one. */
   rejection: ArchiveError | null = null;
-  /** As of the last listing. */
+  /** The archive's timelines, as of the last listing. */
   timelines: readonly NamedTimeline[] = [];
   markers: readonly Marker[] = [];
   isFenced = false;
-  /** Why a fence was ignored: it may be forged. */
+  /** Why a fence was ignored as possibly forged, or null. */
   fenceProblem: ArchiveError | null = null;
   readonly #setup: EnabledSetup & { readonly uploader: Uploader };
   readonly #term: number;
@@ -100,7 +100,7 @@ export class Tenure {
     this.writer = createId(this.#term, () => setup.runtime.random());
   }
 
-  /** Until then, nothing may be uploaded. */
+  /** Whether the leader and the other shards have claimed the timeline, so uploads may begin. */
   get isAcquired(): boolean {
     return this.isConfirmed && this.#haveShardsFollowed;
   }
@@ -152,10 +152,10 @@ export class Tenure {
   }
 
   /**
-   * Lists the archive, and does what `decide` says.
+   * Lists the archive, and acts on the result of `decide`.
    *
-   * @param depth `markers`: only its own directory's. `lineage`: also the timelines, and the fences
-   *   of earlier ones. `tail`: also the last segment. A catalog is a complete listing.
+   * @param depth `markers`: only this directory's markers. `lineage`: also the timelines, and the
+   *   fences of earlier ones. `tail`: also the last segment. A catalog is a complete listing.
    * @returns the revision that the cluster has to advance to, or 0
    * @throws ArchiveError unless the leader may continue
    */
@@ -163,7 +163,7 @@ export class Tenure {
     const tail = await this.#list(depth);
     let decision = this.#decide(tail);
     if (decision.type !== "continue") {
-      // A deposed leader doesn't know its successor's claim.
+      // Confirm the leadership first, as a deposed leader doesn't know its successor's claim.
       await this.#setup.replica.readBarrier(PROPOSAL_MS);
       decision = this.#decide(tail);
     }
@@ -177,13 +177,13 @@ export class Tenure {
     if (decision.type !== "continue") [this.isVerified, this.isConfirmed] = [false, false];
     const home = await this.#followHome();
     if (decision.type === "continue") return home ? 0 : decision.revisionMin;
-    // Only a complete tail shows whether the other history ends with a demotion.
+    // Only the last segment shows whether the diverged history ends with a demotion.
     if (depth === "markers" || depth === "lineage") await this.check("tail");
     else if (decision.type === "branch") await this.branch(decision.reason, decision.firstRevision);
     throw this.rejection ?? superseded("the timeline has changed");
   }
 
-  /** Leaves the timeline to the other history. A further shard asks shard 0 to do so. */
+  /** Starts a new timeline, as this one has diverged. Other shards ask shard 0 to do so. */
   async branch(reason: string, firstRevision?: number): Promise<void> {
     const { runtime, log, replica, shard, askHome } = this.#setup;
     if (shard > 0) {
@@ -203,7 +203,7 @@ export class Tenure {
     log.warn({ timeline: id, parent: this.#timeline }, `began a new timeline, because ${reason}`);
   }
 
-  /** @throws ArchiveError if the timeline has ended */
+  /** The replicated archive state. @throws ArchiveError if the timeline has ended */
   get #archive(): ArchiveState {
     const { archive } = this.#setup.replica.status().state.settings;
     if (archive?.timeline.id === this.#timeline) return archive;
@@ -262,7 +262,7 @@ export class Tenure {
     return false;
   }
 
-  /** Only someone with an encryption key can make a fence. Others are added to `problems`. */
+  /** Whether a fence is authentic, which takes an encryption key. Forgeries go to `problems`. */
   async #hasFence(
     directory: string,
     markers: readonly Marker[],
@@ -283,8 +283,8 @@ export class Tenure {
   }
 
   /**
-   * Makes a further shard follow shard 0 into a new timeline, or behind a fence. It claims its
-   * directory only after shard 0 has claimed the timeline, so all shards are from one copy.
+   * Makes another shard follow shard 0 into a new timeline or a demotion. It claims its directory
+   * only after shard 0 has claimed the timeline, so all shards are from one copy of the store.
    */
   async #followHome(): Promise<HomeTimeline | null> {
     const { askHome, clusterId } = this.#setup;
@@ -296,7 +296,7 @@ export class Tenure {
     const { home } = response;
     if (home?.isReplaced && !this.#archive.isReplaced)
       await propose(this.#setup, { type: "fence" });
-    // Only once, because all shards execute a forced promotion at the same time.
+    // Follow the demotion only once, because all shards execute a forced promotion together.
     if (home?.isRejected && !this.#hasFollowedDemotion) {
       await propose(this.#setup, { type: "demote" });
       this.#hasFollowedDemotion = true;

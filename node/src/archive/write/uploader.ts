@@ -9,7 +9,7 @@ export class Uploader {
   readonly directory: string;
   readonly #setup: EnabledSetup;
   readonly #timeline: Timeline;
-  /** The key names that were last checked, and that check. */
+  /** The key names that were last checked in the archive, and the promise of that check. */
   #prepared: { readonly names: string; readonly done: Promise<void> } | null = null;
 
   constructor(setup: EnabledSetup, timeline: Timeline) {
@@ -18,15 +18,15 @@ export class Uploader {
     this.directory = directoryOf(timeline.id);
   }
 
-  /** Checks again before the next object, in case that someone has deleted a key. */
+  /** Makes the next upload check the stored keys again, in case one was deleted. */
   recheck(): void {
     this.#prepared = null;
   }
 
-  /** @throws ArchiveError */
+  /** Encrypts and uploads an object. @throws ArchiveError */
   async put(path: string, plain: Uint8Array): Promise<void> {
     const { destination } = this.#setup;
-    // First, so that the keys below include the one that it uses.
+    // Encrypt first, so that `prepare` stores the key that this object uses.
     const sealed = destination.cipher.seal(path, plain);
     await this.prepare();
     await destination.store.put(path, sealed);
@@ -45,7 +45,7 @@ export class Uploader {
     });
   }
 
-  /** A node can't check its keys' copies for damage, or for a KMS key that is being retired. */
+  /** Re-uploads the keys, as a node can't check their copies for damage or a retiring KMS key. */
   async renewKeys(): Promise<void> {
     const { destination } = this.#setup;
     for (const key of destination.recoverableKeys())
@@ -58,7 +58,7 @@ export class Uploader {
     const keys = destination.recoverableKeys();
     const { id } = this.#timeline;
     if (shard === 0 && !(await listTimelines(store)).some((one) => one.id === id)) {
-      // The claim may have raised its first revision.
+      // Use the latest state, because claiming the timeline may have raised its first revision.
       const latest = replica.status().state.settings.archive?.timeline;
       const { name, namespace } = options;
       const timeline = { ...(latest?.id === id ? latest : this.#timeline), name, namespace };

@@ -8,7 +8,7 @@ import { Deadline, sleep } from "../../shards/index.ts";
 import { POLL_MS } from "./leadership.ts";
 import type { ArchiverSetup } from "./setup.ts";
 
-/** For a bucket that doesn't respond. The first request may have to fetch credentials. */
+/** Longest that writes are held if the bucket is silent. It allows for fetching credentials. */
 const HOLD_MS_MAX = 10_000;
 
 export class WriteHold {
@@ -21,7 +21,7 @@ export class WriteHold {
     this.#isReleased = setup.destination === null;
   }
 
-  /** Call it at each tick. Once it's false, it stays so. */
+  /** Whether writes are still held. Call it at each tick. Once false, it stays false. */
   isHolding(): boolean {
     if (this.#isReleased) return false;
     const { replica, runtime, clusterId } = this.#setup;
@@ -36,13 +36,13 @@ export class WriteHold {
     return !this.#isReleased;
   }
 
-  /** Ends the hold for a shutdown, in which the replica rejects the writes. */
+  /** Stops holding writes at shutdown, so that the replica can reject them. */
   release(): void {
     this.#isReleased = true;
   }
 
   /**
-   * @param write gets the time that remains
+   * Runs `write` after the hold ends. @param write gets the time that remains
    * @throws ReplicaError NO_LEADER if the deadline passes first; nothing was written
    */
   async after<T>(deadlineMs: number, write: (leftMs: number) => Promise<T>): Promise<T> {

@@ -10,7 +10,7 @@ import { noExtraBytes } from "./chain-writer.ts";
 
 const small = { fileBytesMax: 300, filesMax: 3 };
 
-test("a full file is followed by another one, and the oldest are deleted", async () => {
+test("a full audit file is rotated, and the oldest files are deleted", async () => {
   using audit = makeAudit();
   for (let i = 0; i < 3; i += 1) await audit.write(["a", "b"], small);
   assert.deepEqual(audit.files(), [
@@ -35,7 +35,7 @@ test("a full file is followed by another one, and the oldest are deleted", async
   assert.match(problem, /^audit\.log\.000007:1: the log goes on after line/);
 });
 
-test("full files have their own names, however the path is written", async () => {
+test("rotated audit files get distinct names, however the path is spelled", async () => {
   using audit = makeAudit();
   const path = `${dirname(audit.path)}/./././././${basename(audit.path)}`;
   for (let i = 0; i < 4; i += 1) await audit.write(["a", "b"], { ...small, path, filesMax: 9 });
@@ -43,12 +43,12 @@ test("full files have their own names, however the path is written", async () =>
   assert.deepEqual(await audit.problems(), []);
 });
 
-test("full files are in the order of their numbers", () => {
+test("rotated audit files are ordered by their numbers", () => {
   const names = ["log.1000000", "log.999999", "log.head", "log.000001", "log.1", "logs.000001"];
   assert.deepEqual(auditFullNames("log", names), ["log.000001", "log.999999", "log.1000000"]);
 });
 
-test("a log whose file was removed goes on, and shows the gap", async () => {
+test("an audit log continues after its file was removed, and verification shows the gap", async () => {
   using audit = makeAudit();
   for (let i = 0; i < 2; i += 1) await audit.write(["a", "b"], small);
   const log = await audit.open(small);
@@ -61,7 +61,7 @@ test("a log whose file was removed goes on, and shows the gap", async () => {
   ]);
 });
 
-test("a file that was removed while it is written is replaced", async () => {
+test("an audit file that is removed while in use is recreated", async () => {
   using audit = makeAudit();
   const { path } = audit;
   const setup = { path, fileBytesMax: 2 ** 20, filesMax: 9, freeBytesMin: () => 0 };
@@ -79,7 +79,7 @@ test("a file that was removed while it is written is replaced", async () => {
   await file.close();
 });
 
-test("the log leaves the last free space on a volume to the store", async () => {
+test("the audit log leaves the last free space on a volume to the store", async () => {
   using audit = makeAudit();
   await audit.write(["a"], { freeBytesMin: () => Number.POSITIVE_INFINITY });
   assert.equal(audit.text(), "");
@@ -89,7 +89,7 @@ test("the log leaves the last free space on a volume to the store", async () => 
   );
 });
 
-test("a log can be checked while it is written", async () => {
+test("an audit log can be verified while it's being written", async () => {
   using audit = makeAudit();
   const more = { ...small, filesMax: 9 };
   for (let i = 0; i < 3; i += 1) await audit.write(["a", "b"], more);
@@ -97,7 +97,7 @@ test("a log can be checked while it is written", async () => {
   const texts = before.map((path) => readFileSync(path, "utf8"));
   const found: string[] = [];
   for await (const { file } of filesOf(audit.path)) {
-    // It gets another name.
+    // This write rotates the current file, which renames it during the check.
     if (found.length === 0) await audit.write(["c"], more);
     found.push(await file.readFile("utf8"));
   }
@@ -107,7 +107,7 @@ test("a log can be checked while it is written", async () => {
   assert.deepEqual([problems, unsealed], [[], 1]);
 });
 
-test("an endless series of rejections and reads never rotates a change away", async () => {
+test("endless rejections and reads never cause the record of a change to be rotated away", async () => {
   using audit = makeAudit();
   const file = { fileBytesMax: 8000, filesMax: 2 };
   await audit.write(["first"], file);

@@ -1,6 +1,6 @@
 /**
- * The audit log in a file. A full one is renamed, and the oldest are deleted. Beside it, `.head`
- * records the latest durable position, so that a truncated log is detected, and how much of the
+ * Writes the audit log to a file. A full file is renamed, and the oldest are deleted. A `.head`
+ * file records the latest durable position, so that truncation is detected, and how much of the
  * current file is reads and rejections.
  */
 import { constants } from "node:fs";
@@ -20,22 +20,22 @@ import {
 } from "@kvcluster/protocol";
 import { type AuditOutput, type ExtraBytes, noExtraBytes } from "./chain-writer.ts";
 
-/** A file that the log can't be written to. */
+/** The error for a file that the audit log can't be written to. */
 export class AuditFileError extends Error {
   override readonly name = "AuditFileError";
 }
 
 export interface AuditFileSetup {
   readonly path: string;
-  /** Without reads and rejections. */
+  /** The size at which a file is rotated, not counting reads and rejections. */
   readonly fileBytesMax: number;
-  /** Including the current file. */
+  /** Maximum number of audit files, including the current one. */
   readonly filesMax: number;
   /** Free space, in bytes, that the log leaves to the store on a volume of this size. */
   readonly freeBytesMin: (volumeBytes: number) => number;
 }
 
-/** What a file takes of reads, and again of rejections, in addition to `fileBytesMax`. */
+/** Returns the space that reads and rejections each get in a file, on top of `fileBytesMax`. */
 export function extraBytesMax({ fileBytesMax }: AuditFileSetup): number {
   return Math.floor(fileBytesMax / 4);
 }
@@ -43,9 +43,9 @@ export function extraBytesMax({ fileBytesMax }: AuditFileSetup): number {
 const MODE = 0o600;
 const logFlags = constants.O_RDWR | constants.O_CREAT | constants.O_APPEND;
 const headFlags = constants.O_RDWR | constants.O_CREAT;
-/** Heads have a fixed length, so that one write replaces the previous head. */
+/** The fixed size of the `.head` record, so that one write replaces the previous record. */
 const HEAD_BYTES = 256;
-/** The end of a file is read in pieces of this size, until one has a seal. */
+/** Size of the pieces in which a file's end is read to find its last seal (hash line). */
 const PIECE_BYTES = 2 ** 20;
 
 const LINE_BREAK = 0x0a;
@@ -53,19 +53,19 @@ const sealStart = Buffer.from('{"audit":"seal"');
 const FIRST_START = '{"audit":"start"';
 
 interface End {
-  /** null: there's no seal. */
+  /** The position of the file's last seal (hash line), or null if it has none. */
   readonly sealed: AuditPosition | null;
   readonly unsealed: Uint8Array;
 }
 
 const noEnd: End = { sealed: null, unsealed: new Uint8Array(0) };
 
-/** Names of a log's full files, the oldest one first. */
+/** Returns the names of an audit log's rotated files, oldest first. */
 async function findFullNames(path: string): Promise<readonly string[]> {
   return auditFullNames(basename(path), await readdir(dirname(path)));
 }
 
-/** Without this, a power cut could undo a rename. */
+/** Syncs a directory, so that a power cut can't undo a rename. */
 async function syncDirectory(path: string): Promise<void> {
   const directory = await open(path, "r");
   try {
@@ -75,7 +75,7 @@ async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** null: somebody has removed the file. */
+/** Awaits a file operation. Returns null if the file no longer exists. */
 async function unlessRemoved<T>(task: Promise<T>): Promise<T | null> {
   try {
     return await task;
@@ -86,8 +86,8 @@ async function unlessRemoved<T>(task: Promise<T>): Promise<T | null> {
 }
 
 /**
- * When a node is killed, its last line may be cut off. It stays and gets a line break, unless it's
- * the first one: that says where the file goes on.
+ * Terminates a last line that was cut off when the node was killed. If it's the file's first line,
+ * which links to the previous file, it's removed instead.
  */
 async function endLine(file: FileHandle, { unsealed }: End): Promise<void> {
   if (unsealed.length === 0 || unsealed.at(-1) === LINE_BREAK) return;
@@ -97,7 +97,7 @@ async function endLine(file: FileHandle, { unsealed }: End): Promise<void> {
   else await file.appendFile("\n");
 }
 
-/** @throws AuditFileError when it's another kind of file */
+/** Reads the end of an audit file. @throws AuditFileError if it's another kind of file */
 async function readEnd(file: FileHandle, path: string): Promise<End> {
   const { size } = await file.stat();
   if (size === 0) return noEnd;
@@ -115,7 +115,7 @@ async function readEnd(file: FileHandle, path: string): Promise<End> {
   }
 }
 
-/** The last seal, and what follows it. */
+/** Finds the last seal (hash line) in a piece of a file, and returns it with what follows. */
 function findSeal(piece: Buffer): End | null {
   let at = piece.lastIndexOf(sealStart);
   while (at >= 0) {
@@ -127,7 +127,7 @@ function findSeal(piece: Buffer): End | null {
   return null;
 }
 
-/** Where the last full file ends; null: there is none. */
+/** Returns the position at which the last rotated file ends, or null if there is none. */
 async function readEndOfFull(path: string): Promise<AuditPosition | null> {
   const last = (await findFullNames(path)).at(-1);
   if (last === undefined) return null;
@@ -167,7 +167,7 @@ export class AuditFile implements AuditOutput {
   #log: FileHandle;
   #bytes: number;
   #extraBytes: ExtraBytes;
-  /** Somebody has removed or renamed the file. */
+  /** Whether another process has removed or renamed the current file. */
   #isRemoved = false;
 
   private constructor(
@@ -184,7 +184,7 @@ export class AuditFile implements AuditOutput {
     this.missing = about.missing;
   }
 
-  /** @throws AuditFileError */
+  /** Opens or creates the audit file. @throws AuditFileError */
   static async open(setup: AuditFileSetup): Promise<AuditFile> {
     const { path } = setup;
     const files: FileHandle[] = [];
@@ -228,7 +228,7 @@ export class AuditFile implements AuditOutput {
     try {
       await this.#log.appendFile(batch);
     } catch (error) {
-      // A part of it may be there.
+      // Undo the failed write, since a part of the batch may be in the file.
       await this.#log.truncate(this.#bytes);
       throw error;
     }
@@ -239,7 +239,7 @@ export class AuditFile implements AuditOutput {
   async sync(position: AuditPosition): Promise<void> {
     await this.#log.datasync();
     const [written, named] = [await this.#log.stat(), await unlessRemoved(stat(this.#setup.path))];
-    // The log goes on in another file then, and `kv audit verify` shows the gap.
+    // If the file was removed, the log continues in a new one, and `kv audit verify` shows the gap.
     this.#isRemoved = written.ino !== named?.ino;
     const line = auditLine("seal", { ...this.#extraBytes, ...position })
       .trimEnd()
@@ -247,12 +247,12 @@ export class AuditFile implements AuditOutput {
     await this.#head.write(`${line}\n`, 0);
   }
 
-  /** If it fails, nothing has changed but that the oldest files are gone. */
+  /** Rotates to a new file. If that fails, only the oldest files may have been deleted. */
   async beginAnother(): Promise<void> {
     const { path, filesMax } = this.#setup;
     const directory = dirname(path);
     const full = await findFullNames(path);
-    // One more will be full, and another one written.
+    // Leave room for two more files: the one being rotated, and the new current one.
     const old = full.slice(0, Math.max(0, full.length + 2 - filesMax));
     for (const name of old) await unlink(join(directory, name));
     await this.#log.datasync();
@@ -275,8 +275,8 @@ export class AuditFile implements AuditOutput {
   }
 
   /**
-   * The store may be on the same volume. It crashes if it can't write, and even clients without
-   * write permission can fill the log.
+   * Checks the volume's free space. The store may share the volume and crashes if it can't write,
+   * and even clients without write permission can fill the audit log.
    */
   async #checkFreeSpace(): Promise<void> {
     const { path, freeBytesMin } = this.#setup;

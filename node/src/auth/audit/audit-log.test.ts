@@ -17,7 +17,7 @@ import { type AuditOutput, STALL_SECONDS } from "./chain-writer.ts";
 import { PART_CHARS_MAX } from "./entry-lines.ts";
 import { QUEUE_BYTES_MAX } from "./queue-shares.ts";
 
-test("an entry says who did what from where, and what came of it", async () => {
+test("an audit entry records who did what from where, and the outcome", async () => {
   using audit = makeAudit();
   const log = await audit.open({}, { nowMs: () => Date.UTC(2026, 0, 2) });
   log.record(actor, { ...putOf("a/\n"), about: { keys: ["a/\n"], revision: 7 } });
@@ -37,7 +37,7 @@ test("an entry says who did what from where, and what came of it", async () => {
   assert.deepEqual(await audit.problems(), []);
 });
 
-test("changed, removed, added, moved and truncated lines are detected", async () => {
+test("changed, removed, added, moved and truncated audit lines are detected", async () => {
   using audit = makeAudit();
   for (const keys of [["a", "b", "c"], ["d"], ["e", "f"]]) await audit.write(keys);
   assert.deepEqual(await audit.problems(), []);
@@ -54,7 +54,7 @@ test("changed, removed, added, moved and truncated lines are detected", async ()
     [withLines([c]), /^audit\.log:4: 1 lines are missing before this seal/],
     [withLines([b, b, c]), /1 lines are too many before this seal/],
     [withLines([c, b]), /the 4 lines before this seal were changed, or moved/],
-    // A parser that takes the last of two equal names would read it as an entry.
+    // A parser that takes the last of two duplicate fields would read this seal as an entry.
     [whole.replace('"seal"', '"seal","audit":"request"'), /goes on after line 4, but ended with/],
     [whole.slice(0, lastSeal), /the last 3 lines have no seal/],
     [whole.slice(0, -9), /the last \d lines have no seal/],
@@ -71,7 +71,7 @@ test("changed, removed, added, moved and truncated lines are detected", async ()
   assert.equal((await audit.problems()).length, 2, "each problem is found");
 });
 
-test("a node that was killed while it wrote goes on with the same chain", async () => {
+test("a node that was killed during an audit write continues the same hash chain", async () => {
   using audit = makeAudit();
   await audit.write(["a", "b"]);
   const whole = audit.text();
@@ -85,14 +85,14 @@ test("a node that was killed while it wrote goes on with the same chain", async 
   }
 });
 
-test("a node that was killed before the first seal goes on, too", async () => {
+test("a node that was killed before its first audit seal also continues the log", async () => {
   using audit = makeAudit();
   writeFileSync(audit.path, '{"audit":"sta');
   await audit.write(["a"]);
   assert.deepEqual(await audit.problems(), []);
 });
 
-test("what was cut off while the node was down stays known", async () => {
+test("a truncation of the audit log while the node was down stays detectable", async () => {
   using audit = makeAudit();
   await audit.write(["a"]);
   const { length } = audit.text();
@@ -104,14 +104,14 @@ test("what was cut off while the node was down stays known", async () => {
   assert.equal(problem, "audit.log:5: 3 lines before it were gone when the node started");
 });
 
-test("another kind of file is left alone", async () => {
+test("a file that isn't an audit log is rejected and left unchanged", async () => {
   using audit = makeAudit();
   writeFileSync(audit.path, "my notes\n");
   await assert.rejects(audit.open(), AuditFileError);
   assert.equal(audit.text(), "my notes\n");
 });
 
-/** A disk that can be full. */
+/** Creates a fake disk that can be made full. */
 function makeDisk() {
   const disk = { isFull: true, text: "" };
   const output: AuditOutput = {
@@ -130,7 +130,7 @@ function makeDisk() {
   return { disk, output };
 }
 
-test("on a full disk, entries wait, and dropped ones leave a record", async (t) => {
+test("on a full disk, audit entries are queued, and dropped ones are reported", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   using audit = makeAudit();
   const { disk, output } = makeDisk();
@@ -152,7 +152,7 @@ test("on a full disk, entries wait, and dropped ones leave a record", async (t) 
   assert.match(disk.text, new RegExp(`"lines":6,"hash":"${sealed?.hash}"\\}\n$`));
 });
 
-test("with `block`, nothing begins that couldn't be recorded", async (t) => {
+test("in `block` mode, no request starts unless it can be audited", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   using audit = makeAudit();
   const { disk, output } = makeDisk();
@@ -172,7 +172,7 @@ test("with `block`, nothing begins that couldn't be recorded", async (t) => {
 
 const large = putOf("k".repeat(QUEUE_BYTES_MAX / 16));
 
-test("with `block`, a client that floods is rejected before the others", async () => {
+test("in `block` mode, a client that floods the audit log is rejected before other clients", async () => {
   using audit = makeAudit();
   const { disk, output } = makeDisk();
   disk.isFull = false;
@@ -193,7 +193,7 @@ test("with `block`, a client that floods is rejected before the others", async (
   assert.equal(requestsIn(entriesOf(disk.text)), 7 + 7 + 10_000 + 2);
 });
 
-test("with `drop`, a change waits for room while the log can be written", async () => {
+test("in `drop` mode, a change waits for room in the queue while the audit log is writable", async () => {
   using audit = makeAudit();
   const { disk, output } = makeDisk();
   disk.isFull = false;
@@ -208,7 +208,7 @@ test("with `drop`, a change waits for room while the log can be written", async 
   assert.deepEqual([entriesOf(disk.text).length, log.stats().lost], [20, 0]);
 });
 
-test("a change that is larger than the queue is recorded in parts", async () => {
+test("a change that is larger than the audit queue is recorded in parts", async () => {
   using audit = makeAudit();
   const log = await audit.open({ fileBytesMax: 2 ** 30 });
   const keys = Array.from({ length: 4200 }, (_, i) => `${i}`.padEnd(4096, "k"));
@@ -228,7 +228,7 @@ test("a change that is larger than the queue is recorded in parts", async () => 
   assert.equal((await checkAuditFiles(audit.path)).entries, 2);
 });
 
-test("a stalled output is failing, and delays the close only briefly", async (t) => {
+test("a stalled audit output is reported as failing, and delays closing only briefly", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout", "setInterval"] });
   using audit = makeAudit();
   const log = audit.make({ ...makeDisk().output, write: () => new Promise(() => undefined) });
@@ -244,7 +244,7 @@ test("a stalled output is failing, and delays the close only briefly", async (t)
   assert.equal(audit.errors.at(-1), "the end of the audit log couldn't be written");
 });
 
-test("while more waits than one batch takes, batches follow each other at once", async (t) => {
+test("an audit backlog larger than one batch is written without pauses between batches", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   using audit = makeAudit();
   const { disk, output } = makeDisk();

@@ -24,13 +24,13 @@ export interface AuditLogSetup extends Pick<ChainWriterSetup, "output" | "node" 
   readonly overflows: ReadonlyMap<AuditExtra, AuditOutput>;
   readonly readRanges: readonly KeyRange[];
   readonly whenFull: "block" | "drop";
-  /** Milliseconds since 1970. */
+  /** Returns the current time in milliseconds since 1970. */
   readonly nowMs: () => number;
 }
 
 /** The size of a line without its client and its keys, roughly. */
 const LINE_BYTES = 200;
-/** While this much of rejections waits to be written, further ones are only counted. */
+/** Bytes of queued rejections above which further ones are only counted. */
 const LIMITED_BYTES_MAX = 2 ** 20;
 /** How often a change that waits for room in the queue checks for it. */
 export const ROOM_CHECK_MS = 50;
@@ -39,7 +39,7 @@ export const ROOM_WAIT_MS_MAX = 2000;
 /** The number of clients that a `lost` line names. */
 const LOST_CLIENTS_MAX = 16;
 
-/** The entries that must be complete: changes, or reads. */
+/** A queue of audit entries that must be recorded in full: either changes or reads. */
 interface Queue {
   readonly extra: AuditExtra | null;
   readonly shares: QueueShares;
@@ -122,7 +122,7 @@ export class AuditLog implements Audit {
   }
 
   record(actor: Actor, entry: AuditEntry): void {
-    // With `block`, `admit` and `reserve` limit what can lead to such an entry.
+    // In `block` mode the entry needn't fit, as `admit` and `reserve` already limit such entries.
     this.#addComplete(this.#changes, actor, { entry, mustFit: !this.#blocks });
   }
 
@@ -141,7 +141,7 @@ export class AuditLog implements Audit {
     this.#notes.add(actor, entry);
   }
 
-  /** Writes the counts and what waits, if they can be written. */
+  /** Writes the pending counts and queued entries if possible, and closes the outputs. */
   async close(): Promise<void> {
     this.#rejections.flush();
     this.#notes.flush();
@@ -149,7 +149,7 @@ export class AuditLog implements Audit {
     await Promise.all([this.#main, ...this.#overflows.values()].map((writer) => writer.close()));
   }
 
-  /** null: the change has to wait. */
+  /** Reserves queue space for a change's entry. Returns null if the change has to wait. */
   #tryReserve(actor: Actor, bytes: number): AuditReservation | null {
     this.admit();
     const { shares } = this.#changes;
@@ -184,7 +184,7 @@ export class AuditLog implements Audit {
     return { record: (entry) => this.record(actor, entry), release: () => undefined };
   }
 
-  /** @throws ApiError OVERLOADED with `block`, if the entry must fit and doesn't */
+  /** Queues an entry. @throws ApiError OVERLOADED in `block` mode, if it must fit and doesn't */
   #addComplete(
     queue: Queue,
     actor: Actor,
@@ -216,7 +216,7 @@ export class AuditLog implements Audit {
     this.#add([line], "rejections", { bytes, release });
   }
 
-  /** The line follows the queued entries, as the lost ones did. */
+  /** Queues a `lost` line for dropped entries, at the place where they would have been. */
   #reportLosses(): void {
     for (const queue of [this.#changes, this.#reads]) {
       if (queue.lost === 0) continue;
@@ -248,7 +248,7 @@ export class AuditLog implements Audit {
     }
   }
 
-  /** Formatted once a millisecond. */
+  /** Returns the current time as text, which is formatted only once per millisecond. */
   #now(): string {
     const nowMs = this.#setup.nowMs();
     if (nowMs !== this.#timeMs) {

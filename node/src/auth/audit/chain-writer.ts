@@ -7,27 +7,25 @@ import { createHash } from "node:crypto";
 import { type AuditExtra, type AuditPosition, auditLine } from "@kvcluster/protocol";
 import type { AuditStats } from "../../service/index.ts";
 
-/** The size of the lines that aren't about changes. */
+/** The bytes of the lines about reads and rejections, which don't count toward rotation. */
 export type ExtraBytes = Record<AuditExtra, number>;
 
 export function noExtraBytes(): ExtraBytes {
   return { reads: 0, rejections: 0 };
 }
 
-/** Where the lines go. */
+/** The destination of audit lines, such as a file or stdout. */
 export interface AuditOutput {
-  /**
-   * Where the log goes on. `unsealed` are lines behind it: a node was killed while it wrote them.
-   */
+  /** The log's last sealed position, and any lines after it that a killed node left unsealed. */
   readonly end: { readonly sealed: AuditPosition; readonly unsealed: Uint8Array };
-  /** What should be there and is gone; null: nothing. */
+  /** The position that the log should have reached if its end is missing, or else null. */
   readonly missing: AuditPosition | null;
-  /** The next batch belongs into another file. Extra bytes never make a file full. */
+  /** Whether the next batch needs a new file. Reads and rejections never make a file full. */
   readonly isFull: boolean;
-  /** How many more bytes of this kind the current file takes. */
+  /** Returns how many more bytes of reads or of rejections the current file can take. */
   roomFor(extra: AuditExtra): number;
   beginAnother(): Promise<void>;
-  /** Writes all of it or nothing. */
+  /** Writes a batch, either completely or not at all. */
   write(batch: Uint8Array, extraBytes: ExtraBytes): Promise<void>;
   /** Makes everything up to `position` durable. */
   sync(position: AuditPosition): Promise<void>;
@@ -37,31 +35,31 @@ export interface AuditOutput {
 export interface ChainWriterSetup {
   readonly output: AuditOutput;
   readonly node: string;
-  /** The time in RFC 3339. */
+  /** Returns the current time in RFC 3339 format. */
   readonly now: () => string;
   readonly log: { error(fields: object, message: string): void };
-  /** Called after each batch. */
+  /** Called after each batch of audit lines has been written. */
   readonly onWritten: () => void;
 }
 
 export interface Line {
   readonly text: string;
   readonly bytes: number;
-  /** null: it counts toward the size at which the file is rotated. */
+  /** Whether the line is a read or a rejection, or null if it counts toward file rotation. */
   readonly extra: AuditExtra | null;
-  /** Called when it's written. */
+  /** Called once the line has been written. */
   readonly release: (() => void) | null;
 }
 
 /** How long entries are collected into a batch. */
 const BATCH_MS = 50;
-/** A power cut loses at most the entries of this period. */
+/** Interval between syncs. A power cut loses at most the entries of this period. */
 const SYNC_MS = 1000;
 /** Delay before a failed write is retried. */
 const RETRY_MS = 1000;
-/** What is hashed and written at a time. */
+/** Maximum number of bytes that are hashed and written in one batch. */
 const BATCH_BYTES = 2 ** 20;
-/** An output that takes longer for one batch is failing. Closing waits as long. */
+/** Time per batch after which an output counts as failing. Closing waits just as long. */
 export const STALL_SECONDS = 5;
 
 const nothing = new Uint8Array(0);
@@ -77,7 +75,7 @@ export class ChainWriter {
   #waitingBytes = 0;
   readonly #waitingExtra = noExtraBytes();
   #sealed: AuditPosition;
-  /** When this process wrote its last seal; null: never. */
+  /** When this process wrote its last seal, or null if it hasn't written one. */
   #sealedAt: string | null = null;
   #syncedAt = 0;
   #synced: AuditPosition;
@@ -85,7 +83,7 @@ export class ChainWriter {
   #running: Promise<void> | null = null;
   #isClosing = false;
   #isClosed = false;
-  /** The file that is written has the line of this start. */
+  /** Whether the current file already has the line that records this process's start. */
   #isStarted = false;
   #wake: () => void = () => undefined;
 
@@ -110,7 +108,7 @@ export class ChainWriter {
     return this.#sealedAt === null ? null : { at: this.#sealedAt, ...this.#sealed };
   }
 
-  /** Whether the current file takes these bytes after those that wait. */
+  /** Whether the current file has room for these bytes in addition to the queued ones. */
   hasRoom(extra: AuditExtra, bytes: number): boolean {
     return this.#waitingExtra[extra] + bytes <= this.#setup.output.roomFor(extra);
   }
@@ -123,7 +121,7 @@ export class ChainWriter {
     this.#running ??= this.#run();
   }
 
-  /** Writes what waits, if it can be written in time. */
+  /** Writes the queued lines if that's possible in time, and closes the output. */
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#wake();
@@ -156,7 +154,7 @@ export class ChainWriter {
     this.#running = null;
   }
 
-  /** Counts ticks, so that a pause of this process doesn't look like a stalled output. */
+  /** Detects a stalled output by counting ticks, so that a process pause isn't mistaken for one. */
   #watchForStall(): NodeJS.Timeout {
     let seconds = 0;
     return setInterval(() => {
@@ -179,7 +177,7 @@ export class ChainWriter {
     const seal = Buffer.from(auditLine("seal", sealed));
     const extraBytes = noExtraBytes();
     for (const { extra, bytes } of lines) if (extra !== null) extraBytes[extra] += bytes;
-    // Otherwise the seals of a slow series of rejections would fill the file.
+    // Charge the seal to the batch's kind, or the seals of slow rejections would fill the file.
     const cause = lines[0]?.extra ?? null;
     if (cause !== null) extraBytes[cause] += seal.length;
     await output.write(Buffer.concat([added, seal]), extraBytes);
@@ -204,7 +202,7 @@ export class ChainWriter {
 
   #positionAfter(added: Uint8Array, count: number): AuditPosition {
     const { lines, hash: previous } = this.#sealed;
-    // Only the first batch can have some before it.
+    // Only the first batch can be preceded by unsealed lines from an earlier run.
     const { sealed: first, unsealed } = this.#setup.output.end;
     const before = first === this.#sealed ? unsealed : nothing;
     return {
@@ -231,7 +229,7 @@ export class ChainWriter {
     this.#problem = problem;
   }
 
-  /** Full batches follow each other at once, or entries would be lost while the disk is idle. */
+  /** Pauses between batches unless one is full, so entries aren't lost while the disk is idle. */
   async #pause(): Promise<void> {
     if (this.#isClosing) return;
     const batchMs = this.#waitingBytes < BATCH_BYTES ? BATCH_MS : 0;

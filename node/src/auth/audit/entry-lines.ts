@@ -3,20 +3,20 @@ import { hash } from "node:crypto";
 import { auditLine } from "@kvcluster/protocol";
 import { type Actor, type AuditEntry, charsOf, type Identity } from "../../service/index.ts";
 
-/** Characters of the keys in one line. Log collectors drop or cut lines that are very long. */
+/** Maximum characters of keys in one line. Log collectors drop or cut very long lines. */
 export const PART_CHARS_MAX = 65_536;
-/** Characters of the keys in an abbreviated entry. */
+/** Maximum characters of all keys in an abbreviated entry. */
 const ABBREVIATED_CHARS_MAX = 1024;
-/** Characters of one name or key in an abbreviated entry. */
+/** Maximum characters of one name or key in an abbreviated entry. */
 export const NAME_CHARS_MAX = 256;
 
 interface Part {
   readonly about: object;
-  /** The number of items in its lists. */
+  /** The total number of list items in this part of an entry. */
   readonly items: number;
 }
 
-/** Distributes the items of the lists in `about`. Each part has all other fields. */
+/** Splits the lists in `about` across several parts. Each part has all other fields. */
 function* split(about: object, charsMax: number): Generator<Part> {
   const lists = Object.entries(about).filter(([, value]) => Array.isArray(value));
   const begin = (): Record<string, unknown[]> =>
@@ -37,7 +37,7 @@ function* split(about: object, charsMax: number): Generator<Part> {
   yield { about: { ...about, ...part }, items };
 }
 
-/** The complete entry. If it needs several lines, each has `part` and `parts`. */
+/** Formats an entry in full. If it needs several lines, each has `part` and `parts`. */
 export function completeLines(time: string, actor: Actor, entry: AuditEntry): readonly string[] {
   const { identity, address } = actor;
   const { action, about, outcome } = entry;
@@ -62,7 +62,7 @@ export function cut(text: string): string {
   return text.length <= NAME_CHARS_MAX ? text : `${text.slice(0, NAME_CHARS_MAX).toWellFormed()}…`;
 }
 
-/** The first keys of `about`, with long ones cut. `more` is the number of the others. */
+/** Keeps the first keys of `about`, truncating long ones. `more` counts the omitted keys. */
 export function abbreviate(about: object): object {
   const [first = { about, items: 0 }] = split(about, ABBREVIATED_CHARS_MAX);
   const items = Object.values(about).reduce(
@@ -75,7 +75,7 @@ export function abbreviate(about: object): object {
   return { ...JSON.parse(text), ...(items > first.items && { more: items - first.items }) };
 }
 
-/** The hash keeps long names with the same beginning apart. */
+/** Truncates a long name, and appends a hash so that names with the same start stay distinct. */
 function cutName(name: string): string {
   return name.length <= NAME_CHARS_MAX ? name : `${cut(name)}${hash("sha256", name).slice(0, 16)}`;
 }

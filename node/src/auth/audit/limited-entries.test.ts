@@ -24,7 +24,7 @@ function makeLimited(t: TestContext) {
   return { limited, state };
 }
 
-test("a flood is counted without a later rejection, and doesn't hide other clients", (t) => {
+test("a flood's count is logged without waiting for another rejection, and hides no other client", (t) => {
   const { limited, state } = makeLimited(t);
   let described = 0;
   const about = (): object => {
@@ -50,7 +50,7 @@ test("a flood is counted without a later rejection, and doesn't hide other clien
   );
 });
 
-test("any number of clients with long names is counted in limited space", (t) => {
+test("rejections of any number of clients with long names are counted in limited space", (t) => {
   const { limited, state } = makeLimited(t);
   const flood = (clients: number): void => {
     for (let i = 0; i < clients; i += 1) limited.add(clientOf(`${"s".repeat(1000)}${i}`), rejected);
@@ -63,7 +63,7 @@ test("any number of clients with long names is counted in limited space", (t) =>
   const subjects = new Set(state.entries.slice(detailed).map(({ subject }) => subject));
   assert.equal(subjects.size, NAMED_COUNTS_MAX + 1);
   assert.ok(state.bytes < 600 * state.entries.length);
-  // The counts were so many that the next ones are collected for longer.
+  // So many counts were written that the next ones are collected for longer.
   const written = state.entries.length;
   flood(1);
   for (let tick = 0; tick < COUNT_TICKS_MAX; tick += 1) {
@@ -73,7 +73,7 @@ test("any number of clients with long names is counted in limited space", (t) =>
   assert.equal(state.entries.length, written + 1);
 });
 
-test("while the log is behind, rejections are only counted, whatever their variety", (t) => {
+test("while the audit log has a backlog, rejections of every kind are only counted", (t) => {
   const { limited, state } = makeLimited(t);
   state.hasRoom = false;
   for (let i = 0; i < 2 * NAMED_COUNTS_MAX; i += 1) {

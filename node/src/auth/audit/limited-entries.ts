@@ -1,7 +1,7 @@
 /**
- * Entries that cost a client nothing, such as rejections. Within a budget of bytes, each gets an
- * abbreviated line. Beyond it, they are counted by client, action and outcome, and the counts are
- * written a moment later. No request is left out, however many there are.
+ * Limits audit entries that a client can cause for free, such as rejections. Within a budget of
+ * bytes, each gets an abbreviated line. Beyond it, they are counted by client, action and outcome,
+ * and the counts are written a moment later. No request is left out, however many there are.
  */
 import { auditLine } from "@kvcluster/protocol";
 import type { Actor, LazyAuditEntry } from "../../service/index.ts";
@@ -12,18 +12,18 @@ interface Rate {
   readonly bytesPerSecond: number;
 }
 
-/** For each client, and for all clients without a valid token together. */
+/** The byte rate of lines for each client, and for all clients without a valid token together. */
 export const CLIENT_RATE: Rate = { burstBytes: 64 * 1024, bytesPerSecond: 512 };
 export const TOTAL_RATE: Rate = { burstBytes: 128 * 1024, bytesPerSecond: 4096 };
-/** Beyond this rate, counts are collected for longer, up to `COUNT_TICKS_MAX`. */
+/** The byte rate above which counts are collected for longer, up to `COUNT_TICKS_MAX`. */
 const COUNTS_RATE: Rate = { burstBytes: 2 * 2 ** 20, bytesPerSecond: 16 * 1024 };
 export const COUNT_TICK_MS = 1000;
 export const COUNT_TICKS_MAX = 60;
-/** Further counts don't name their client. Clients without a valid token can use half. */
+/** Maximum number of counts that name their client. Clients without a valid token can use half. */
 export const NAMED_COUNTS_MAX = 10_000;
-/** Further counts name neither their action nor their outcome. */
+/** Maximum number of counts that name their action and outcome. */
 const COUNTS_MAX = NAMED_COUNTS_MAX + 1000;
-/** At this number, all clients get a new budget. The total one still applies. */
+/** Number of client budgets at which all are reset. The total budget still applies. */
 const BUDGETS_MAX = 1000;
 
 /** A token bucket that can be overdrawn, because a line's size is known only afterwards. */
@@ -52,7 +52,7 @@ class Budget {
 
 interface Group {
   readonly client: ClientName;
-  /** undefined: the requests came from several. */
+  /** The client's address, or undefined if the requests came from several addresses. */
   address: string | undefined;
   readonly action: string;
   readonly outcome: string;
@@ -64,9 +64,9 @@ interface Count extends Group {
 }
 
 export interface LimitedEntriesPorts {
-  /** Milliseconds since 1970. */
+  /** Returns the current time in milliseconds since 1970. */
   nowMs(): number;
-  /** False while many earlier lines wait to be written. */
+  /** Reports whether the log has room. It doesn't while many earlier lines are queued. */
   hasRoom(): boolean;
   write(line: string): void;
 }
@@ -149,7 +149,7 @@ export class LimitedEntries {
     }, COUNT_TICK_MS).unref();
   }
 
-  /** @returns the size of the line */
+  /** Writes one audit line. @returns the size of the line */
   #write({ client, address, action, outcome }: Group, about: object): number {
     const time = new Date(this.#ports.nowMs()).toISOString();
     const fields = { time, ...JSON.parse(client), address, action, ...about, outcome };

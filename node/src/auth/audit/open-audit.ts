@@ -55,7 +55,7 @@ interface AuditPorts
   readonly writeStdout: WriteStdout;
 }
 
-/** @returns null when there is none. @throws AuditFileError */
+/** Opens the audit log. @returns null if none is configured @throws AuditFileError */
 export async function openAuditLog(
   config: AuditConfig,
   { node, log, freeBytesMin, writeStdout }: AuditPorts,

@@ -6,7 +6,7 @@
 import type { ClientName } from "./entry-lines.ts";
 
 export const QUEUE_BYTES_MAX: number = 16 * 2 ** 20;
-/** A larger entry counts as this much, so that it fits. `limits.bodyBytesMax` limits its size. */
+/** The most that one entry is charged, so that it fits. `limits.bodyBytesMax` bounds its size. */
 const ENTRY_BYTES_MAX = QUEUE_BYTES_MAX / 4;
 
 export class QueueShares {
@@ -18,7 +18,7 @@ export class QueueShares {
     return (this.#used.get(client) ?? 0) + counted <= this.#freeBytes - counted;
   }
 
-  /** Takes the memory whether it fits or not. Call the result once to give it back. */
+  /** Reserves the memory whether it fits or not. Call the returned function once to release it. */
   take(client: ClientName, bytes: number): () => void {
     const counted = Math.min(bytes, ENTRY_BYTES_MAX);
     this.#add(client, counted);

@@ -32,14 +32,14 @@ function issuersOf({ match }: CompiledPolicy): readonly string[] {
 
 const SERVICE_ACCOUNT = "system:serviceaccount:";
 
-/** A mistake that's easily made: the namespace or the name of a service account is left out. */
+/** Detects a common mistake: a service account's subject that lacks its namespace or name. */
 function isIncompleteServiceAccount(subject: string): boolean {
   return (
     subject.startsWith(SERVICE_ACCOUNT) && !subject.endsWith("*") && subject.split(":").length !== 4
   );
 }
 
-/** Why no token can match a policy, or null. @param issuers only tokens of these count */
+/** Returns why no token can match a policy, or null. @param issuers the trusted issuers */
 export function findUnmatchableReason(
   policy: CompiledPolicy,
   rules: AuthRules,
@@ -74,14 +74,14 @@ function findMissingKey(
   return `no key for tokens of ${issuers.join(" or ")} is loaded`;
 }
 
-/** `admin` isn't bound to keys. */
+/** Reports whether a grant allows an action. `admin` isn't bound to keys. */
 function allows(grant: KeyGrant, { verb, key }: Action): boolean {
   return verb === "admin" ? allowsEverything([grant], verb) : allowsKey([grant], verb, key);
 }
 
 /**
- * The claims with an issuer: without one, a subject means nothing.
- * @throws ApiError INVALID_PARAMETER when it could be one of several, or no token has such claims
+ * Adds the issuer to claims that lack one, since a subject means nothing without it.
+ * @throws ApiError INVALID_PARAMETER if several issuers are possible, or no token has such claims
  */
 function withIssuer(claims: Claims, rules: AuthRules): Claims {
   const list = ["iss", "sub"].find((name) => Array.isArray(claims[name]));
@@ -97,7 +97,7 @@ function withIssuer(claims: Claims, rules: AuthRules): Claims {
   throw new ApiError("INVALID_PARAMETER", `the claims need iss, as policies name ${known}`);
 }
 
-/** @throws ApiError INVALID_PARAMETER for claims that could be of several issuers */
+/** Lists the matching rules. @throws ApiError INVALID_PARAMETER if the issuer is ambiguous */
 export function effectiveRules(
   rules: AuthRules,
   { action, as }: RulesFilter,

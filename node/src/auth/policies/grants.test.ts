@@ -19,7 +19,7 @@ function read(prefix: string): KeyGrant {
   return compileGrant({ prefix, verbs: ["read"] });
 }
 
-/** A grant on raw bytes, as no JSON string can write it. */
+/** Builds a read grant on a raw byte prefix, which no JSON string could express. */
 function readBytes(prefix: Uint8Array): KeyGrant {
   return {
     start: prefix,
@@ -28,7 +28,7 @@ function readBytes(prefix: Uint8Array): KeyGrant {
   };
 }
 
-test("a key is allowed by its own prefix and verb only", () => {
+test("a grant allows a key only if both its prefix and its verb match", () => {
   const grants = [read("app/")];
   assert.equal(allowsKey(grants, "read", bytes("app/")), true);
   assert.equal(allowsKey(grants, "read", bytes("app/\xff\xff")), true);
@@ -39,7 +39,7 @@ test("a key is allowed by its own prefix and verb only", () => {
   assert.equal(allowsKey([], "read", bytes("app/x")), false);
 });
 
-test("the empty prefix is every key, and only it is everything", () => {
+test("the empty prefix covers every key, and no other prefix does", () => {
   assert.equal(allowsKey([read("")], "read", bytes("")), true);
   assert.equal(allowsKey([read("")], "read", bytes("\xff\xff\xff")), true);
   assert.equal(allowsEverything([read("")], "read"), true);
@@ -48,7 +48,7 @@ test("the empty prefix is every key, and only it is everything", () => {
   assert.equal(allowsEverything([readBytes(bytes("\xff"))], "read"), false);
 });
 
-test("a range must lie wholly inside one prefix", () => {
+test("a range is allowed only if it lies wholly inside one granted prefix", () => {
   const grants = [read("app/")];
   const allows = (start: string, end: string): boolean =>
     allowsRange(grants, "read", { start: bytes(start), end: bytes(end) });
@@ -61,13 +61,13 @@ test("a range must lie wholly inside one prefix", () => {
   assert.equal(allows("", ""), false);
 });
 
-test("two prefixes that touch do not make a range", () => {
+test("two adjacent granted prefixes don't allow a range that spans both", () => {
   const grants = [read("a"), read("b")];
   const range = { start: bytes("a"), end: bytes("c") };
   assert.equal(allowsRange(grants, "read", range), false);
 });
 
-test("a prefix of 0xff has no end: its range goes to the last key", () => {
+test("a prefix of 0xff has no upper bound, so its range extends to the last key", () => {
   const grants = [readBytes(bytes("\xff"))];
   assert.equal(allowsRange(grants, "read", { start: bytes("\xff"), end: bytes("") }), true);
   assert.equal(allowsRange(grants, "read", { start: bytes("\xff\x01"), end: bytes("") }), true);
@@ -77,21 +77,21 @@ test("a prefix of 0xff has no end: its range goes to the last key", () => {
   assert.equal(allowsRange(inner, "read", { start: bytes("a\xff"), end: bytes("b\0") }), false);
 });
 
-test("prefixes are bytes: an accent composed otherwise is another prefix", () => {
+test("prefixes are compared as bytes, so a differently composed accent is another prefix", () => {
   const composed = read("caf\u00e9/");
   assert.equal(allowsKey([composed], "read", Buffer.from("caf\u00e9/x")), true);
   assert.equal(allowsKey([composed], "read", Buffer.from("cafe\u0301/x")), false);
   assert.equal(allowsKey([composed], "read", bytes("caf\xe9/x")), false, "latin1 bytes");
 });
 
-test("a prefix that has no UTF-8 or is longer than any key is an error", () => {
+test("a prefix that can't be encoded as UTF-8 or is longer than any key is an error", () => {
   assert.equal(findPrefixProblem("ok/"), null);
   assert.match(findPrefixProblem("\udc00") ?? "", /well-formed/);
   assert.equal(findPrefixProblem("é".repeat(2048)), null);
   assert.match(findPrefixProblem("é".repeat(2049)) ?? "", /4096 bytes/);
 });
 
-test("random ranges agree with the definition over all short keys", () => {
+test("checking a random range agrees with checking each short key in it", () => {
   // Every key of up to three bytes over this alphabet: the edges 0x00, 0xfe and 0xff are in it.
   const alphabet = [0x00, 0x61, 0xfe, 0xff];
   let keys: number[][] = [[]];
@@ -120,7 +120,7 @@ test("random ranges agree with the definition over all short keys", () => {
   assert.ok(checked > 10_000, `${checked} ranges`);
 });
 
-test("a grant is shown with the prefix that it has, also if that begins invisibly", () => {
+test("a grant is shown with its exact prefix, even if that begins with a byte order mark", () => {
   for (const prefix of ["", "app/ä", "\ufeffapp/"]) {
     const grant = { prefix, verbs: ["read"] } as const;
     assert.deepEqual(toGrant(compileGrant(grant)), grant);

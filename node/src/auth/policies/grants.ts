@@ -5,18 +5,18 @@
  */
 import { type Grant, prefixEnd, type Verb } from "@kvcluster/protocol";
 
-/** Verbs on the keys in [start, end). */
+/** A compiled grant, which allows verbs on the keys in [start, end). */
 export interface KeyGrant {
   readonly start: Uint8Array;
-  /** Exclusive; empty: to the last key. */
+  /** The end of the range, exclusive. Empty means that there's no upper bound. */
   readonly end: Uint8Array;
   readonly verbs: ReadonlySet<Verb>;
 }
 
-/** A prefix longer than the longest key could never match and is a mistake. */
+/** Maximum size of a prefix. One that is longer than the longest key could never match. */
 const PREFIX_BYTES_MAX = 4096;
 
-/** What is wrong with the prefix of a grant, or null. */
+/** Returns what is wrong with the prefix of a grant, or null. */
 export function findPrefixProblem(prefix: string): string | null {
   // A lone surrogate has no UTF-8: it would turn into U+FFFD and grant another prefix.
   if (!prefix.isWellFormed()) return "a prefix is not well-formed Unicode";
@@ -32,10 +32,10 @@ export function compileGrant(grant: Grant): KeyGrant {
   return { start, end: prefixEnd(start), verbs: new Set(grant.verbs) };
 }
 
-/** A grant as people write it. */
+/** Converts a compiled grant back to the form used in policy files. */
 export function toGrant({ start, verbs }: KeyGrant): Grant {
   return {
-    // A decoder would leave out a byte order mark, which is a part of the prefix.
+    // TextDecoder would drop a leading byte order mark, which is a part of the prefix.
     prefix: Buffer.from(start).toString("utf8"),
     verbs: [...verbs],
   };
@@ -74,7 +74,7 @@ export function allowsRange(
   );
 }
 
-/** True when a grant has `verb` on every key there is: what cluster-wide requests need. */
+/** Reports whether a grant has `verb` on every key, as cluster-wide requests require. */
 export function allowsEverything(grants: readonly KeyGrant[], verb: Verb): boolean {
   return grants.some(
     (grant) => grant.verbs.has(verb) && grant.start.length === 0 && grant.end.length === 0,

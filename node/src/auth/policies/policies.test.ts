@@ -18,7 +18,7 @@ function matches(match: Record<string, string | string[]>, claims: object): bool
   return prefixesFor(match, claims).length === 1;
 }
 
-test("every claim listed must match, and the issuer with them", () => {
+test("a policy matches only if the issuer and every listed claim match", () => {
   assert.equal(matches({ sub: "alice" }, { sub: "alice" }), true);
   assert.equal(matches({ sub: "alice" }, { sub: "Alice" }), false);
   assert.equal(matches({ sub: "alice" }, {}), false);
@@ -27,7 +27,7 @@ test("every claim listed must match, and the issuer with them", () => {
   assert.equal(matches({ sub: "alice" }, { sub: "alice", iss: "https://evil.test" }), false);
 });
 
-test("any of several values is enough, and a list claim matches by one of its items", () => {
+test("a claim matches any of a policy's values, and a list claim matches by any of its items", () => {
   assert.equal(matches({ sub: ["alice", "bob"] }, { sub: "bob" }), true);
   assert.equal(matches({ groups: "ops" }, { groups: ["dev", "ops"] }), true);
   assert.equal(matches({ groups: "ops" }, { groups: ["dev", ["ops"]] }), false);
@@ -35,7 +35,7 @@ test("any of several values is enough, and a list claim matches by one of its it
   assert.equal(matches({ groups: "ops" }, { groups: "dev,ops" }), false);
 });
 
-test("a star at the end matches the rest, a star elsewhere is a star", () => {
+test("a trailing star in a policy's value is a wildcard, and a star elsewhere is literal", () => {
   const shop = { sub: "system:serviceaccount:shop:*" };
   assert.equal(matches(shop, { sub: "system:serviceaccount:shop:web" }), true);
   assert.equal(matches(shop, { sub: "system:serviceaccount:shop2:web" }), false);
@@ -48,7 +48,7 @@ test("a star at the end matches the rest, a star elsewhere is a star", () => {
   assert.equal(matches({ sub: "*" }, {}), false);
 });
 
-test("a dotted name reaches into objects whose names have dots themselves", () => {
+test("a dotted claim name can reach into objects whose own names contain dots", () => {
   const claims = { "kubernetes.io": { namespace: "shop", serviceaccount: { name: "web" } } };
   assert.equal(matches({ "kubernetes.io.namespace": "shop" }, claims), true);
   assert.equal(matches({ "kubernetes.io.serviceaccount.name": "web" }, claims), true);
@@ -57,7 +57,7 @@ test("a dotted name reaches into objects whose names have dots themselves", () =
   assert.equal(matches({ "realm.roles": "ops" }, { realm: { roles: ["ops"] } }), true);
 });
 
-test("a name that can be read in two ways matches nothing", () => {
+test("an ambiguous dotted claim name matches nothing", () => {
   const shadowed = {
     "kubernetes.io": { namespace: "mine" },
     "kubernetes.io.namespace": "shop",
@@ -66,14 +66,14 @@ test("a name that can be read in two ways matches nothing", () => {
   assert.equal(matches({ "kubernetes.io.namespace": "mine" }, shadowed), false);
 });
 
-test("inherited properties are no claims", () => {
+test("inherited object properties don't count as claims", () => {
   assert.equal(matches({ "constructor.name": "Object" }, {}), false);
   assert.equal(matches({ "sub.length": "5" }, { sub: "alice" }), false);
   const polluted = JSON.parse('{"__proto__": {"sub": "alice"}}');
   assert.equal(matches({ sub: "alice" }, polluted), false);
 });
 
-test("booleans and numbers match by their text, never by a glob", () => {
+test("boolean and numeric claims match by their text, never by a wildcard", () => {
   assert.equal(matches({ email_verified: "true" }, { email_verified: true }), true);
   assert.equal(matches({ email_verified: "true" }, { email_verified: false }), false);
   assert.equal(matches({ level: "7" }, { level: 7 }), true);
@@ -82,7 +82,7 @@ test("booleans and numbers match by their text, never by a glob", () => {
   assert.equal(matches({ nothing: "[object Object]" }, { nothing: {} }), false);
 });
 
-test("grants of all matching policies add up; JSON is as good as YAML", () => {
+test("the grants of all matching policies add up, and JSON works like YAML", () => {
   const policy = (name: string, sub: string, prefix: string): object => ({
     name,
     match: { iss: ISS, sub },
@@ -98,7 +98,7 @@ test("grants of all matching policies add up; JSON is as good as YAML", () => {
   assert.deepEqual(grantsOfPolicies(set, { iss: ISS, sub: "eve" }), []);
 });
 
-test("of all matching policies, the highest of each limit counts", () => {
+test("if several policies match, the highest value of each limit applies", () => {
   const policy = (name: string, sub: string, limits?: object): object => ({
     name,
     match: { iss: ISS, sub },
@@ -117,7 +117,7 @@ test("of all matching policies, the highest of each limit counts", () => {
   assert.deepEqual(limitsOfPolicies(set, { iss: "other", sub: "busy" }), {});
 });
 
-test("a file that is not exactly right is rejected whole, with the error's location", () => {
+test("a policies file with any error is rejected as a whole, with the error's location", () => {
   const good = { name: "p", match: { iss: ISS, sub: "alice" }, grants: [] };
   const bad: readonly (readonly [RegExp, unknown])[] = [
     [/test/, null],
@@ -149,7 +149,7 @@ test("a file that is not exactly right is rejected whole, with the error's locat
   }
 });
 
-test("broken YAML, repeated keys and exploding aliases are rejected", () => {
+test("broken YAML, duplicate keys and YAML alias bombs are rejected", () => {
   const bomb = [
     "a: &a [x,x,x,x,x,x,x,x,x]",
     ...["b", "c", "d", "e", "f"].map((name, i) => {
@@ -163,7 +163,7 @@ test("broken YAML, repeated keys and exploding aliases are rejected", () => {
   }
 });
 
-test("numbers that JSON rounds match nothing", () => {
+test("numeric claims that JSON parsing rounds match no policy", () => {
   const id = "175928847299117060";
   for (const other of [id, "175928847299117063", "175928847299117040"]) {
     assert.equal(matches({ user_id: id }, JSON.parse(`{"user_id":${other}}`)), false, other);
@@ -210,7 +210,7 @@ const writtenInPieces: Readonly<Record<string, string>> = {
   }),
 };
 
-test("no beginning of a policies file grants more than the whole file", () => {
+test("no truncated policies file grants more than the whole file", () => {
   const grantsOf = (text: string, sub: string): string[] =>
     grantsOfPolicies(parsePolicies(text, "test"), { iss: ISS, sub }).flatMap(({ start, verbs }) =>
       [...verbs].map((verb) => `${verb} ${Buffer.from(start)}`),
@@ -234,7 +234,7 @@ test("no beginning of a policies file grants more than the whole file", () => {
   }
 });
 
-test("a file whose beginning could grant more is rejected", () => {
+test("a policies file that could grant more if it were truncated is rejected", () => {
   const policy = (rest: string): string => `policies:\n  - name: p\n${rest}`;
   const match = `    match:\n      iss: ${ISS}\n      sub: alice\n`;
   const bad: readonly (readonly [RegExp, string])[] = [

@@ -20,20 +20,20 @@ import { createChecker } from "./schema-check.ts";
 interface ClaimMatcher {
   readonly path: readonly string[];
   readonly exact: ReadonlySet<string>;
-  /** From values that end in `*`. */
+  /** The prefixes to match, taken from the policy's values that end in `*`. */
   readonly prefixes: readonly string[];
 }
 
 export interface CompiledPolicy {
   readonly name: string;
-  /** As the file has it. */
+  /** The policy's `match` section, as written in the file. */
   readonly match: Policy["match"];
   readonly matchers: readonly ClaimMatcher[];
   readonly grants: readonly KeyGrant[];
   readonly limits: ClientLimits;
 }
 
-/** All policies of one file, ready to be asked. */
+/** All policies of one file, compiled for matching. */
 export interface PolicySet {
   readonly policies: readonly CompiledPolicy[];
   readonly quotas: readonly Quota[];
@@ -42,7 +42,7 @@ export interface PolicySet {
 
 export const noPolicies: PolicySet = { policies: [], quotas: [], users: new Map() };
 
-/** Deeper than any claim in use; bounds the ways in which a dotted name can be read. */
+/** Maximum segments of a dotted claim name. It exceeds real claims, and bounds the lookups. */
 const PATH_SEGMENTS_MAX = 8;
 
 const fileChecker = createChecker(policyFileSchema);
@@ -88,9 +88,9 @@ function compilePolicy(policy: Policy): CompiledPolicy {
 }
 
 /**
- * Why the text could be the beginning of a stricter file, or null. A file may be read while it's
- * written, and YAML has no end: `prefix: app/team` begins with `prefix: app`, and a policy whose
- * last claims are missing matches more tokens. JSON and `{…}` end with their bracket.
+ * Returns why the text could be a truncated copy of a stricter file, or null. A file may be read
+ * while it's written, and YAML has no end marker: `prefix: app/team` begins with `prefix: app`, and
+ * a policy without its last claims matches more tokens. JSON and `{…}` end with their bracket.
  */
 function findOpenEnd(text: string, document: Document): string | null {
   let problem: string | null = null;
@@ -118,7 +118,7 @@ function findOpenEnd(text: string, document: Document): string | null {
 
 function parseDocument(text: string, source: string): unknown {
   try {
-    // JSON is YAML. Repeated keys are an error; aliases are few, so that no file can explode.
+    // This parses JSON too. Duplicate keys are an error, and alias limits prevent YAML bombs.
     const document = parseYaml(text, { uniqueKeys: true, schema: "core" });
     // A warning is an error, too: an unknown tag would be ignored.
     const [problem] = [...document.errors, ...document.warnings];
@@ -127,7 +127,7 @@ function parseDocument(text: string, source: string): unknown {
     if (openEnd !== null) throw new Error(openEnd);
     return document.toJS({ maxAliasCount: 32 });
   } catch (cause) {
-    // The first line says what and where; the others draw it.
+    // Keep the message's first line, with the error and its location. The rest is an excerpt.
     const [why = ""] = (cause instanceof Error ? cause.message : String(cause)).split("\n", 1);
     throw new AuthConfigurationError(`${source}: ${why}`, { cause });
   }
@@ -184,15 +184,15 @@ function matchesScalar(matcher: ClaimMatcher, value: unknown): boolean {
   if (typeof value === "string") {
     return matcher.exact.has(value) || matcher.prefixes.some((prefix) => value.startsWith(prefix));
   }
-  // `email_verified: "true"` in a file means the boolean; a glob is for strings only. Numbers that
-  // aren't safe integers were rounded by the parser, so that several users' ids became one.
+  // `email_verified: "true"` in a file matches the boolean, and wildcards match only strings.
+  // Unsafe integers never match: the parser has rounded them, so several users' IDs may be equal.
   const isExact = typeof value === "boolean" || Number.isSafeInteger(value);
   return isExact && matcher.exact.has(`${value}`);
 }
 
 function matchesClaim(matcher: ClaimMatcher, claims: JsonObject): boolean {
   const values = findClaimValues(claims, matcher.path);
-  // A name that can be read in two ways is rejected: an added claim must not shadow another.
+  // An ambiguous claim name matches nothing, so that an added claim can't shadow another.
   if (values.length !== 1) return false;
   const [value] = values;
   return Array.isArray(value)
@@ -204,14 +204,14 @@ export function matchesPolicy({ matchers }: CompiledPolicy, claims: JsonObject):
   return matchers.every((matcher) => matchesClaim(matcher, claims));
 }
 
-/** The grants of every policy that matches all its claims in `claims`, which were verified. */
+/** Returns the grants of every policy that matches the verified `claims`. */
 export function grantsOfPolicies(set: PolicySet, claims: JsonObject): readonly KeyGrant[] {
   return set.policies
     .filter((policy) => matchesPolicy(policy, claims))
     .flatMap((policy) => policy.grants);
 }
 
-/** The highest of each limit in all policies that match, so that one can make an exception. */
+/** Returns each limit's highest value among the matching policies, which allows exceptions. */
 export function limitsOfPolicies(set: PolicySet, claims: JsonObject): ClientLimits {
   const highest: { -readonly [Name in keyof ClientLimits]: ClientLimits[Name] } = {};
   for (const policy of set.policies) {
@@ -224,7 +224,7 @@ export function limitsOfPolicies(set: PolicySet, claims: JsonObject): ClientLimi
   return highest;
 }
 
-/** The grants of a `kv` claim; compile only what was checked against the protocol's schema. */
+/** Compiles the grants of a `kv` claim, which must already be valid under the protocol's schema. */
 export function compileClaimGrants(grants: readonly Grant[]): readonly KeyGrant[] | string {
   for (const grant of grants) {
     const problem = findPrefixProblem(grant.prefix);

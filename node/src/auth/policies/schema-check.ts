@@ -1,6 +1,6 @@
 /**
- * Checks a document against a schema of the protocol and says in words what is wrong. It never
- * converts, defaults or removes anything.
+ * Checks a document against a schema of the protocol, and describes any error. It never converts,
+ * defaults or removes anything.
  */
 import type { JsonSchema } from "@kvcluster/protocol";
 import { Compile } from "typebox/compile";
@@ -20,7 +20,7 @@ export function createChecker<T>(schema: JsonSchema<T>): Checker<T> {
       const [first] = validator.Errors(document);
       if (first === undefined) return "";
       const location = first.instancePath === "" ? "the document" : first.instancePath;
-      // How the schema of a field that additionalProperties forbids reports itself.
+      // A field that `additionalProperties` forbids is reported with the keyword "boolean".
       return `${location} ${first.keyword === "boolean" ? "is not a known field" : first.message}`;
     },
   };

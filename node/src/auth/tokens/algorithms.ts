@@ -20,7 +20,7 @@ export function isSecretAlgorithm(algorithm: Algorithm): algorithm is SecretAlgo
   return algorithm.startsWith("HS");
 }
 
-/** The length of the hash, which is also the least length of a secret (RFC 7518 §3.2). */
+/** Returns an HMAC's hash length, which is also the minimum secret length (RFC 7518 §3.2). */
 export function hmacBytes(algorithm: SecretAlgorithm): number {
   return Number(algorithm.slice(2)) / 8;
 }
@@ -37,14 +37,14 @@ export function algorithmNamed(name: string): Algorithm | null {
   return isAlgorithm(name) ? name : null;
 }
 
-/** False if `alg` names another curve of EdDSA than that of the key. */
+/** Returns false if `alg` names a different EdDSA curve than the key's. */
 export function fitsCurve(name: string, key: KeyObject): boolean {
   return isAlgorithm(name) || name === edwardsNames.get(key.asymmetricKeyType);
 }
 
-/** RFC 7518 §3.3. */
+/** Minimum size of an RSA key (RFC 7518 §3.3). */
 const RSA_BITS_MIN = 2048;
-/** FIPS 186-5 §5.1. With the exponent 1, a signature is the padded hash: anyone can sign. */
+/** Minimum RSA exponent (FIPS 186-5 §5.1). With the exponent 1, anyone could sign. */
 const RSA_EXPONENT_MIN = 65_537n;
 
 const curves: Readonly<Record<"ES256" | "ES384" | "ES512", string>> = {
@@ -80,7 +80,7 @@ function checkCurve(algorithm: keyof typeof curves, key: KeyObject): string | nu
   return `${algorithm} needs a key on ${curves[algorithm]}, this is ${found}`;
 }
 
-/** null when `key`, a public key, may verify under `algorithm`; else what is wrong. */
+/** Returns why a public key can't be used with `algorithm`, or null if it can. */
 export function checkPublicKey(algorithm: PublicAlgorithm, key: KeyObject): string | null {
   switch (algorithm) {
     case "RS256":
@@ -101,7 +101,7 @@ export function checkPublicKey(algorithm: PublicAlgorithm, key: KeyObject): stri
   }
 }
 
-/** Bytes of every signature of `key` under `algorithm`; any other length is no signature of it. */
+/** Returns the exact length in bytes of every valid signature by `key` under `algorithm`. */
 export function signatureBytes(algorithm: Algorithm, key: KeyObject): number {
   switch (algorithm) {
     case "HS256":

@@ -10,24 +10,24 @@ import type { VerificationKey } from "./keys.ts";
 export interface ClaimLimits {
   /** Allowed difference between the issuer's clock and ours, seconds; applies to exp, nbf, iat. */
   readonly clockSkewSeconds: number;
-  /** Longest exp − iat; null: unlimited, and `iat` is then not required. */
+  /** Maximum token lifetime (exp − iat). With null, it's unlimited and `iat` is optional. */
   readonly lifetimeSecondsMax: number | null;
 }
 
-/** When a token may be used, skew included; kept with a cached token and asked at each use. */
+/** When a token is valid, including clock skew. It's cached with the token, and always checked. */
 export interface ValidityWindow {
   readonly notBeforeMs: number;
-  /** Exclusive. */
+  /** The end of the token's validity, exclusive. */
   readonly notAfterMs: number;
 }
 
 export interface CheckedClaims extends ValidityWindow {
   readonly type: "claims";
-  /** `sub`; empty when the token has none, which no policy and no log takes for a name. */
+  /** The token's `sub`, or empty if it has none. Policies and logs never treat that as a name. */
   readonly subject: string;
 }
 
-/** A NumericDate is any JSON number (RFC 7519 §2); one past the safe integers is no date. */
+/** Accepts any JSON number as a NumericDate (RFC 7519 §2), except beyond the safe integers. */
 function isNumericDate(value: unknown): value is number {
   return typeof value === "number" && value >= 0 && value <= Number.MAX_SAFE_INTEGER / 1000;
 }
@@ -37,7 +37,7 @@ function isMeantForUs(audience: unknown, audiences: readonly string[]): boolean 
   return named.some((name) => typeof name === "string" && audiences.includes(name));
 }
 
-/** Says whether the window is open now. `exp` itself is already too late (RFC 7519 §4.1.4). */
+/** Checks that a token is valid now. At `exp` itself, it has expired (RFC 7519 §4.1.4). */
 export function checkWindow(
   window: Omit<CheckedClaims, "type">,
   nowMs: number,
@@ -69,7 +69,7 @@ function checkLifetime(
   return reject("lifetimeTooLong", `valid for ${lifetime} s, the limit is ${limit} s`);
 }
 
-/** Checks all but the window, which is left to each use of the token (`checkWindow`). */
+/** Checks all claims except the validity period, which `checkWindow` checks at each use. */
 export function checkClaims(
   claims: JsonObject,
   context: { readonly key: VerificationKey; readonly limits: ClaimLimits; readonly nowMs: number },

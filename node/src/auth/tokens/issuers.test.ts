@@ -30,7 +30,7 @@ function outcomeOf(token: string, ...jwks: readonly object[]): string {
   return reasonOf(createVerifier(rules, { ...limits, tokenCharsMax: TOKEN_CHARS_MAX }), token);
 }
 
-test("typ is a media type, and only types for other purposes are rejected", () => {
+test("a token's typ is compared as a media type, and only types for other purposes are rejected", () => {
   const outcome = (typ: string) =>
     outcomeOf(signToken(p256.signer, goodClaims(), { typ }), p256.publicJwk);
   for (const typ of ["application/at+jwt", "Application/JWT", "at+JWT", "JOSE"]) {
@@ -53,7 +53,7 @@ test("an RSA key verifies every algorithm of RSA, unless it names one", () => {
   }
 });
 
-test("keys and tokens of EdDSA may name their curve, but not the other one", () => {
+test("EdDSA keys and tokens may name their own curve, but not a different one", () => {
   for (const [curve, other, { privateKey, publicKey }] of [
     ["Ed25519", "Ed448", generateKeyPairSync("ed25519")],
     ["Ed448", "Ed25519", generateKeyPairSync("ed448")],
@@ -86,7 +86,7 @@ test("a secret for HS384 or HS512 must be as long as the hash", async () => {
   }
 });
 
-test("empty members, certificates and long IDs don't make a key unusable", () => {
+test("empty fields, certificates and long IDs don't make a JSON Web Key unusable", () => {
   const kid = `https://keys.example/${"x".repeat(500)}`;
   const token = signToken(rsa.signer, goodClaims(), { kid, x5t: "AAAA" });
   for (const members of [
@@ -97,7 +97,7 @@ test("empty members, certificates and long IDs don't make a key unusable", () =>
   }
 });
 
-test("kid finds its key among many, and the keys that are tried without it are limited", () => {
+test("a token's kid selects its key among many, and without a kid only a few keys are tried", () => {
   const others = Array.from({ length: KEYS_TRIED_MAX }, (_, at) => ({
     ...makeKeyPair("ES256").publicJwk,
     kid: `${at}`,

@@ -75,7 +75,7 @@ test("a key that the issuer withdraws is rejected after the next refresh", async
   assert.equal(accepts("new"), false, "the last key");
 });
 
-test("tokens of an unknown key cause one early download, however many they are", async (t) => {
+test("any number of tokens with an unknown key cause only one early key set download", async (t) => {
   const { issuer, accepts, pass } = await open(t, publish("old"));
   issuer.response = publish("new");
   for (let tenth = 0; tenth < 10; tenth += 1) {
@@ -85,7 +85,7 @@ test("tokens of an unknown key cause one early download, however many they are",
   assert.deepEqual([accepts("new"), issuer.downloads], [true, 2]);
 });
 
-test("a bad response changes no key", async (t) => {
+test("a bad response to a key set download leaves the keys unchanged", async (t) => {
   const { issuer, accepts, pass, isStale } = await open(t, publish("old"));
   const responses: readonly Response[] = [
     (response) => response.writeHead(500).end(textOf("new")),
@@ -101,7 +101,7 @@ test("a bad response changes no key", async (t) => {
   }
 });
 
-test("a node starts while the issuer never ends its response, and tries again", async (t) => {
+test("a node starts even if the issuer never finishes its response, and retries the download", async (t) => {
   const { issuer, accepts, pass, isStale } = await open(t, (response) => response.write("{"));
   assert.equal(isStale(), true);
   issuer.response = publish("old");

@@ -1,6 +1,6 @@
 /**
- * Downloads the key set of an issuer, and decides when to do it again. No request waits for it, and
- * no client can make it happen more often than every few seconds.
+ * Downloads the key set of an issuer, and decides when to refresh it. No request waits for a
+ * download, and no client can trigger one more often than every few seconds.
  */
 import { get, type IncomingMessage } from "node:http";
 import { get as getSecurely } from "node:https";
@@ -8,13 +8,13 @@ import { AUTH_FILE_BYTES_MAX } from "../auth-files.ts";
 import type { FailureLog } from "../failures.ts";
 import { AuthConfigurationError } from "../failures.ts";
 
-/** A key that the issuer has withdrawn is accepted for this long. */
+/** Regular refresh interval. A key that the issuer has withdrawn is accepted for this long. */
 export const REFRESH_MS_MAX = 300_000;
-/** After an error, or after a token that a new key may have signed. */
+/** Refresh interval after an error, or after a token that a new key may have signed. */
 export const REFRESH_MS_MIN = 10_000;
-/** Also the longest time that a starting node waits. */
+/** Time limit for a download, and so the longest that a starting node waits for it. */
 const DOWNLOAD_MS_MAX = 5000;
-/** Why a token of a key that isn't known yet is rejected. */
+/** The failure reasons which suggest that a token was signed with a key that isn't known yet. */
 const signsOfNewKey = [
   "keyUnknown",
   "algorithmRejected",
@@ -27,7 +27,7 @@ export interface DownloadPorts {
   readonly failures: Pick<FailureLog, "counts">;
 }
 
-/** Follows no redirect, which could lead to plain HTTP. */
+/** Downloads a key set. It follows no redirect, which could lead to plain HTTP. */
 async function download(url: string): Promise<string> {
   // Firewalls in front of identity providers reject requests without a user agent.
   const headers = { "user-agent": "kvcluster" };
@@ -48,17 +48,17 @@ async function download(url: string): Promise<string> {
     parts.push(part);
   }
   if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`);
-  // Unlike `toString`, it drops a byte order mark (RFC 8259 §8.1).
+  // Unlike `toString`, TextDecoder drops a byte order mark (RFC 8259 §8.1).
   return new TextDecoder().decode(Buffer.concat(parts));
 }
 
-/** @returns a function that repeats the last download's text or error until another one is due */
+/** Returns a function that yields the key set. It caches text or error until a refresh is due. */
 export function keySetDownload(url: string, ports: DownloadPorts): () => Promise<string> {
   let last: { text: Promise<string>; atMs: number; signs: number } | null = null;
   let hasFailed = false;
   const fail = (cause: unknown): never => {
     hasFailed = true;
-    // A timeout is named only in the cause.
+    // Report the error's cause, since only that mentions a timeout.
     const why = cause instanceof Error ? (cause.cause ?? cause) : cause;
     throw new AuthConfigurationError(`can't download ${url}: ${String(why)}`, { cause });
   };
@@ -67,7 +67,7 @@ export function keySetDownload(url: string, ports: DownloadPorts): () => Promise
     const counts = ports.failures.counts();
     const signs = signsOfNewKey.reduce((sum, reason) => sum + (counts.get(reason) ?? 0), 0);
     const refreshMs = hasFailed || signs !== last?.signs ? REFRESH_MS_MIN : REFRESH_MS_MAX;
-    // The clock may have been set back.
+    // Use the absolute difference, because the clock may have been set back.
     if (last === null || Math.abs(atMs - last.atMs) >= refreshMs) {
       hasFailed = false;
       last = { text: download(url).catch(fail), atMs, signs };

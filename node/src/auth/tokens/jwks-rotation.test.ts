@@ -38,7 +38,7 @@ interface Opened extends Disposable {
   readonly log: RecordingLog;
   readonly jwksFile: string;
   readonly secretFile: string;
-  /** "identity" or the code of the rejection. */
+  /** Authenticates a token from `signer`. Returns "identity", or the code of the rejection. */
   ask(signer: Signer, kid?: string): string;
   askOurs(signer: Signer): string;
 }
@@ -72,7 +72,7 @@ async function open(directory: TestDirectory, jwks: string): Promise<Opened> {
   };
 }
 
-test("a rotation brings the new key in and puts the old one out, at once", async () => {
+test("a key rotation accepts the new key and rejects the old one at once", async () => {
   using directory = makeDirectory();
   using opened = await open(directory, keySetText(jwk(first, "1")));
   assert.equal(opened.ask(first.signer, "1"), "identity");
@@ -85,13 +85,13 @@ test("a rotation brings the new key in and puts the old one out, at once", async
   assert.equal(opened.ask(second.signer, "1"), "TOKEN_INVALID", "the kid of another key");
   writeFileSync(opened.jwksFile, keySetText(jwk(second, "2")));
   await opened.auth.reload();
-  // Verified and remembered before: it must be forgotten with its key.
+  // This token was verified and cached before, so it must be evicted along with its key.
   assert.equal(opened.ask(first.signer, "1"), "TOKEN_INVALID");
   assert.equal(opened.ask(second.signer, "2"), "identity");
   assert.equal(opened.auth.stats().reloads.jwks.reloads, 2);
 });
 
-test("a broken new file keeps the old keys, is logged, and holds up no other file", async () => {
+test("a broken new key file is logged, keeps the old keys, and doesn't block other files", async () => {
   using directory = makeDirectory();
   using opened = await open(directory, keySetText(jwk(first, "1")));
   const privateJwk = first.signer.privateKey.export({ format: "jwk" });
@@ -129,7 +129,7 @@ test("a node does not start without its key set", async () => {
   await assert.rejects(opening, /cannot read .*none\.json.*ENOENT/);
 });
 
-test("a node starts without an optional key, and takes it once it is there", async () => {
+test("a node starts without an optional key, and loads it once its file appears", async () => {
   using directory = makeDirectory();
   const jwksFile = directory.write("jwks.json", keySetText(jwk(first, "1")), 0o644);
   const foreign = directory.write("foreign.pem", "no key", 0o644);
@@ -158,7 +158,7 @@ test("a node starts without an optional key, and takes it once it is there", asy
   auth.close();
 });
 
-test("keys that cannot be used are logged, and status names those that can", async () => {
+test("unusable keys are logged, and the status lists the usable ones", async () => {
   using directory = makeDirectory();
   const odd = { kty: "LATTICE", kid: "odd" };
   using opened = await open(directory, keySetText(jwk(first, "1"), odd));

@@ -34,7 +34,7 @@ function rejected(message: RegExp) {
 const rsa = makeKeyPair("RS256");
 const p256 = makeKeyPair("ES256");
 
-test("a key without alg is pinned to what its type implies", () => {
+test("a key without alg is pinned to the algorithms that its type implies", () => {
   for (const algorithm of ["RS256", "ES256", "ES384", "ES512", "EdDSA"] as const) {
     const { keys, skipped } = parse({ ...makeKeyPair(algorithm).publicJwk, kid: "k" });
     assert.deepEqual(
@@ -67,7 +67,7 @@ test("keys of another purpose, type or strength are skipped and reported", () =>
     [{ ...p256.publicJwk, alg: "RS256" }, /RS256 needs an RSA key/],
     [{ ...rsa.publicJwk, kid: 7 }, /kid is not a string/],
     [jwkOf(weak), /at least 2048 bits, this has 1024/],
-    // With the exponent 1, a signature is the padded hash: anyone can sign.
+    // With the exponent 1, a signature is just the padded hash, so anyone can sign.
     [{ ...rsa.publicJwk, e: "AQ" }, /exponent/],
     [jwkOf(secp), /not supported/],
     [jwkOf(generateKeyPairSync("x25519").publicKey), /not supported/],
@@ -87,7 +87,7 @@ test("keys of another purpose, type or strength are skipped and reported", () =>
   }
 });
 
-test("a private key or a secret in a key set rejects the whole file and is not repeated", () => {
+test("a key set with a private key or a secret is rejected as a whole, without being quoted", () => {
   const secret = makeSecret().secret.toString("base64url");
   const rsaPair = generateKeyPairSync("rsa", { modulusLength: 2048 });
   const cases: readonly (readonly [object, RegExp])[] = [
@@ -106,7 +106,7 @@ test("a private key or a secret in a key set rejects the whole file and is not r
   }
 });
 
-test("what is no key set, an empty one and one without end are rejected by name", () => {
+test("a malformed, empty or oversized key set is rejected with an error that names it", () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ["", /is empty/],
     ["  \n", /is empty/],
@@ -129,13 +129,13 @@ test("what is no key set, an empty one and one without end are rejected by name"
   );
 });
 
-test("a key that is listed twice is one key; two keys may share an id", () => {
+test("a key that is listed twice counts once, and two keys may share an ID", () => {
   const one = { ...p256.publicJwk, kid: "k" };
   assert.equal(parse(one, one).keys.length, 1);
   assert.equal(parse(one, { ...makeKeyPair("ES256").publicJwk, kid: "k" }).keys.length, 2);
 });
 
-test("a message about broken JSON does not repeat the file", () => {
+test("the error for invalid JSON doesn't quote the file", () => {
   const word = "correct-horse";
   assert.throws(
     () => parseKeySet(spec, `{"k": ${word}`),

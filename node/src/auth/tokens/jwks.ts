@@ -21,20 +21,20 @@ export interface KeySet {
   readonly skipped: readonly string[];
 }
 
-/** Some issuers keep every key that they ever had. Each one is a series in the metrics. */
+/** Maximum keys in a set. Some issuers keep all past keys, and each adds a metrics series. */
 export const KEY_SET_KEYS_MAX = 1024;
-/** Of a key ID, in the log and in metrics. */
+/** Maximum length of a key ID in the log and in metrics. */
 const SHOWN_CHARS_MAX = 256;
 
 /**
- * `alg` is optional (RFC 7517 §4.4). Only the holder of an RSA key can sign with any of these, so a
- * token gains nothing by choosing among them.
+ * Further algorithms for an RSA key without `alg`, which is optional (RFC 7517 §4.4). Only the
+ * key's holder can sign with any of these, so a token gains nothing by choosing among them.
  */
 const otherRsaAlgorithms = ["RS384", "RS512", "PS256", "PS384", "PS512"] as const;
 
 type UsableKey = Pick<VerificationKey, "algorithm" | "otherAlgorithms" | "key">;
 
-/** Members that only secret keys have (RFC 7518 §6.2.2, §6.3.2, §6.4; RFC 8037 §2). */
+/** JWK fields that only secret keys have (RFC 7518 §6.2.2, §6.3.2, §6.4; RFC 8037 §2). */
 const secretMembers = ["d", "p", "q", "dp", "dq", "qi", "oth", "k"] as const;
 
 const curveAlgorithms: ReadonlyMap<unknown, PublicAlgorithm> = new Map([
@@ -45,13 +45,13 @@ const curveAlgorithms: ReadonlyMap<unknown, PublicAlgorithm> = new Map([
   ["Ed448", "EdDSA"],
 ]);
 
-/** The algorithm a key is used with when it names none; undefined: it is for nothing we know. */
+/** Returns the algorithm for a key that names none, or undefined for an unsupported key type. */
 function impliedAlgorithm({ kty, crv }: JsonObject): PublicAlgorithm | undefined {
   if (kty === "RSA") return "RS256";
   return kty === "EC" || kty === "OKP" ? curveAlgorithms.get(crv) : undefined;
 }
 
-/** Why the key is not for verifying signatures, or null. */
+/** Returns why a key isn't meant for verifying signatures, or null if it is. */
 function findOtherPurpose(jwk: JsonObject): string | null {
   if (jwk["use"] !== undefined && jwk["use"] !== "sig") return "its use is not sig";
   const operations = jwk["key_ops"];
@@ -78,7 +78,7 @@ function importKey(jwk: JsonObject): KeyObject | null {
   }
 }
 
-/** The key and its algorithm, or why it cannot be used. */
+/** Returns a JWK's key and algorithm, or the reason why it can't be used. */
 function readKey(jwk: JsonObject): UsableKey | string {
   const other = findOtherPurpose(jwk);
   if (other !== null) return other;
@@ -92,7 +92,7 @@ function readKey(jwk: JsonObject): UsableKey | string {
   return checkPublicKey(algorithm, key) ?? { algorithm, key, ...others };
 }
 
-/** Some issuers write the members that a key doesn't have as null, or as an empty value. */
+/** Drops null and empty fields from a JWK, which some issuers write instead of omitting them. */
 function withoutEmptyMembers(jwk: JsonObject): JsonObject {
   const isEmpty = (value: unknown): boolean =>
     value === null || value === "" || (Array.isArray(value) && value.length === 0);
@@ -107,7 +107,7 @@ function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
   try {
     document = JSON.parse(text);
   } catch {
-    // The parser's message repeats the text, which may hold a secret by mistake.
+    // Don't use the parser's message, which quotes the text and so may expose a secret.
     return reject(text.trim() === "" ? "is empty" : "is not JSON");
   }
   const listed = isJsonObject(document) ? document["keys"] : undefined;
@@ -121,13 +121,13 @@ function parseDocument(spec: KeySetSpec, text: string): readonly JsonObject[] {
   return reject(`holds ${what}: a key set is public, and any reader could sign tokens`);
 }
 
-/** The key's issuer and the fields that identify it. */
+/** Returns a key's ID, and a label that identifies the key in messages. */
 function describe(jwk: JsonObject, position: number): { keyId: string | null; shown: string } {
   const keyId = typeof jwk["kid"] === "string" ? jwk["kid"] : null;
   return { keyId, shown: (keyId ?? `number ${position}`).slice(0, SHOWN_CHARS_MAX) };
 }
 
-/** How many keys there may be. @throws AuthConfigurationError naming key and file */
+/** Checks the number of keys in a set. @throws AuthConfigurationError naming key and file */
 function checkCount(spec: KeySetSpec, { keys, skipped }: KeySet): void {
   const file = `auth key "${spec.name}": ${spec.location}`;
   if (keys.length === 0 && spec.mayBeEmpty !== true) {
@@ -142,8 +142,8 @@ function checkCount(spec: KeySetSpec, { keys, skipped }: KeySet): void {
 }
 
 /**
- * The keys of `text`, the content of the file of `spec`; each is pinned to the algorithm it names,
- * or else to those that its type implies (all of RSA, ES256/384/512 by curve, EdDSA).
+ * Parses a key set file. Each key is pinned to the algorithm that it names, or else to those that
+ * its type implies (all of RSA, ES256/384/512 by curve, EdDSA).
  * @throws AuthConfigurationError naming key and file, when no key is usable or too many are
  */
 export function parseKeySet(spec: KeySetSpec, text: string): KeySet {
@@ -160,7 +160,7 @@ export function parseKeySet(spec: KeySetSpec, text: string): KeySet {
     const { algorithm, key } = read;
     const fingerprint = fingerprintOf(key.export({ type: "spki", format: "der" }));
     const pinned = { ...read, keyId, issuer, audiences, grants, fingerprint };
-    // The same key under the same id twice, as some issuers publish it, is one key.
+    // Some issuers publish the same key twice under the same ID. It counts as one key.
     const identity = JSON.stringify([keyId, algorithm, fingerprint]);
     keys.set(identity, { name: `${name}/${keyId === null ? fingerprint : shown}`, ...pinned });
   }

@@ -1,6 +1,6 @@
 /**
- * Takes a compact JWS (RFC 7515 §7.1) apart, strictly: one spelling per token, nothing in the
- * header that could bring a key along. Nothing read here is believed before it is verified.
+ * Parses a compact JWS (RFC 7515 §7.1) strictly: each token has only one valid encoding, and its
+ * header can't supply a key. Nothing that is read here is trusted before it's verified.
  */
 import { type AuthFailure, reject } from "../failures.ts";
 
@@ -9,9 +9,9 @@ export type JsonObject = Readonly<Record<string, unknown>>;
 export interface CompactToken {
   readonly type: "token";
   readonly algorithm: string;
-  /** null: the header names no key. */
+  /** The header's `kid`, or null if the header names no key. */
   readonly keyId: string | null;
-  /** Unverified. */
+  /** The token's claims, not yet verified. */
   readonly claims: JsonObject;
   /** `header.payload`, the bytes that are signed. */
   readonly signingInput: string;
@@ -19,14 +19,14 @@ export interface CompactToken {
 }
 
 const COMPACT_FORM = /^[A-Za-z0-9_-]+\.[A-Za-z0-9_-]+\.[A-Za-z0-9_-]*$/;
-/** Media types, so case and `application/` don't matter (RFC 7515 §4.1.9, RFC 9068 §4). */
+/** Allowed `typ` values. Case and `application/` don't matter (RFC 7515 §4.1.9, RFC 9068 §4). */
 const TOKEN_TYPES = /^(application\/)?(jwt|at\+jwt|jose)$/i;
 
 export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** null unless `part` is the one canonical base64url spelling of its bytes (RFC 4648 §3.5). */
+/** Decodes base64url. Returns null unless `part` is the canonical encoding (RFC 4648 §3.5). */
 function decodePart(part: string): Buffer | null {
   const bytes = Buffer.from(part, "base64url");
   return bytes.toString("base64url") === part ? bytes : null;
@@ -36,12 +36,12 @@ function parseObject(part: string): JsonObject | null {
   const bytes = decodePart(part);
   if (bytes === null) return null;
   try {
-    // A byte order mark is not JSON, and jsonwebtoken, which parses the text again, throws at it.
+    // Keep a byte order mark so that parsing fails here. jsonwebtoken would throw on it later.
     const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
     const value: unknown = JSON.parse(decoder.decode(bytes));
     return isJsonObject(value) ? value : null;
   } catch {
-    // Not UTF-8 or not JSON: the caller rejects the token.
+    // The part isn't UTF-8 or isn't JSON, so the caller rejects the token.
     return null;
   }
 }
@@ -50,17 +50,17 @@ function parseObject(part: string): JsonObject | null {
 function findHeaderProblem(header: JsonObject): string | null {
   const { alg, kid, typ } = header;
   if (typeof alg !== "string") return "alg is not a string";
-  // RFC 7515 §4.1.11: an extension that is not understood must reject the token; none is.
+  // RFC 7515 §4.1.11 requires rejecting unknown critical extensions, and we support none.
   if ("crit" in header) return "crit names extensions";
   if (kid !== undefined && typeof kid !== "string") return "kid is not a string";
-  // RFC 8725 §3.11: a token made for another purpose says so in `typ`.
+  // A token that was made for another purpose declares that in `typ` (RFC 8725 §3.11).
   if (typ !== undefined && (typeof typ !== "string" || !TOKEN_TYPES.test(typ))) {
     return "typ is not JWT";
   }
   return null;
 }
 
-/** Parsing a token of this length takes about as long as the rest of a request. */
+/** Length up to which parsing a token takes no longer than the rest of a request. */
 const SHORT_TOKEN_CHARS = 512;
 
 /** Whether the token is long, or its header names an algorithm other than HMAC. */

@@ -1,6 +1,6 @@
 /**
- * The configured keys as files that are watched, each on its own: a broken file must not keep a key
- * in force that was revoked in another one.
+ * Watches each configured key file separately, so that one broken file can't keep a key in use that
+ * was revoked in another file.
  */
 import { createHash } from "node:crypto";
 import type { AuthKeyConfig } from "../../config/index.ts";
@@ -32,13 +32,13 @@ export interface WatchedKeys {
   counters(): { readonly keys: WatchCounters; readonly jwks: WatchCounters };
 }
 
-/** @throws AuthConfigurationError when a key that is not optional cannot be used */
+/** Loads the configured keys. @throws AuthConfigurationError if a required key is unusable */
 export async function loadWatchedKeys(
   configs: readonly AuthKeyConfig[],
   options: WatchOptions & DownloadPorts,
 ): Promise<WatchedKeys> {
   checkKeySpecs(configs.map(toSpec));
-  // All at once: each download may take until its time limit.
+  // Load the key sources concurrently, because each download may run until its timeout.
   const sources = configs.map((config) => sourceOf(config, options));
   const files = await Promise.all(sources.map((source) => loadWatched(source, options)));
   const countersOf = (name: string): WatchCounters =>
@@ -107,12 +107,12 @@ function keySetSource(
 
 function toSpec(config: AuthKeyConfig): AuthKeySpec | KeySetSpec {
   const { name, issuer, audiences, grants, algorithm, file } = config;
-  const whose = { name, issuer, audiences, grants };
+  const tokenIssuer = { name, issuer, audiences, grants };
   const location = config.jwksFile ?? config.jwksUrl;
   if (location !== undefined)
-    return { ...whose, location, mayBeEmpty: location === config.jwksUrl };
+    return { ...tokenIssuer, location, mayBeEmpty: location === config.jwksUrl };
   if (algorithm === undefined || file === undefined) {
     throw new AuthConfigurationError(`auth key "${name}" needs algorithm and file, or jwksFile`);
   }
-  return { ...whose, keyId: config.keyId ?? null, algorithm, file };
+  return { ...tokenIssuer, keyId: config.keyId ?? null, algorithm, file };
 }

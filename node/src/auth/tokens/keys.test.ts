@@ -22,7 +22,7 @@ function rejected(message: RegExp) {
   return (error: unknown) => error instanceof AuthConfigurationError && message.test(error.message);
 }
 
-test("an HS256 secret needs at least 32 bytes, final line break not counted", async () => {
+test("an HS256 secret needs at least 32 bytes, not counting a final line break", async () => {
   using directory = makeDirectory();
   const short = directory.write("short", `${"x".repeat(31)}\n`);
   await assert.rejects(loadKeys([makeSpec({ file: short })]), rejected(/31 bytes.*at least 32/));
@@ -41,7 +41,7 @@ test("a secret means the same with LF, CRLF or no final line break", async () =>
   assert.equal(twoBreaks.toString(), `${secret}\n`, "only one line break is taken off");
 });
 
-test("a secret that others may read is rejected, whichever bit opens it", async () => {
+test("a secret file that other users can read is rejected, for each permission bit", async () => {
   using directory = makeDirectory();
   const file = directory.write("secret", secret);
   for (const mode of [0o640, 0o620, 0o610, 0o604, 0o602, 0o601, 0o777]) {
@@ -54,7 +54,7 @@ test("a secret that others may read is rejected, whichever bit opens it", async 
   }
 });
 
-test("root's secret may be readable by the node's group, another user's is rejected", () => {
+test("the node's group may read a secret file that root owns, but not another user's", () => {
   const problem = (uid: number, mode: number): string =>
     findSecretProblem({ uid, mode }, 1000) ?? "";
   for (const mode of [0o100400, 0o100440, 0o100600, 0o100640]) assert.equal(problem(0, mode), "");
@@ -65,7 +65,7 @@ test("root's secret may be readable by the node's group, another user's is rejec
   assert.match(findSecretProblem({ uid: 0, mode: 0o640 }, 0) ?? "", /chmod 0600/, "root itself");
 });
 
-test("the mode of a secret behind symlinks is that of the file", async () => {
+test("a secret behind symlinks is checked by the permissions of the target file", async () => {
   using directory = makeDirectory();
   mkdirSync(join(directory.path, "..2026"));
   directory.write("..2026/secret", secret, 0o644);
@@ -77,7 +77,7 @@ test("the mode of a secret behind symlinks is that of the file", async () => {
   assert.equal((await readSecretFile(file)).toString(), secret);
 });
 
-test("a file that is missing, a directory, too large or no UTF-8 is rejected by name", async () => {
+test("a key file that is missing, too large, not UTF-8 or a directory is rejected", async () => {
   using directory = makeDirectory();
   await assert.rejects(readTextFile(join(directory.path, "none")), rejected(/none.*ENOENT/));
   await assert.rejects(readTextFile(directory.path), rejected(/not a regular file/));
@@ -101,7 +101,7 @@ test("a file that other users may change is rejected", async () => {
   assert.match(problem(1001), /owned by user 1001, who could change it/);
 });
 
-test("a public key is taken for its own algorithm", async () => {
+test("a public key is accepted for the algorithm that matches it", async () => {
   using directory = makeDirectory();
   for (const algorithm of algorithms) {
     if (isSecretAlgorithm(algorithm)) continue;
@@ -134,7 +134,7 @@ test("a public key of another type, curve or strength is rejected", async () => 
   await loadKeys([makeSpec({ algorithm: "PS256", file: pssFile })]);
 });
 
-test("a public key is no secret, and a private key is no public key", async () => {
+test("a public key is rejected as a secret, and a private key as a public key", async () => {
   using directory = makeDirectory();
   const { publicPem, privatePem } = makeKeyPair("RS256");
   const file = directory.write("public.pem", publicPem);
@@ -152,7 +152,7 @@ test("a public key is no secret, and a private key is no public key", async () =
   }
 });
 
-test("keys that contradict each other, are none or too many are rejected", async () => {
+test("a list of keys is rejected if it's empty, too long or has conflicts", async () => {
   using directory = makeDirectory();
   const file = directory.write("secret", secret);
   await assert.rejects(loadKeys([]), rejected(/no auth key/));
@@ -176,7 +176,7 @@ test("keys that contradict each other, are none or too many are rejected", async
   assert.equal((await loadKeys(many.slice(1))).length, AUTH_KEYS_MAX);
 });
 
-test("no message about a secret shows the secret", async () => {
+test("error messages about a secret never contain the secret", async () => {
   using directory = makeDirectory();
   const word = "correct-horse";
   const file = directory.write("secret", word);

@@ -15,24 +15,24 @@ import {
   type SecretAlgorithm,
 } from "./algorithms.ts";
 
-/** Whose tokens a key or a set of keys verifies, and what they are worth. */
+/** The issuer whose tokens a key or key set verifies, and how far they are trusted. */
 export interface TokenIssuer {
-  /** What log, metrics and status call it; unique. */
+  /** The unique name of the key or key set in logs, metrics and the status. */
   readonly name: string;
-  /** The exact `iss` of its tokens. */
+  /** The exact `iss` claim that the issuer's tokens must have. */
   readonly issuer: string;
-  /** A token must name one of these in `aud`. */
+  /** The accepted audiences. A token's `aud` claim must contain one of them. */
   readonly audiences: readonly string[];
   /**
-   * `trusted`: its tokens may grant themselves rights with a `kv` claim. `policies`: only the
-   * policies file grants; the key of a foreign issuer is never to be trusted.
+   * `trusted`: tokens may grant themselves rights with a `kv` claim. `policies`: rights come only
+   * from the policies file. Never use `trusted` for a third-party issuer.
    */
   readonly grants: "trusted" | "policies";
 }
 
 /** One key as the configuration describes it. */
 export interface AuthKeySpec extends TokenIssuer {
-  /** The `kid` its tokens carry; null: tokens are matched by issuer and algorithm alone. */
+  /** The `kid` of the key's tokens. If null, tokens match by issuer and algorithm alone. */
   readonly keyId: string | null;
   readonly algorithm: Algorithm;
   /** For HMAC, the secret's file (0600). Otherwise a PEM file with one public key. */
@@ -43,7 +43,7 @@ export interface AuthKeySpec extends TokenIssuer {
 export interface KeySetSpec extends TokenIssuer {
   /** Path or URL of a JSON Web Key Set (RFC 7517 §5) of public keys. */
   readonly location: string;
-  /** An issuer that publishes no usable key has withdrawn all. In a file, that's a mistake. */
+  /** Allows an empty key set, with which an issuer revokes all keys. Not for local files. */
   readonly mayBeEmpty?: boolean;
 }
 
@@ -51,20 +51,20 @@ export interface KeySetSpec extends TokenIssuer {
 export interface VerificationKey extends TokenIssuer {
   readonly keyId: string | null;
   readonly algorithm: Algorithm;
-  /** Further ones, for an RSA key of a key set that names no algorithm. */
+  /** Other allowed algorithms, for an RSA key whose key set doesn't name one. */
   readonly otherAlgorithms?: readonly Algorithm[];
   readonly key: KeyObject;
-  /** SHA-256 of the public key or of the secret's own digest, 12 digits; names a key in a log. */
+  /** Identifies the key in logs: 12 hex digits of a SHA-256 hash that doesn't reveal it. */
   readonly fingerprint: string;
 }
 
-/** Selection tries several keys of one issuer in turn, so their number is bounded. */
+/** Maximum number of configured keys. Verifying a token may try several of them in turn. */
 export const AUTH_KEYS_MAX = 32;
 
-/** @param material a secret, or a public key as DER (SPKI) */
+/** Returns a key's fingerprint. @param material a secret, or a public key as DER (SPKI) */
 export function fingerprintOf(material: Buffer): string {
-  // Hashed twice with a label: what is shown says nothing about a secret, not even to a guesser
-  // who holds the SHA-256 of candidate secrets.
+  // Hash twice with a label, so that the fingerprint reveals nothing about a secret, even to an
+  // attacker who has the SHA-256 hashes of candidate secrets.
 
   return createHash("sha256")
     .update("kvcluster auth key")
@@ -73,8 +73,8 @@ export function fingerprintOf(material: Buffer): string {
     .slice(0, 12);
 }
 
-/** Without the file's name, which no request needs. */
-function ready(
+/** Combines a loaded key with its settings, except the file name, which requests don't need. */
+function toVerificationKey(
   { name, keyId, algorithm, issuer, audiences, grants }: AuthKeySpec,
   loaded: Pick<VerificationKey, "key" | "fingerprint">,
 ): VerificationKey {
@@ -95,15 +95,18 @@ async function loadSecret(spec: AuthKeySpec, algorithm: SecretAlgorithm): Promis
         `${algorithm} needs at least ${hmacBytes(algorithm)}`,
     );
   }
-  return ready(spec, { key: createSecretKey(secret), fingerprint: fingerprintOf(secret) });
+  return toVerificationKey(spec, {
+    key: createSecretKey(secret),
+    fingerprint: fingerprintOf(secret),
+  });
 }
 
 function parsePublicKey(spec: AuthKeySpec, pem: string): KeyObject {
   const labels = [...pem.matchAll(/-----BEGIN ([A-Z0-9 ]+)-----/g)].map((match) => match[1] ?? "");
   const label = labels[0];
   if (labels.length !== 1 || (label !== "PUBLIC KEY" && label !== "RSA PUBLIC KEY")) {
-    // createPublicKey would take a private key and derive the public one from it: a node that is
-    // given a private key is a mistake that must not go unseen.
+    // createPublicKey would silently derive the public key from a private one. Giving a node a
+    // private key is a mistake that must be reported.
     const found = labels.length === 0 ? "no PEM block" : labels.join(" and ");
     throw new AuthConfigurationError(
       `auth key "${spec.name}": ${spec.file} must hold one PEM block PUBLIC KEY, found ${found}`,
@@ -129,10 +132,10 @@ async function loadPublicKey(
     throw new AuthConfigurationError(`auth key "${spec.name}" (${spec.file}): ${wrong}`);
   }
   const der = key.export({ type: "spki", format: "der" });
-  return ready(spec, { key, fingerprint: fingerprintOf(der) });
+  return toVerificationKey(spec, { key, fingerprint: fingerprintOf(der) });
 }
 
-/** The checks that need no files. @throws AuthConfigurationError naming the key */
+/** Validates key settings without reading files. @throws AuthConfigurationError naming the key */
 export function checkKeySpecs(specs: readonly (AuthKeySpec | KeySetSpec)[]): void {
   if (specs.length === 0) {
     throw new AuthConfigurationError("no auth key is configured: no client could use this node");

@@ -1,6 +1,6 @@
 /**
- * Mints a token for a process of the node's own pod that must ask the node something, such as the
- * hook before it stops. The secret is read from where the node reads it and goes nowhere else.
+ * Mints a token with which a process in the node's pod, such as the preStop hook, calls the node.
+ * The secret is read from the node's own file and isn't sent anywhere.
  */
 import { createSecretKey } from "node:crypto";
 import jwt from "jsonwebtoken";
@@ -8,10 +8,10 @@ import type { AuthConfig } from "../../config/index.ts";
 import { readSecretFile } from "../auth-files.ts";
 import { AuthConfigurationError } from "../failures.ts";
 
-/** Longer than any request that is made with it may take. */
+/** The token's lifetime, which is longer than any request that uses it can take. */
 const LIFETIME_SECONDS = 30;
 
-/** Seconds, as many of the wanted ones as nodes accept. */
+/** Returns the wanted lifetime in seconds, capped at the maximum that nodes accept. */
 function lifetimeWithin({ tokenLifetimeMaxMs }: AuthConfig, wanted: number): number {
   return tokenLifetimeMaxMs === 0
     ? wanted
@@ -19,8 +19,8 @@ function lifetimeWithin({ tokenLifetimeMaxMs }: AuthConfig, wanted: number): num
 }
 
 /**
- * A token with `admin`, for half a minute, from the first secret that is trusted to grant.
- * @throws AuthConfigurationError when there is none, or its file cannot be read
+ * Returns a 30-second `admin` token, signed with the first secret that is trusted to grant.
+ * @throws AuthConfigurationError if there is no such secret, or its file can't be read
  */
 export async function mintOwnToken(config: AuthConfig, subject: string): Promise<string> {
   const key = config.keys.find((one) => one.algorithm === "HS256" && one.grants === "trusted");

@@ -1,6 +1,6 @@
 /**
- * Selects the keys a token may be verified with and verifies its signature. The key decides the
- * algorithm; the token's header must agree with it and has no other say (RFC 8725 §3.1).
+ * Selects the keys that may verify a token, and verifies its signature. The key determines the
+ * algorithm, and the token's header only has to match it (RFC 8725 §3.1).
  */
 import { verify as verifyBytes } from "node:crypto";
 import jwt from "jsonwebtoken";
@@ -9,15 +9,15 @@ import { algorithmNamed, fitsCurve, signatureBytes } from "./algorithms.ts";
 import type { CompactToken } from "./jws.ts";
 import type { VerificationKey } from "./keys.ts";
 
-/** Anyone can send a token, and each key that is tried costs a verification. */
+/** Maximum number of keys tried for one token. Anyone can send a token, and each try costs CPU. */
 export const KEYS_TRIED_MAX = 32;
 
 /**
- * jsonwebtoken 9 knows no EdDSA, so that is verified by node:crypto. The claims of both are
- * checked by claims.ts alike, hence only the signature is asked of the library here.
+ * Checks only the signature; claims.ts checks the claims. jsonwebtoken 9 doesn't support EdDSA, so
+ * node:crypto verifies that algorithm.
  */
 function isSignedBy(token: CompactToken, key: VerificationKey): boolean {
-  // jsonwebtoken throws a TypeError at an ECDSA signature of another length.
+  // jsonwebtoken throws a TypeError if an ECDSA signature has the wrong length.
   if (token.signature.length !== signatureBytes(key.algorithm, key.key)) return false;
   if (key.algorithm === "EdDSA") {
     return verifyBytes(null, Buffer.from(token.signingInput), key.key, token.signature);
@@ -37,7 +37,7 @@ function isSignedBy(token: CompactToken, key: VerificationKey): boolean {
   }
 }
 
-/** Returns the key, pinned to the algorithm `name`, or nothing if it isn't for that one. */
+/** Returns the key pinned to the algorithm `name`, or nothing if the key doesn't allow it. */
 function pinTo(name: string, key: VerificationKey): readonly VerificationKey[] {
   const algorithm = algorithmNamed(name);
   if (algorithm === key.algorithm) return fitsCurve(name, key.key) ? [key] : [];
@@ -46,7 +46,7 @@ function pinTo(name: string, key: VerificationKey): readonly VerificationKey[] {
     : [];
 }
 
-/** Keys of the token's issuer and algorithm: the one it names, else those that have no key id. */
+/** Finds keys by the token's issuer, algorithm and key ID, or else keys without an ID. */
 function candidatesOf(
   token: CompactToken,
   keys: readonly VerificationKey[],
@@ -73,7 +73,7 @@ export interface SignedToken {
   readonly key: VerificationKey;
 }
 
-/** The key that signed `token`, which is then of that key's issuer and algorithm. */
+/** Returns the key that signed `token`. The token's issuer and algorithm match that key. */
 export function verifySignature(
   token: CompactToken,
   keys: readonly VerificationKey[],

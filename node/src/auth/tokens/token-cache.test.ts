@@ -6,7 +6,7 @@ function verified(notAfterMs: number) {
   return { notBeforeMs: 0, notAfterMs };
 }
 
-test("a remembered token is recalled from its digest, then from its header", () => {
+test("a cached token is found by its digest, and later by its header", () => {
   const memory = createTokenCache(10);
   const alice = verified(1e9);
   memory.remember("alice", alice);
@@ -16,7 +16,7 @@ test("a remembered token is recalled from its digest, then from its header", () 
   assert.equal(memory.recall("Bearer bob", "bob", 1), undefined);
 });
 
-test("what is forgotten is gone from both", () => {
+test("clearing the token cache removes both the digests and the recent headers", () => {
   const memory = createTokenCache(10);
   memory.remember("alice", verified(1e9));
   memory.recall("Bearer alice", "alice", 1);
@@ -25,7 +25,7 @@ test("what is forgotten is gone from both", () => {
   assert.equal(memory.size(), 0);
 });
 
-test("a token that left the digests is forgotten with the recent headers", () => {
+test("a token whose digest was evicted stays cached until the headers are cleared", () => {
   const memory = createTokenCache(1);
   memory.remember("alice", verified(1e9));
   memory.recall("Bearer alice", "alice", 1);
@@ -36,7 +36,7 @@ test("a token that left the digests is forgotten with the recent headers", () =>
   assert.equal(memory.size(), 1);
 });
 
-test("more recent headers than fit are dropped, and come back from their digests", () => {
+test("a token whose header overflows the header cache is still found by its digest", () => {
   const count = RECENT_HEADERS_MAX * 2 + 1;
   const memory = createTokenCache(count);
   const all = Array.from({ length: count }, (_, i) => ({ ...verified(1e9), i }));
@@ -48,7 +48,7 @@ test("more recent headers than fit are dropped, and come back from their digests
   }
 });
 
-test("an expired token is given once more, for its rejection, and then gone", () => {
+test("the cache returns an expired token once more and then deletes it", () => {
   const memory = createTokenCache(10);
   memory.remember("alice", verified(100));
   assert.notEqual(memory.recall("Bearer alice", "alice", 100), undefined);
@@ -56,7 +56,7 @@ test("an expired token is given once more, for its rejection, and then gone", ()
   assert.equal(memory.recall("Bearer alice", "alice", 101), undefined);
 });
 
-test("a cache of size 0 keeps nothing", () => {
+test("a token cache of size 0 stores nothing", () => {
   const memory = createTokenCache(0);
   memory.remember("alice", verified(1e9));
   assert.equal(memory.recall("Bearer alice", "alice", 1), undefined);

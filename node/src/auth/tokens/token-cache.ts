@@ -7,24 +7,24 @@ import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import type { ValidityWindow } from "./claims.ts";
 
-/** Headers that are kept as they came; when there are more, all of them are dropped. */
+/** Maximum number of unhashed headers in the cache. When it's exceeded, all are dropped. */
 export const RECENT_HEADERS_MAX = 1024;
-/** A longer header is hashed for each request, so that the recent ones take at most 8 MiB. */
+/** Longer headers are hashed for each request, which limits the header cache to 8 MiB. */
 const RECENT_HEADER_CHARS_MAX = 8192;
 const POWERLESS_TOKENS_MAX = 1024;
-/** How often the owner calls `forgetHeaders`: a memory image shows tokens of this time only. */
+/** How often to call `forgetHeaders`. A memory dump exposes only tokens from this period. */
 export const RECENT_HEADERS_MS = 10_000;
 
 export interface TokenCache<T extends ValidityWindow> {
-  /** What was remembered for `token`, which came in `header`. The caller asks its times. */
+  /** Returns the cached result for `token`, sent in `header`. The caller checks its expiry. */
   recall(header: string, token: string, nowMs: number): T | undefined;
-  /** @param grantsNothing anyone can get many such tokens, so they evict only each other */
+  /** Caches a token. @param grantsNothing such tokens are easy to get, so only evict each other */
   remember(token: string, verified: T, grantsNothing?: boolean): void;
-  /** Keys or policies changed: nothing that was verified counts any more. */
+  /** Clears the cache. Call it when keys or policies change. */
   forgetAll(): void;
   /** Drops the headers, which hold usable tokens. Their digests stay. */
   forgetHeaders(): void;
-  /** Tokens that are remembered by digest. */
+  /** Returns the number of tokens that are cached by digest. */
   size(): number;
 }
 
@@ -32,7 +32,7 @@ function digestOf(token: string): string {
   return hash("sha256", token, "base64");
 }
 
-/** @param tokensMax beyond it, the least recently used token is evicted; 0 disables the cache */
+/** Creates an LRU cache of tokens. @param tokensMax its capacity; 0 disables the cache */
 export function createTokenCache<T extends ValidityWindow>(tokensMax: number): TokenCache<T> {
   if (tokensMax === 0) {
     const nothing = (): void => {};
@@ -48,7 +48,7 @@ export function createTokenCache<T extends ValidityWindow>(tokensMax: number): T
     const known = byDigest.get(digest) ?? powerless.get(digest);
     if (known === undefined) return undefined;
     if (nowMs >= known.notAfterMs) {
-      // The caller will reject it, now and ever after.
+      // The token has expired, so it will never be accepted again.
       for (const cache of [byDigest, powerless]) cache.delete(digest);
       return known;
     }

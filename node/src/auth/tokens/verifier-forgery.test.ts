@@ -16,7 +16,7 @@ import { makeSecretVerifier, makeVerifier, reasonOf } from "../../../testing/aut
 import { algorithms } from "../../config/index.ts";
 import { isSecretAlgorithm, type PublicAlgorithm } from "./algorithms.ts";
 
-test("a good token of each algorithm is accepted, with one bit changed it is not", async () => {
+test("a token of each algorithm is accepted, and rejected if one bit is flipped", async () => {
   using directory = makeDirectory();
   for (const algorithm of algorithms) {
     if (isSecretAlgorithm(algorithm)) continue;
@@ -36,7 +36,7 @@ test("a good token of each algorithm is accepted, with one bit changed it is not
   }
 });
 
-test("a token without signature is rejected, however alg spells none", async () => {
+test("an unsigned token is rejected for every spelling of the algorithm 'none'", async () => {
   using directory = makeDirectory();
   const { verifier, secret } = await makeSecretVerifier(directory);
   for (const alg of ["none", "None", "NONE", "nOnE", ""]) {
@@ -47,7 +47,7 @@ test("a token without signature is rejected, however alg spells none", async () 
   assert.equal(reasonOf(verifier, signedNone), "algorithmRejected");
 });
 
-test("a public key is never taken for an HMAC secret", async () => {
+test("a public key is never used as an HMAC secret", async () => {
   using directory = makeDirectory();
   for (const algorithm of ["RS256", "ES256", "EdDSA"] as const) {
     const { publicPem } = makeKeyPair(algorithm);
@@ -62,7 +62,7 @@ test("a public key is never taken for an HMAC secret", async () => {
   }
 });
 
-test("a key works under its own algorithm only, even where another would fit it", async () => {
+test("a key verifies only its configured algorithm, even if it would fit another", async () => {
   using directory = makeDirectory();
   const pair = makeKeyPair("RS256");
   const file = directory.write("rsa.pem", pair.publicPem);
@@ -77,7 +77,7 @@ test("a key works under its own algorithm only, even where another would fit it"
   assert.equal(reasonOf(hmac, token), "algorithmRejected");
 });
 
-test("keys that are embedded in a header are ignored", async () => {
+test("keys that are embedded in a token's header are ignored", async () => {
   using directory = makeDirectory();
   const { verifier } = await makeSecretVerifier(directory);
   const attacker = makeSecret();
@@ -105,7 +105,7 @@ test("critical extensions and tokens of another type are rejected", async () => 
   }
 });
 
-test("garbage is rejected without an exception", async () => {
+test("a malformed token is rejected without an exception", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const good = signToken(signer, goodClaims());
@@ -136,7 +136,7 @@ test("garbage is rejected without an exception", async () => {
   }
 });
 
-test("a token has one spelling: unused bits of base64url must be zero", async () => {
+test("a token is rejected unless the unused bits of its base64url are zero", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const token = signToken(signer, goodClaims());
@@ -151,7 +151,7 @@ test("a token has one spelling: unused bits of base64url must be zero", async ()
   assert.equal(reasonOf(verifier, other), "tokenMalformed");
 });
 
-test("several keys of several issuers are told apart by kid, issuer and algorithm", async () => {
+test("the key for a token is selected by kid, issuer and algorithm", async () => {
   using directory = makeDirectory();
   const [first, second, third] = [makeSecret(), makeSecret(), makeSecret()];
   const foreign = makeKeyPair("ES256");
@@ -182,7 +182,7 @@ test("several keys of several issuers are told apart by kid, issuer and algorith
   assert.equal(keyOf(first, {}, { ...goodClaims(), iss: other }), "algorithmRejected");
 });
 
-test("a kid that no key has is rejected when every key has one", async () => {
+test("a token with an unknown kid is rejected if every key has a kid", async () => {
   using directory = makeDirectory();
   const signer = makeSecret();
   const spec = makeSpec({ keyId: "k1", file: directory.write("a", signer.secret) });
@@ -190,7 +190,7 @@ test("a kid that no key has is rejected when every key has one", async () => {
   assert.equal(reasonOf(verifier, signToken(signer, goodClaims(), { kid: "k2" })), "keyUnknown");
 });
 
-test("an HMAC that is right for the first bytes only is rejected", async () => {
+test("a token is rejected if only the first bytes of its HMAC are correct", async () => {
   using directory = makeDirectory();
   const { verifier, secret } = await makeSecretVerifier(directory);
   const [header = "", payload = ""] = signToken({ algorithm: "HS256", secret }, goodClaims()).split(

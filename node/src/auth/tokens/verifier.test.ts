@@ -27,7 +27,7 @@ test("a verified token yields its subject, issuer, key and own grants", async ()
   assert.equal(Buffer.from(outcome.grants[0]?.start ?? []).toString(), "app/");
 });
 
-test("issuer, audience and times are required and exact", async () => {
+test("a token needs the exact issuer and audience, and valid times", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const cases: readonly (readonly [AuthFailureReason | "identity", object])[] = [
@@ -58,7 +58,7 @@ test("issuer, audience and times are required and exact", async () => {
   }
 });
 
-test("the clock skew is allowed to the second, and no more", async () => {
+test("a token's times may be off by the allowed clock skew, but not a second more", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const at = (change: object): string => {
@@ -72,7 +72,7 @@ test("the clock skew is allowed to the second, and no more", async () => {
   assert.equal(at({ iat: NOW_SECONDS + 31 }), "tokenNotYetValid");
 });
 
-test("a wrong token is never called expired: that is said of good ones only", async () => {
+test("only an otherwise valid token is reported as expired", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const expired = { ...goodClaims(), exp: NOW_SECONDS - 3600 };
@@ -82,7 +82,7 @@ test("a wrong token is never called expired: that is said of good ones only", as
   assert.equal(reasonOf(verifier, elsewhere), "audienceWrong");
 });
 
-test("a longest lifetime, when set, is held and needs iat", async () => {
+test("a maximum token lifetime is enforced, and requires the iat claim", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory, { lifetimeSecondsMax: 600 });
   const lived = (iat: number | undefined, exp: number): string =>
@@ -92,7 +92,7 @@ test("a longest lifetime, when set, is held and needs iat", async () => {
   assert.equal(lived(undefined, NOW_SECONDS + 600), "lifetimeTooLong");
 });
 
-test("only a trusted key's tokens grant themselves rights; policies add to both", async () => {
+test("only tokens of a trusted key grant themselves rights; policies apply to all", async () => {
   using directory = makeDirectory();
   const signer = makeSecret();
   const spec = makeSpec({ grants: "policies", file: directory.write("a", signer.secret) });
@@ -119,7 +119,7 @@ test("only a trusted key's tokens grant themselves rights; policies add to both"
   assert.deepEqual(await prefixesFor("trusted"), ["app/", "x/"]);
 });
 
-test("a kv claim that is not exactly right rejects the whole token", async () => {
+test("a malformed kv claim makes the whole token invalid", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const withKv = (kv: unknown): string =>
@@ -149,7 +149,7 @@ test("a kv claim that is not exactly right rejects the whole token", async () =>
   }
 });
 
-test("a token at the size limit is read, one character more is not even hashed", async () => {
+test("a token at the size limit is parsed, and a longer one is rejected unhashed", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory, { tokenCharsMax: 1000 });
   const sized = (pad: number): string =>
@@ -162,7 +162,7 @@ test("a token at the size limit is read, one character more is not even hashed",
   assert.equal(verifier.counters().cacheMisses, 1);
 });
 
-test("the scheme is Bearer in any case and nothing else", async () => {
+test("only the Bearer scheme is accepted, in upper or lower case", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const token = signToken(signer, goodClaims());
@@ -182,7 +182,7 @@ test("the scheme is Bearer in any case and nothing else", async () => {
   assert.equal(outcomeOf(`Bearer ${token}, Bearer ${token}`), "tokenMalformed");
 });
 
-test("a remembered token is let in without its signature being computed again", async () => {
+test("a cached token is accepted without verifying its signature again", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const header = `Bearer ${signToken(signer, goodClaims())}`;
@@ -192,7 +192,7 @@ test("a remembered token is let in without its signature being computed again", 
   assert.deepEqual([cacheHits, cacheMisses, cachedTokens], [1, 1, 1]);
 });
 
-test("a remembered token still expires, and is not valid before its time", async () => {
+test("a cached token still expires, and is rejected before its nbf time", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const token = signToken(signer, { ...goodClaims(), exp: NOW_SECONDS + 100 });
@@ -203,7 +203,7 @@ test("a remembered token still expires, and is not valid before its time", async
   assert.equal(reasonOf(verifier, token, nowMs - 41_000), "tokenNotYetValid", "a clock set back");
 });
 
-test("rejected tokens are not remembered, and memory is bounded", async () => {
+test("rejected tokens aren't cached, and the cache's size is limited", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory, { cachedTokensMax: 3 });
   const stranger = makeSecret();
@@ -220,7 +220,7 @@ test("rejected tokens are not remembered, and memory is bounded", async () => {
   assert.equal(verifier.counters().cachedTokens, 3);
 });
 
-test("other rules apply to the very next request of a remembered token", async () => {
+test("changed auth rules apply to the next request, even if its token is cached", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const token = signToken(signer, goodClaims());

@@ -1,5 +1,5 @@
 /**
- * From an Authorization header to an identity with its grants. A verified token is remembered until
+ * Turns an Authorization header into an identity with its grants. A verified token is cached until
  * it expires (token-cache.ts), but its validity period is checked at every use.
  */
 import { kvClaimSchema, USER_ISSUER } from "@kvcluster/protocol";
@@ -25,18 +25,18 @@ import { createTokenCache } from "./token-cache.ts";
 /** A caller whose token was verified, and everything it may do. */
 export interface VerifiedIdentity extends Identity, ValidityWindow {
   readonly type: "identity";
-  /** The configured name of the key that signed. */
+  /** The configured name of the key that signed the token. */
   readonly keyName: string;
   readonly grants: readonly KeyGrant[];
-  /** Set for a user. Its renewals decide when it expires, so `notAfterMs` is infinite. */
+  /** Set for a password login. Renewals decide its expiry, so `notAfterMs` is infinite. */
   readonly login?: Login;
 }
 
-/** What decides; replaced as a whole when a file changes. */
+/** The keys and policies that tokens are checked against. Replaced when a file changes. */
 export interface AuthRules {
   readonly keys: readonly VerificationKey[];
   readonly policies: PolicySet;
-  /** Some clients may show a certificate instead of a token. Left out: none may. */
+  /** Whether some clients may present a certificate instead of a token. Default: false. */
   readonly takesCertificates?: boolean;
   /** The peer secrets. The first one signs the tokens of users, and all verify them. */
   readonly loginSecrets?: readonly Uint8Array[];
@@ -45,7 +45,7 @@ export interface AuthRules {
 export interface VerifierLimits extends ClaimLimits {
   /** How long a login token stays valid after a use. */
   readonly loginLifetimeMs: number;
-  /** Characters of a token; a longer one is not even hashed. */
+  /** Maximum length of a token in characters. A longer one is rejected before hashing. */
   readonly tokenCharsMax: number;
   /** Maximum number of cached tokens. The least recently used one is evicted. */
   readonly cachedTokensMax: number;
@@ -59,21 +59,21 @@ export interface VerifierCounters {
 
 export interface Verifier {
   verify(authorization: string | undefined, nowMs: number): VerifiedIdentity | AuthFailure;
-  /** Whether the token isn't cached, and is long or has a public-key signature. */
+  /** Whether verifying is expensive: the token is uncached, and long or public-key signed. */
   isCostly(authorization: string | undefined, nowMs: number): boolean;
   identify(certificate: ClientCertificate, nowMs: number): VerifiedIdentity | AuthFailure;
   /** Returns a user's identity under the current rules, and renews even an expired token. */
   resume(identity: VerifiedIdentity, nowMs: number): VerifiedIdentity | AuthFailure;
-  /** Takes other rules and forgets every token that was verified under the old ones. */
+  /** Replaces the rules, and drops all cached tokens that were verified under the old ones. */
   setRules(rules: AuthRules): void;
   readonly rules: AuthRules;
   readonly renewals: Renewals;
-  /** To be called every `RECENT_HEADERS_MS`, also while no request comes. */
+  /** Drops old cache entries. Call it every `RECENT_HEADERS_MS`, even while the node is idle. */
   forgetOld(nowMs: number): void;
   counters(): VerifierCounters;
 }
 
-/** `iss` of clients that prove themselves with a certificate: policies match it and their name. */
+/** The `iss` that policies match for clients that authenticate with a certificate. */
 export const CERTIFICATE_ISSUER = "client-certificate";
 
 const kvClaimChecker = createChecker(kvClaimSchema);
@@ -85,7 +85,7 @@ function readBearer(authorization: string | undefined): string | AuthFailure {
   if (authorization === undefined || authorization === "") {
     return reject("tokenMissing", "no Authorization header");
   }
-  // What nearly every client sends, without a match of the whole header.
+  // Fast path for the form that nearly every client sends, without a regular expression.
   if (authorization.startsWith("Bearer ") && authorization.charCodeAt(7) !== 0x20) {
     return authorization.slice(7);
   }
@@ -94,7 +94,7 @@ function readBearer(authorization: string | undefined): string | AuthFailure {
   );
 }
 
-/** What the token grants itself, when its key is trusted to grant; else nothing. */
+/** Returns the grants in the token's `kv` claim, or none if its key isn't trusted to grant. */
 function grantsOfClaim(
   claims: JsonObject,
   key: VerificationKey,
@@ -108,13 +108,13 @@ function grantsOfClaim(
   return typeof grants === "string" ? reject("claimsInvalid", `kv: ${grants}`) : grants;
 }
 
-/** The grants and limits of an identity that has no claims but these two. */
+/** Returns the grants and limits of an identity whose only claims are `iss` and `sub`. */
 function accessOf({ policies }: AuthRules, iss: string, sub: string) {
   const claims = { iss, sub };
   return { grants: grantsOfPolicies(policies, claims), limits: limitsOfPolicies(policies, claims) };
 }
 
-/** No configured key can sign for a user. */
+/** Returns the keys that may verify a token. Configured keys never verify a login token. */
 function keysFor(
   { claims, keyId }: CompactToken,
   { keys, policies, loginSecrets = [] }: AuthRules,
@@ -176,7 +176,7 @@ function use(
   return identity;
 }
 
-/** Verifies under `initial` until `setRules`. Synchronous: it is asked once for each request. */
+/** Creates a verifier with the `initial` rules. It's synchronous, since each request calls it. */
 export function createVerifier(initial: AuthRules, limits: VerifierLimits): Verifier {
   const memory = createTokenCache<VerifiedIdentity>(limits.cachedTokensMax);
   const clockSkewMs = limits.clockSkewSeconds * 1000;

@@ -5,11 +5,11 @@ import { AuthConfigurationError } from "../failures.ts";
 
 /** One password of one user. */
 export interface Credential {
-  /** The `kid` of its tokens. It's the same on all nodes, and reveals neither salt nor key. */
+  /** The `kid` of this password's tokens. Equal on all nodes, and reveals neither salt nor key. */
   readonly id: string;
   readonly user: string;
   readonly salt: Buffer;
-  /** The output of scrypt. */
+  /** The password's scrypt hash. */
   readonly key: Buffer;
 }
 
@@ -19,7 +19,7 @@ export type Users = ReadonlyMap<string, readonly Credential[]>;
 const ID_CHARS = 22;
 
 /**
- * @param users validated against the protocol's schema
+ * Builds the credentials of each user. @param users validated against the protocol's schema
  * @throws AuthConfigurationError naming `source` if two users have the same name
  */
 export function compileUsers(users: readonly User[], source: string): Users {
@@ -42,7 +42,7 @@ function toCredential(user: string, passwordHash: string): Credential {
   return { id, user, salt: Buffer.from(salt, "base64"), key: Buffer.from(key, "base64") };
 }
 
-/** Returns undefined if the user or this password has been removed. */
+/** Finds a user's credential. Returns undefined if the user or that password was removed. */
 export function findCredential(users: Users, user: unknown, id: unknown): Credential | undefined {
   return typeof user === "string" ? users.get(user)?.find((one) => one.id === id) : undefined;
 }

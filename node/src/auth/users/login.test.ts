@@ -63,7 +63,7 @@ async function openNode(t: TestContext, peerSecrets = OLD_SECRET) {
   };
 }
 
-test("a token works on every node that has the peer secret, also in a rotation", async (t) => {
+test("a login token works on all nodes with the peer secret, even in a rotation", async (t) => {
   const token = await (await openNode(t)).logIn(first.password);
   assert.equal((await openNode(t)).verify(token).subject, "app");
   assert.equal((await openNode(t, `${NEW_SECRET}\n${OLD_SECRET}`)).verify(token).subject, "app");
@@ -71,7 +71,7 @@ test("a token works on every node that has the peer secret, also in a rotation",
   assert.throws(() => stranger.verify(token), INVALID);
 });
 
-test("removing a password ends its logins, tokens and streams, but not the other's", async (t) => {
+test("removing one of two passwords ends only its own logins, tokens and streams", async (t) => {
   const { authorizer, logIn, verify, load } = await openNode(t);
   const old = await logIn(first.password);
   await load(policiesWith([second.hash, first.hash]));
@@ -84,7 +84,7 @@ test("removing a password ends its logins, tokens and streams, but not the other
   assert.equal(verify(fresh).subject, "app");
 });
 
-test("a stream outlasts its token, and the log names the expired subject", async (t) => {
+test("a stream stays open after its token expires, and the log names the subject", async (t) => {
   const { authorizer, clock, logged, logIn, verify, load } = await openNode(t);
   const token = await logIn(first.password);
   const stream = verify(token);
@@ -97,7 +97,7 @@ test("a stream outlasts its token, and the log names the expired subject", async
   assert.equal(authorizer.accessOf(authorizer.resume(stream)).grants[0]?.prefix, "other/");
 });
 
-test("a request or a stream's message renews its own token, on every node", async (t) => {
+test("a request or a stream message renews its login token on every node", async (t) => {
   const [node, other] = [await openNode(t), await openNode(t)];
   const logIn = () => node.logIn(first.password);
   const [called, streamed, idle] = [await logIn(), await logIn(), await logIn()];
@@ -120,7 +120,7 @@ test("a request or a stream's message renews its own token, on every node", asyn
   }
 });
 
-test("renewals outlast a restart, and an unusable file only causes a warning", async (t) => {
+test("token renewals survive a restart, and an unusable file only causes a warning", async (t) => {
   using directory = makeDirectory();
   const path = directory.write("logins", '{"renewals":');
   const before = await openNode(t);
@@ -140,7 +140,7 @@ test("renewals outlast a restart, and an unusable file only causes a warning", a
   assert.match(after.logged.pop() ?? "", /ENOENT/);
 });
 
-test("failed logins share a pace, and each password has its own", async (t) => {
+test("failed logins share one rate limit, and each correct password has its own", async (t) => {
   const { load, logIn } = await openNode(t);
   await load(policiesWith([second.hash, first.hash]));
   const { mock } = t.mock.method(Pace.prototype, "nextDelayMs");
@@ -154,14 +154,14 @@ test("failed logins share a pace, and each password has its own", async (t) => {
   );
 });
 
-test("a configured key can't sign for a user", async (t) => {
+test("a login token that is signed with a configured key is rejected", async (t) => {
   const { signer, logIn, verify } = await openNode(t);
   const parts = (await logIn(first.password)).split(".", 2);
   const [header, claims] = parts.map((part) => JSON.parse(`${Buffer.from(part, "base64url")}`));
   assert.throws(() => verify(signToken(signer, claims, header)), INVALID);
 });
 
-test("an unknown name fails like a wrong password, and neither is logged", async (t) => {
+test("an unknown user name fails like a wrong password, and neither is logged", async (t) => {
   const { logged, logIn } = await openNode(t);
   const failed = { code: "LOGIN_FAILED", message: "The name or the password is wrong." };
   await assert.rejects(logIn("hunter2"), failed);

@@ -9,12 +9,12 @@ import { mintLoginToken } from "./login-tokens.ts";
 import { Pace } from "./pace.ts";
 import { PasswordChecker } from "./passwords.ts";
 
-/** More passwords than the policies file can have. */
+/** Maximum number of rate limiters. The policies file can't have this many passwords. */
 const PACES_MAX = 4096;
-/** A delayed login stays in memory even if its client leaves. Further ones aren't delayed. */
+/** Maximum number of delayed logins. Each stays in memory even if its client disconnects. */
 const DELAYED_MAX = 1024;
 
-/** @param address the client's IP address */
+/** Checks a password and returns a token. @param address the client's IP address */
 export type LogIn = (
   request: LoginRequest,
   address: string,
@@ -23,7 +23,7 @@ export type LogIn = (
 /** Logs in the users of the verifier's current rules. Their tokens last `ttlMs`. */
 export function createLogIn(verifier: Verifier, ttlMs: number, nowMs: () => number): LogIn {
   const passwords = new PasswordChecker();
-  // Each password has its own pace and all failures share one, so a flood delays only its sender.
+  // Each password has its own rate limit, and failures share one: a flood delays only its sender.
   const paces = new LRUCache<string, Pace>({ max: PACES_MAX, memoMethod: () => new Pace() });
   const failurePace = new Pace();
   let delayed = 0;

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PACED_BURST, PACED_DELAY_MS_MAX, PACED_PER_SECOND, Pace } from "./pace.ts";
 
-test("a client that waits for each response gets the burst, and then the rate", () => {
+test("a client that logs in sequentially gets a burst, and then the steady rate", () => {
   const pace = new Pace();
   let nowMs = 0;
   for (let at = 0; at < PACED_BURST + PACED_PER_SECOND; at += 1) nowMs += pace.nextDelayMs(nowMs);
   assert.equal(nowMs, 1000);
 });
 
-test("the delay has a limit, and ends soon after a flood of any size", () => {
+test("the login delay is capped, and ends soon after a flood of any size", () => {
   const pace = new Pace();
   for (let at = 0; at < 100_000; at += 1) pace.nextDelayMs(0);
   assert.equal(pace.nextDelayMs(0), PACED_DELAY_MS_MAX);

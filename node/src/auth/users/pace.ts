@@ -3,9 +3,9 @@
  * only a small share of the processor, and no login is rejected for that.
  */
 
-/** Responses per second, after the burst. */
+/** Login responses per second, once the burst is used up. */
 export const PACED_PER_SECOND = 100;
-/** Responses that aren't delayed, so that a fleet of clients can start at once. */
+/** Number of login responses that aren't delayed, so that many clients can start at once. */
 export const PACED_BURST = 1000;
 export const PACED_DELAY_MS_MAX = 2000;
 

@@ -41,7 +41,7 @@ test("a correct password is hashed once, for any number of logins", async () => 
   }
 });
 
-test("a failure takes two hashes, whether the name has no password, one or two", async () => {
+test("a failed login takes two hashes, whether the user has no password, one or two", async () => {
   for (const length of [0, 1, 2]) {
     const { hashed, check } = makeChecker(...Array.from({ length }, () => makeCredential()));
     assert.equal(await check("guess"), "wrong");
@@ -49,7 +49,7 @@ test("a failure takes two hashes, whether the name has no password, one or two",
   }
 });
 
-test("guesses from the user's own address don't delay a generated password", async () => {
+test("guesses from a user's address don't delay a login with a generated password", async () => {
   const credential = makeCredential();
   const { hashed, check, flood } = makeChecker(credential);
   const guesses = flood(QUEUED_PER_ADDRESS_MAX + 5);
@@ -58,7 +58,7 @@ test("guesses from the user's own address don't delay a generated password", asy
   assert.equal((await guesses).filter((result) => result === "limited").length, 5);
 });
 
-test("a limited address has no access to the cache, and others get their turn", async () => {
+test("a rate-limited address can't use the password cache, but others are served", async () => {
   const credential = makeCredential("chosen");
   const { hashed, check, flood } = makeChecker(credential);
   await check("chosen");
@@ -69,7 +69,7 @@ test("a limited address has no access to the cache, and others get their turn", 
   await guesses;
 });
 
-test("neither a known tag nor many addresses lift the limits", async () => {
+test("neither a known password tag nor many addresses bypass the login limits", async () => {
   const credential = makeCredential();
   const { check, flood } = makeChecker(credential);
   assert.equal((await flood(QUEUED_PER_ADDRESS_MAX + 2, credential.password)).at(-1), "limited");
@@ -85,7 +85,7 @@ test("a wrong password is checked again only after the user's passwords have cha
   assert.equal(await check("next"), credentials[1]);
 });
 
-test("a limited address can't confirm a guess by joining another login", async () => {
+test("a rate-limited address can't confirm a guess by sharing another login's check", async () => {
   const credential = makeCredential("chosen");
   const { check, flood } = makeChecker(credential);
   const guesses = flood(QUEUED_PER_ADDRESS_MAX);
@@ -94,7 +94,7 @@ test("a limited address can't confirm a guess by joining another login", async (
   await guesses;
 });
 
-test("concurrent logins with a generated password pass a full queue", async () => {
+test("concurrent logins with a generated password bypass a full queue", async () => {
   const credential = makeCredential();
   const { check, flood } = makeChecker(credential);
   const guesses = flood(QUEUED_PER_ADDRESS_MAX);
@@ -103,7 +103,7 @@ test("concurrent logins with a generated password pass a full queue", async () =
   await guesses;
 });
 
-test("a login doesn't share a check against older credentials", async () => {
+test("a login doesn't reuse a running check against outdated credentials", async () => {
   const checker = new PasswordChecker(async (password) => hash("sha256", password, "buffer"));
   const login = { name: "app", password: "next" };
   const next = makeCredential("next");
@@ -111,7 +111,7 @@ test("a login doesn't share a check against older credentials", async () => {
   assert.deepEqual(await Promise.all(checks), ["wrong", next]);
 });
 
-test("a password has one spelling, even if the hash ignores its padding", async () => {
+test("a zero-padded password is rejected, although the hash ignores the padding", async () => {
   const credential = makeCredential("chosen");
   const checker = new PasswordChecker(async () => credential.key);
   const check = (password: string) => checker.check({ name: "app", password }, [credential], "");

@@ -16,27 +16,27 @@ import { LRUCache } from "lru-cache";
 import { Semaphore } from "../../service/index.ts";
 import type { Credential } from "./credentials.ts";
 
-/** Maximum number of distinct attempts in the queue. */
+/** Maximum number of distinct login attempts in the queue. */
 export const QUEUED_MAX = 256;
-/** The same for one client address. */
+/** Maximum number of queued login attempts from one client address. */
 export const QUEUED_PER_ADDRESS_MAX = 32;
-/** Attempts that can wait for an equal one. They stay in memory even if their clients leave. */
+/** Maximum attempts waiting for an identical one. They stay in memory if clients disconnect. */
 const JOINED_MAX = 2048;
 /** An attempt that has waited this long is rejected without a check. */
 const QUEUED_MS_MAX = 4000;
-/** A failure is charged this multiple of its duration, so failures get an eighth of a core. */
+/** After a failed login, pause this many times its duration: failures get 1/8 of a core. */
 const PAUSE_FACTOR = 8;
 /** Pauses are skipped up to this total, so that occasional failures are reported at once. */
 const BURST_MS = 8000;
 /** The delay for a password that is known to be wrong. Clients retry without a pause. */
 const REPEATED_FAILURE_MS = 100;
-/** More than the policies file can have. */
+/** The size of the password caches. The policies file can't have this many passwords. */
 const CACHED_MAX = 4096;
 
 const NO_DEADLINE = Number.POSITIVE_INFINITY;
 const NO_SALT = Buffer.alloc(passwordHashFormat.saltBytes);
 
-/** The matching credential. `limited`: the password wasn't checked. */
+/** The matching credential, `wrong`, or `limited` if a rate limit prevented the check. */
 export type PasswordCheck = Credential | "wrong" | "limited";
 
 interface Attempt {
@@ -59,7 +59,7 @@ function hasTag(password: string, { salt }: Credential): boolean {
   return tag.length === tagBytes && timingSafeEqual(tag, salt.subarray(0, tagBytes));
 }
 
-/** A wrong password can become correct when the user's credentials change. */
+/** Returns an attempt's cache key. It includes the credentials, which affect the result. */
 function attemptKey({ digest, credentials }: Attempt): string {
   return [digest, ...credentials.map(({ id }) => id)].join();
 }
@@ -80,20 +80,20 @@ export class PasswordChecker {
   readonly #skipping = new LRUCache<string, true>({ max: CACHED_MAX, ttl: QUEUED_MS_MAX });
   readonly #hasher = new Semaphore(1);
   readonly #queue = new Semaphore(1);
-  /** The address of each attempt in the queue. */
+  /** The client address of each login attempt in the queue. */
   readonly #queued: string[] = [];
-  /** Attempts that wait for the check of an equal one. */
+  /** The number of login attempts that wait for the result of an identical one. */
   #joined = 0;
-  /** When the pauses for all failures so far would end, in monotonic ms. */
+  /** When the pauses for all failed logins so far would end, in monotonic ms. */
   #pausesEndMs = 0;
 
-  /** @param derive scrypt by default */
+  /** @param derive the password hash function; scrypt by default */
   constructor(derive: typeof deriveKey = deriveKey) {
     this.#derive = derive;
   }
 
   /**
-   * @param credentials the user's; empty if there's no such user, which takes the same time
+   * Checks a password. @param credentials empty for an unknown user, which takes the same time
    * @param address the client's IP address
    */
   async check(

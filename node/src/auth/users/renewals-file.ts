@@ -8,12 +8,12 @@ import type { AuthLog } from "../failures.ts";
 import { createChecker } from "../policies/schema-check.ts";
 import { RENEWALS_MAX, type Renewals } from "./renewals.ts";
 
-/** Changes within this time share a write. */
+/** Delay before saving, so that changes in quick succession share one write. */
 const SAVE_DELAY_MS = 250;
 /** Encoding a large table blocks the event loop, so the next write waits this many times longer. */
 const PAUSE_FACTOR = 200;
 
-/** Saves what isn't saved yet. Later changes aren't saved. */
+/** Saves any unsaved renewals, and then stops saving. */
 export type StopSaving = () => Promise<void>;
 
 interface FileOptions {

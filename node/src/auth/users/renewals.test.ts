@@ -8,7 +8,7 @@ function makeNode(): Renewals {
   return new Renewals({ lifetimeMs: LIFETIME_MS, clockSkewMs: 0 });
 }
 
-/** A login at the time 0. */
+/** Returns a login that happened at time 0. */
 function login(id: string | number, credentialId = "app") {
   return { id: `${id}`, credentialId, expiresAtMs: LIFETIME_MS };
 }
@@ -17,7 +17,7 @@ function all(node: Renewals) {
   return node.since("", Number.POSITIVE_INFINITY).renewals;
 }
 
-/** Returns a function that copies what is new, and returns the number of renewals. */
+/** Returns a function that copies new renewals from one node to another, and counts them. */
 function follow(from: Renewals, to: Renewals): () => number {
   let cursor = "";
   return () => {
@@ -32,7 +32,7 @@ function follow(from: Renewals, to: Renewals): () => number {
   };
 }
 
-test("a token needs no entry just after its login, and few renewals in constant use", () => {
+test("a token needs no renewal right after its login, and only a few in constant use", () => {
   const node = makeNode();
   let changes = 0;
   node.onChange = () => {
@@ -51,7 +51,7 @@ test("a token needs no entry just after its login, and few renewals in constant 
   assert.deepEqual(all(node), []);
 });
 
-test("renewals pass through other nodes, and then nothing is left to copy", () => {
+test("renewals propagate through intermediate nodes, and then copying stops", () => {
   const [a, b, c] = [makeNode(), makeNode(), makeNode()];
   const links = [follow(a, b), follow(b, c), follow(c, a)];
   const count = 2 * PAGE_RENEWALS_MAX + 1;
@@ -62,7 +62,7 @@ test("renewals pass through other nodes, and then nothing is left to copy", () =
   assert.equal(c.since(a.since("").cursor).renewals[0]?.id, "0", "another node's cursor");
 });
 
-test("a merge never shortens a token, nor extends it beyond a renewal of this moment", () => {
+test("merging renewals never shortens a token, nor extends it more than a new renewal", () => {
   const node = makeNode();
   node.renew(login("a"), 2000);
   node.merge([{ ...login("a"), untilMs: 10_000 }], 2000);
@@ -70,7 +70,7 @@ test("a merge never shortens a token, nor extends it beyond a renewal of this mo
   assert.deepEqual([node.notAfterMs(login("a")), node.notAfterMs(login("b"))], [11_000, 11_000]);
 });
 
-test("a password with too many tokens evicts only its own, and the nodes settle", () => {
+test("a password with too many tokens evicts only its own, and the nodes converge", () => {
   const [a, b] = [makeNode(), makeNode()];
   a.renew(login("quiet", "other"), 1500);
   for (let id = 0; id <= RENEWALS_MAX; id += 1) {

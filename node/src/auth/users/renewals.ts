@@ -9,21 +9,21 @@
 import { randomUUID } from "node:crypto";
 import type { Renewal, RenewalPage } from "../../service/index.ts";
 
-/** About 6 MiB. */
+/** Maximum number of renewals in the table. They take about 6 MiB. */
 export const RENEWALS_MAX = 32_768;
 /** A full table shrinks to this size, so that it's rarely sorted. */
 const RENEWALS_KEPT = 28_672;
-/** At most 220 KiB as JSON. */
+/** Maximum number of renewals in one page. They take at most 220 KiB as JSON. */
 export const PAGE_RENEWALS_MAX = 2048;
 /** A token in constant use is renewed this many times per lifetime. */
 const RENEWALS_PER_LIFETIME = 8;
 
-/** What a login token says about itself. */
+/** The claims of a login token. */
 export interface Login {
-  /** Its `jti`, which isn't a secret. */
+  /** The token's `jti` claim, which isn't a secret. */
   readonly id: string;
   readonly credentialId: string;
-  /** When it expires if it's never used, in milliseconds since 1970. */
+  /** When the token expires if it's never used, in milliseconds since 1970. */
   readonly expiresAtMs: number;
 }
 
@@ -33,20 +33,20 @@ interface Entry extends Renewal {
 
 export interface RenewalLimits {
   readonly lifetimeMs: number;
-  /** Also gives other nodes the time to learn of a renewal at the last moment. */
+  /** The allowed clock skew. It also gives other nodes time to learn of a late renewal. */
   readonly clockSkewMs: number;
 }
 
 export class Renewals {
-  /** Called after each change. */
+  /** Called after each change to the renewals. */
   onChange: () => void = () => undefined;
   readonly #limits: RenewalLimits;
   readonly #extraMs: number;
-  /** By token ID, in the order of their sequence numbers. */
+  /** The renewals by token ID, in the order of their sequence numbers. */
   readonly #entries = new Map<string, Entry>();
-  /** The latest evicted expiry of each password. Nodes would pass such entries around forever. */
+  /** The latest evicted expiry by password, so that nodes don't copy evicted entries forever. */
   readonly #evictedUntilMs = new Map<string, number>();
-  /** Tells the cursors of this process from those of others. */
+  /** A random ID that distinguishes this process's cursors from those of other processes. */
   readonly #run = randomUUID();
   #sequence = 0;
 
@@ -70,7 +70,7 @@ export class Renewals {
   /** Adds the renewals of another node, or of an earlier process. */
   merge(renewals: readonly Renewal[], nowMs: number): void {
     const { lifetimeMs, clockSkewMs } = this.#limits;
-    // The clock of the other node may have been far ahead.
+    // Cap each merged expiry, because the other node's clock may have been far ahead.
     const latestMs = Math.ceil(nowMs) + lifetimeMs + this.#extraMs + clockSkewMs;
     for (const { id, credentialId, untilMs: claimedMs } of renewals) {
       const untilMs = Math.min(claimedMs, latestMs);
@@ -80,7 +80,7 @@ export class Renewals {
     }
   }
 
-  /** @param cursor of the previous page. With any other text, the first page is returned. */
+  /** Returns a page of renewals. @param cursor from the previous page; other text starts over */
   since(cursor: string, renewalsMax: number = PAGE_RENEWALS_MAX): RenewalPage {
     const [run, after] = cursor.split(" ");
     let last = run === this.#run ? Number(after) : 0;
@@ -119,7 +119,7 @@ export class Renewals {
     this.onChange();
   }
 
-  /** The passwords with the most tokens lose their least recently used ones. */
+  /** Evicts the least recently used tokens of the passwords that have the most tokens. */
   #evict(): void {
     const byPassword = Map.groupBy(this.#entries.values(), ({ credentialId }) => credentialId);
     const ranked = [...byPassword.values()].flatMap((entries) =>

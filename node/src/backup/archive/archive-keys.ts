@@ -1,4 +1,4 @@
-/** The keys of a reader: those of a key ring, and those that it can recover from the archive. */
+/** The keys for reading an archive: those of a key ring, and those recovered from the archive. */
 import { existsSync, readFileSync } from "node:fs";
 import { Decrypter } from "age-encryption";
 import { ArchiveError, type ObjectCipher, type ObjectStore } from "../../archive/index.ts";
@@ -13,9 +13,9 @@ import {
 } from "./object-cipher.ts";
 
 export interface KeySources {
-  /** Called again when a key is missing: a standby's files may have changed. */
+  /** Loads the key ring. Called again when a key is missing, since the files may have changed. */
   loadRing(): Promise<KeyRing | null>;
-  /** An age identity file, which needn't exist. */
+  /** The path of the recovery key, an `age` identity file. The file needn't exist. */
   readonly recoveryKeyFile: string | undefined;
   /** Parses a key ring whose keys the key service has wrapped. null: there is no key service. */
   readonly unwrapRing: ((text: string, path: string) => Promise<KeyRing>) | null;
@@ -23,9 +23,9 @@ export interface KeySources {
 
 /** Keys are kept by shard, because two timelines may have different keys with the same IDs. */
 interface ShardKeys {
-  /** Rings of one key each, by the name of their object. */
+  /** The recovered keys, each as a one-key ring, by the name of their archive object. */
   readonly recovered: Map<string, KeyRing>;
-  /** The ring that has opened the objects of each key ID. */
+  /** For each key ID, the key ring that has decrypted its objects. */
   readonly used: Map<string, KeyRing>;
   last?: { readonly ring: KeyRing; readonly keyId: string };
 }
@@ -35,7 +35,7 @@ export class ArchiveKeys implements ObjectCipher {
   readonly #sources: KeySources;
   readonly #shards = new Map<string, ShardKeys>();
   #ring: KeyRing | null = null;
-  /** Downloads run side by side, and one of them loads the keys for all. */
+  /** The running key loads by shard. Concurrent downloads share one load. */
   readonly #loading = new Map<string, Promise<string>>();
 
   constructor(store: ObjectStore, sources: KeySources) {
@@ -48,18 +48,18 @@ export class ArchiveKeys implements ObjectCipher {
     return openObject((key) => this.#find(directory, key), path, sealed);
   }
 
-  /** Uses the key of the shard's object that was opened last. */
+  /** Encrypts an object with the key of the shard's most recently decrypted object. */
   seal(path: string, plain: Uint8Array): Uint8Array {
     return sealObject(this.#lastUsed(path), path, plain);
   }
 
-  /** Whether a ring has the key of the shard's object that was opened last. */
+  /** Reports whether a ring has the key of the shard's most recently decrypted object. */
   isLastKeyIn(directory: string, other: KeyRing): boolean {
     const { ring, keyId } = this.#lastUsed(directory);
     return hasKey(other, { ringId: ring.id, keyId, fingerprint: fingerprintOf(ring, keyId) });
   }
 
-  /** For the values of a shard, one of whose objects has been opened. That one's key is active. */
+  /** Returns a cipher for a shard's values. It encrypts with the key of the last object read. */
   async valueCipher(directory: string): Promise<ValueCipher> {
     const { ring } = this.#lastUsed(directory);
     await this.#load(directory);
@@ -73,7 +73,7 @@ export class ArchiveKeys implements ObjectCipher {
     return keys;
   }
 
-  /** If two have the same key ID, the later one is more likely to be the shard's. */
+  /** Lists a shard's key rings. If key IDs collide, the later ring is more likely to be right. */
   #ringsOf(directory: string): readonly KeyRing[] {
     const { recovered, used } = this.#keysOf(directory);
     return [this.#ring, ...recovered.values(), ...used.values()].filter((one) => one !== null);
@@ -99,7 +99,7 @@ export class ArchiveKeys implements ObjectCipher {
     return ring;
   }
 
-  /** @returns what to do if a key is still missing */
+  /** Loads a shard's keys. @returns advice for the user, in case a key is still missing */
   #load(directory: string): Promise<string> {
     const loading =
       this.#loading.get(directory) ??
@@ -141,7 +141,7 @@ export class ArchiveKeys implements ObjectCipher {
   }
 }
 
-/** Errors never quote the file. */
+/** Reads the recovery keys in an `age` identity file. Errors never quote the file. */
 function readIdentities(file: string | undefined): Decrypter | null {
   if (file === undefined || !existsSync(file)) return null;
   const lines = readFileSync(file, "utf8")

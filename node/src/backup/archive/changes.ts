@@ -1,4 +1,4 @@
-/** Lists what writes have done. Entries alone can't tell, so it replays them and reads events. */
+/** Lists the changes in an archive. Log entries don't show their effects, so it replays them. */
 import type {
   ArchivedChange,
   ArchivedChanges,
@@ -24,14 +24,14 @@ const KEYS_SHOWN_MAX = 5;
 const EVENT_BYTES_MAX = 256 * 1024;
 
 export interface ChangesQuery {
-  /** Exclusive. null: an hour before the end. */
+  /** The start of the listed period, exclusive. If null, it's an hour before the end. */
   readonly from: RestoreTarget | null;
   readonly prefix: Uint8Array;
   readonly isOnlyDeletes: boolean;
   readonly limit: number;
 }
 
-/** The last `limit` matching revisions up to the reader's target, oldest first. Skips gaps. */
+/** Lists the last `limit` matching revisions up to the target, oldest first. Skips gaps. */
 export async function listChanges(reader: Reader, query: ChangesQuery): Promise<ArchivedChanges> {
   const timelines = new Timelines(reader.store);
   const store = await timelines.select(reader.timeline, reader.target).catch((error: unknown) => {

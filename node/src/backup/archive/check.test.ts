@@ -31,7 +31,7 @@ test("a listing that ends early in one of the archive's directories fails the ch
   }
 });
 
-test("a full bucket fails the check, but not a cluster's start", async () => {
+test("a full bucket fails the backup check, but doesn't prevent a cluster's start", async () => {
   const full = { store: failing("put", "QuotaExceeded"), warn: () => undefined };
   await assert.rejects(checkStore(full), { code: "QuotaExceeded" });
   assert.equal(await checkUnlessFull(full), null);

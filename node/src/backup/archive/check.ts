@@ -13,7 +13,7 @@ import type { Reader } from "./reader.ts";
 
 const CHECKS = "checks";
 const DENIED = /^(AccessDenied|Forbidden|MethodNotAllowed|HTTP_40[35]|EACCES|EPERM)$/;
-/** Of all timelines together. */
+/** Maximum number of shards to check, across all timelines. */
 const SHARDS_CHECKED_MAX = 64;
 
 async function timed(call: () => Promise<unknown>): Promise<number> {
@@ -22,7 +22,7 @@ async function timed(call: () => Promise<unknown>): Promise<number> {
   return Math.ceil(performance.now() - startedMs);
 }
 
-/** `deleteMs` is null if the delete is denied. */
+/** Times a put, get, list and delete of a test object. `deleteMs` is null if that is denied. */
 async function probe({ store, warn }: Checker, directory: string): Promise<StoreCheck> {
   const bytes = randomBytes(16);
   const name = PROBE_PREFIX + bytes.toString("hex");
@@ -48,7 +48,7 @@ async function probe({ store, warn }: Checker, directory: string): Promise<Store
   return { putMs, ...reads.value, deleteMs: null };
 }
 
-/** The directories of a shard in which retention leaves delete markers, and its newest hour. */
+/** Returns a shard's directories where retention leaves delete markers, and its newest hour. */
 async function directoriesOf(store: ObjectStore, shard: string): Promise<readonly string[]> {
   const hours = (await store.list(`${shard}/log`)).directories.toSorted().slice(-1);
   const names = ["full", "markers", "states", ...hours.map((hour) => `log/${hour}`)];
@@ -57,10 +57,10 @@ async function directoriesOf(store: ObjectStore, shard: string): Promise<readonl
 
 type Checker = Pick<Reader, "store" | "warn">;
 
-/** @throws ArchiveError */
+/** Checks that the object store supports what an archive needs. @throws ArchiveError */
 export async function checkStore(checker: Checker): Promise<StoreCheck> {
   const result = await probe(checker, CHECKS);
-  // Further objects would stay in the archive's own directories forever.
+  // Deletes are denied, so more test objects would stay in the archive forever.
   if (result.deleteMs === null) return result;
   // Whether a listing is complete can depend on what has been deleted from its directory.
   const { directories } = await checker.store.list("");
@@ -74,7 +74,7 @@ export async function checkStore(checker: Checker): Promise<StoreCheck> {
   return result;
 }
 
-/** For a cluster's start. A full bucket must not prevent a restore, or retention's deletes. */
+/** Checks the store at startup, but tolerates a full bucket: restores and deletes must work. */
 export async function checkUnlessFull(checker: Checker): Promise<StoreCheck | null> {
   try {
     return await checkStore(checker);

@@ -27,15 +27,15 @@ export interface CountedDestination extends Destination {
 }
 
 /**
- * The times of a five-field cron schedule. A daily one fires once on each day of a clock change.
+ * Parses a five-field cron schedule. A daily one fires once even when daylight saving changes.
  * @throws Error if the schedule or the time zone is invalid
  */
 export function parseSchedule(schedule: string, timezone: string): Destination["nextFullMs"] {
-  // The option allows steps such as 0/6, which the CRD and CronJobs accept.
+  // `sloppyRanges` allows steps such as 0/6, which the CRD and CronJobs accept.
   const cron = new Cron(schedule, { timezone, mode: "5-part", sloppyRanges: true });
   const next = (timeMs: number): number | null => {
     let run = cron.nextRun(new Date(timeMs));
-    // In the hour that repeats, the next time on the clock may lie in the first pass.
+    // When daylight saving ends, an hour repeats, so the next match may be in the past.
     while (run !== null && run.getTime() <= timeMs) run = cron.nextRun(run);
     return run?.getTime() ?? null;
   };
@@ -79,7 +79,7 @@ function readSchedule({
   }
 }
 
-/** A wrong backup setting must not stop the store. It fails each request, and so gets reported. */
+/** Opens the archive lazily, so that a wrong setting fails its requests and not the node. */
 export function openDestination(config: Config, encryption: Encryption): CountedDestination {
   let store: ObjectStore | undefined;
   return {
@@ -129,7 +129,7 @@ function countRequests(inner: () => ObjectStore): Pick<CountedDestination, "stor
   return { store, requests: () => counts };
 }
 
-/** Each object is a key ring file with one key: an age file, or with the key wrapped by the KMS. */
+/** Returns each key as a one-key ring file, encrypted with `age` or wrapped by the KMS. */
 function recoverableKeys({ backup, keyService }: Config, ring: KeyRing): readonly RecoverableKey[] {
   const recipients = [
     ...new Set(backup.recoveryKeys.map((one) => ring.replacedRecoveryKeys?.get(one) ?? one)),

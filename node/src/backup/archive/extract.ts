@@ -30,7 +30,7 @@ function revisionOf(shards: readonly BuiltShard[]): number {
   return Math.max(...shards.map(({ machine }) => machine.summary.revision));
 }
 
-/** Builds the wanted shards side by side in scratch space, where their values stay encrypted. */
+/** Restores the wanted shards into scratch space, where their values stay encrypted. */
 async function withShards<T>(
   reader: Reader,
   isWanted: (shard: RestoredShard) => boolean,
@@ -110,7 +110,7 @@ function encodeShards(shards: readonly BuiltShard[], clusterId: string): AsyncIt
 
 /** Writes a backup file, which needs the original key ring. It never replaces a file. */
 export function exportFile(reader: Reader, path: string): Promise<object> {
-  // Before the download, which may take long.
+  // Check for write access before the download, which may take a long time.
   accessSync(dirname(path), constants.W_OK);
   if (existsSync(path)) throw new ArchiveError("EEXIST", `${path} already exists`);
   return withShards(

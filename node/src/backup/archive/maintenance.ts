@@ -1,4 +1,4 @@
-/** The commands of the backup tool that read no backup. */
+/** The commands of the backup tool that don't read backup data. */
 
 import { readFileSync } from "node:fs";
 import {
@@ -17,9 +17,9 @@ import {
 import { createPrivateFile } from "../../crypto/index.ts";
 import type { Reader } from "./reader.ts";
 
-/** A running cluster archives an entry every minute. */
+/** A timeline counts as active for this long. A running cluster archives every minute. */
 const ACTIVE_MS = 600_000;
-/** Two weeks have a quarter of a million segments. */
+/** Deletes run concurrently, because two weeks of log are about 250,000 segments. */
 const CONCURRENT_DELETES = 16;
 
 /** Writes an identity file as `age-keygen` does. It never replaces a file. */
@@ -44,7 +44,7 @@ export async function readRecipient(file: string): Promise<{ readonly recipient:
   }
 }
 
-/** Deletes a timeline. It can be repeated after an interruption. */
+/** Deletes a timeline. It's safe to run again after an interruption. */
 export async function pruneTimeline(
   reader: Reader,
   flags: { readonly isDryRun: boolean; readonly isForced: boolean },
@@ -65,7 +65,7 @@ export async function pruneTimeline(
       `timeline ${pruned.id} ${why}: add --force to delete it`,
     );
   }
-  // A recovered shard 0 may not have known every shard, which then belongs to both timelines.
+  // Skip shards that another timeline shares, as can happen after shard 0 was recovered.
   const directories = [...pruned.catalogs.keys()]
     .filter((one) => !others.some(({ catalogs }) => catalogs.has(one)))
     .reverse();

@@ -1,4 +1,4 @@
-/** How readers tell the leaders what they have found. A reader may lack the right to write. */
+/** Marker objects, with which archive readers report findings to leaders, if they may write. */
 import {
   ArchiveError,
   type Catalog,
@@ -13,10 +13,10 @@ import {
 } from "../../archive/index.ts";
 import type { Reader } from "./reader.ts";
 
-/** Each may cost the download of a full backup. */
+/** Maximum number of damaged objects to recheck. Each may need a full backup's download. */
 const RECHECKED_MAX = 10;
 
-/** @returns why the markers couldn't be written, as with read-only credentials; or "" */
+/** Writes markers. @returns "", or why it failed, such as with read-only credentials */
 export async function record(
   reader: Reader,
   markers: readonly (readonly [string, Marker])[],
@@ -39,7 +39,7 @@ export async function markDamage(
   await record(reader, [[directory, { type: "damaged", timeMs: Date.now(), ...subject }]]);
 }
 
-/** Makes objects usable again that were put back, or that only the network had damaged. */
+/** Removes the damage markers of objects that were repaired, or only damaged in transit. */
 export async function unmarkRepaired(reader: Reader, catalog: Catalog): Promise<void> {
   const damaged = catalog.markers.flatMap((one) => (one.type === "damaged" ? [one] : []));
   for (const markers of [...Map.groupBy(damaged, ({ id }) => id).values()].slice(-RECHECKED_MAX)) {
@@ -53,7 +53,7 @@ export async function unmarkRepaired(reader: Reader, catalog: Catalog): Promise<
   }
 }
 
-/** @returns whether it's listed. @throws ArchiveError */
+/** Reads a backup or segment in full. @returns whether it's listed. @throws ArchiveError */
 async function readWhole(
   reader: Reader,
   catalog: Catalog,

@@ -4,7 +4,7 @@ import { crc32 } from "node:zlib";
 import { parseKeyRing } from "../../crypto/index.ts";
 import { hasKey, keyMissing, openObject, sealObject } from "./object-cipher.ts";
 
-/** With the longest IDs. */
+/** Use a ring ID and a key ID of the maximum length. */
 const [id, keyId] = ["r".repeat(64), "k".repeat(64)];
 function ringOf(byte: number) {
   const keys = {
@@ -23,7 +23,7 @@ function open(bytes: Uint8Array, path = "a/b", ring = right): Promise<Uint8Array
   );
 }
 
-test("each flipped bit, each other length and another path are reported as damage", async () => {
+test("a flipped bit, a changed length or a changed path is reported as damage", async () => {
   assert.deepEqual([...(await open(sealed))], [1, 2, 3]);
   const damaged = { code: "ARCHIVE_DAMAGED" };
   for (const [at, byte] of sealed.entries()) {
@@ -36,7 +36,7 @@ test("each flipped bit, each other length and another path are reported as damag
   await assert.rejects(open(sealed, "a/c"), damaged);
 });
 
-test("a wrong key and a newer format aren't damage", async () => {
+test("a wrong key or a newer format isn't reported as damage", async () => {
   await assert.rejects(open(sealed, "a/b", ringOf(2)), { code: "ARCHIVE_KEY_MISSING" });
   const newer = Buffer.from("KVA\x02\0....");
   newer.writeUInt32BE(crc32(newer.subarray(0, 5)), 5);

@@ -24,7 +24,7 @@ const derived = new WeakMap<KeyRing, { cipher: ValueCipher; names: readonly KeyN
 
 function derive(ring: KeyRing) {
   const found = derived.get(ring) ?? {
-    // No ring ID has a slash, so no value that a client stores is a valid object.
+    // Ring IDs have no slash, so a client's stored value can never pass as an archive object.
     cipher: new ValueCipher({ ...ring, id: `${ring.id}/archive` }),
     names: [...ring.keys.keys()].map((keyId) => ({
       ringId: ring.id,
@@ -36,7 +36,7 @@ function derive(ring: KeyRing) {
   return found;
 }
 
-/** Empty if the ring has no such key. */
+/** Returns a key's fingerprint, or "" if the ring has no such key. */
 export function fingerprintOf(ring: KeyRing, keyId: string): string {
   return derive(ring).names.find((one) => one.keyId === keyId)?.fingerprint ?? "";
 }
@@ -51,7 +51,7 @@ function checksumOf(header: Uint8Array): Buffer {
   return checksum;
 }
 
-/** @throws CryptoError KEY_MISSING */
+/** Encrypts an archive object, and binds it to its path. @throws CryptoError KEY_MISSING */
 export function sealObject(
   { ring, keyId }: { readonly ring: KeyRing; readonly keyId: string },
   path: string,

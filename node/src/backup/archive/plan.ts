@@ -1,4 +1,4 @@
-/** Decides once what all shards restore, and promotes a standby. */
+/** Plans a restore once for all shards, and promotes a standby. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RestorePlan, StoreName } from "@kvcluster/protocol";
 import {
@@ -22,7 +22,7 @@ export const POLL_MS = 2000;
 /** A plan must fit into the 4 KB of a pod's termination message. */
 const PREFIX_BYTES_MAX = 2048;
 
-/** Whether a cluster may start blank. @throws ArchiveError ARCHIVE_DAMAGED */
+/** Whether the archive is empty, so a cluster may start. @throws ArchiveError ARCHIVE_DAMAGED */
 export async function isEmpty({ store }: Reader): Promise<boolean> {
   if ((await listTimelines(store)).length > 0) return false;
   for (const name of (await store.list("")).directories.filter((one) => /^[\da-f]{8}$/.test(one))) {
@@ -34,7 +34,7 @@ export async function isEmpty({ store }: Reader): Promise<boolean> {
 }
 
 /**
- * @param resuming the store that is starting without its data, if nobody has asked for a restore
+ * Plans a restore. @param resuming the store that has lost its data, in an automatic restore
  * @throws ArchiveError
  */
 export async function planRestore(
@@ -55,7 +55,7 @@ export async function planRestore(
   return decision.type === "demote" ? { ...plan, readOnlyReason: decision.reason } : plan;
 }
 
-/** Also checks the keys of the full backups and the last segments. @throws ArchiveError */
+/** Plans a restore, and checks the keys of its backups and last segments. @throws ArchiveError */
 async function planBranch(reader: Reader, branch: Branch): Promise<RestorePlan> {
   const { store, target, firstRevision } = branch;
   const latest = store.periods.at(-1)?.to;
@@ -83,12 +83,12 @@ async function planBranch(reader: Reader, branch: Branch): Promise<RestorePlan> 
   };
 }
 
-/** The restore can fall back to an older full backup. */
+/** Ignores damage, because the restore can fall back to an older full backup. */
 function ignoreDamage(error: unknown): void {
   if (!(error instanceof ArchiveError && error.code === "ARCHIVE_DAMAGED")) throw error;
 }
 
-/** See `promote`. @param standby its ID, which is the same in each attempt */
+/** Plans a standby's promotion. @param standby its ID, which is the same in each attempt */
 export async function planPromotion(
   reader: Reader,
   request: { readonly isForced: boolean; readonly standby: string },

@@ -6,7 +6,7 @@ import { SampleArchive, timelineAt } from "../../../testing/archive/sample-archi
 import { timelineName } from "../../archive/index.ts";
 import { awaitTime, findOwnTimeline } from "./reach.ts";
 
-/** A timeline with a full backup at `index`, and nine entries after it. */
+/** Creates a timeline with a full backup at `index`, and nine entries after it. */
 function begin(store: MemoryStore, clusterId: string, { index = 1, parent = "" } = {}) {
   const name = timelineName.write(timelineAt(clusterId, index, { parent }));
   return new SampleArchive(clusterId, store)
@@ -19,7 +19,7 @@ function sourceOf(store: MemoryStore, target: RestoreTarget) {
   return { store, target, timeline: null, warn: () => undefined };
 }
 
-test("a cluster reads its own timeline or an ancestor, and never that of a drill", async () => {
+test("a cluster reads its own timeline or an ancestor, never that of a restore drill", async () => {
   const store = new MemoryStore();
   begin(store, "a");
   begin(store, "b", { index: 20, parent: "a" });
@@ -33,7 +33,7 @@ test("a cluster reads its own timeline or an ancestor, and never that of a drill
   await assert.rejects(find({ type: "latest" }, "f"), { code: "TIMELINE_NOT_FOUND" });
 });
 
-test("a reader waits for a recent time only while the archive may still grow", async () => {
+test("a restore waits for a recent target time only while the archive may still grow", async () => {
   const waitedMs = async (timeMs: number, startMs: number, isAlive: boolean): Promise<number> => {
     const archive = begin(new MemoryStore(), "a");
     let nowMs = startMs;

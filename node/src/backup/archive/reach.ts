@@ -1,4 +1,4 @@
-/** Prepares a read: finds a cluster's own timeline, and waits for a time that is being archived. */
+/** Prepares to read an archive: finds a cluster's timeline, and waits for the target time. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { describePoint, type RestorePoint } from "@kvcluster/protocol";
 import { ArchiveError, compareTo, type StoreCatalog, Timelines } from "../../archive/index.ts";
@@ -54,8 +54,8 @@ export async function findOwnTimeline(
 }
 
 /**
- * The archive of an idle store ends up to a minute ago, and only a later entry proves that nothing
- * has changed since. This waits for that entry for as long as the cluster may still be running.
+ * Waits until the archive covers the target time, while the cluster may still be running. An idle
+ * store's archive lags by up to a minute, and only a later entry proves that nothing has changed.
  */
 export async function awaitTime(
   { store, timeline, target, warn }: Source,

@@ -15,7 +15,7 @@ import type { ArchiveKeys } from "./archive-keys.ts";
 
 export interface Reader extends Archive {
   readonly cipher: ArchiveKeys;
-  /** null: choose one. */
+  /** The timeline to read, or null to choose one automatically. */
   readonly timeline: string | null;
   readonly target: RestoreTarget;
   /** Returns a private directory, which is deleted when the tool ends. */
@@ -31,7 +31,7 @@ export interface Selection {
   readonly target: RestoreTarget;
 }
 
-/** @throws ArchiveError */
+/** Selects the timeline and the point to restore. @throws ArchiveError */
 export async function select({ store: objects, timeline, target }: Reader): Promise<Selection> {
   const store = await new Timelines(objects).select(timeline, target);
   return { store, target: pinTarget(store, target) };
@@ -51,7 +51,7 @@ export function createState(
   });
 }
 
-/** @param state is used for the shards that must be replayed, one at a time */
+/** Reads the shard layout at the selected point. @param state replays one shard at a time */
 export function layoutOf(
   archive: Archive,
   { store, target }: Selection,
@@ -64,7 +64,7 @@ export function layoutOf(
   return readLayout({ archive, store, target, replay });
 }
 
-/** Like `layoutOf`, in scratch space, which it uses only if it has to. */
+/** Reads the shard layout like `layoutOf`, and uses scratch space only if it must replay. */
 export async function scratchLayout(
   reader: Reader,
   selection: Selection,

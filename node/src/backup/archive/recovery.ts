@@ -24,10 +24,10 @@ import {
   summaryOf,
 } from "../../storage/index.ts";
 
-/** `unknown`: nobody has said whether the cluster has an archive. */
+/** The archive for a recovery. `unknown`: the user hasn't said whether the cluster has one. */
 export type RecoveryArchive = (Archive & { readonly history: History }) | "skipped" | "unknown";
 
-/** Errors that a retry doesn't overcome. Any other one stops the recovery. */
+/** Errors that mean permanent damage to the archive. Any other error stops the recovery. */
 const DAMAGE = ["ARCHIVE_DAMAGED", "ARCHIVE_GAP", "ARCHIVE_FORKED", "ARCHIVE_DIVERGED"];
 const SKIP = "--skip-archive continues without it, and loses the writes that only it has";
 const NOTHING = { appliedTerm: 0, appliedIndex: 0, revision: 0 } as const;
@@ -45,7 +45,7 @@ function describeEnd({ appliedIndex, revision }: LogEnd): string {
   return `revision ${revision}, entry ${appliedIndex}`;
 }
 
-/** Adds what to do to an error of the archive. */
+/** Adds advice for the user to an archive error. */
 export function unreadable(error: unknown): unknown {
   if (!(error instanceof ArchiveError) || error.code === "ARCHIVE_REQUIRED") return error;
   const cause = `${error.code}: ${error.message}`;
@@ -53,26 +53,26 @@ export function unreadable(error: unknown): unknown {
   return new ArchiveError("ARCHIVE_REQUIRED", `${message}. ${SKIP}`, { cause: error });
 }
 
-/** One shard, or an unsharded store. */
+/** Finds the newest data of one shard, or of an unsharded store. */
 export class NewestData implements SalvageSource {
   readonly #clusterId: string;
   readonly #member: StoppedMember | null;
   readonly #archive: RecoveryArchive;
-  /** What the member has by itself. */
+  /** The surviving member's own state, without entries from the archive. */
   #own: { readonly found: SalvagedState; readonly end: LogEnd } | null = null;
   #timeline: string | null = null;
   #damage = "";
-  /** False once the archived entries have led to a wrong state hash. */
+  /** Whether archived entries may be applied. False once they've led to a wrong state hash. */
   #mayExtend = true;
 
-  /** @param survivor the member, or the shard's cluster ID if it has none */
+  /** @param survivor the surviving member, or the shard's cluster ID if none has survived */
   constructor(survivor: StoppedMember | string, archive: RecoveryArchive) {
     this.#clusterId = typeof survivor === "string" ? survivor : survivor.identity.clusterId;
     this.#member = typeof survivor === "string" ? null : survivor;
     this.#archive = archive;
   }
 
-  /** @throws ArchiveError ARCHIVE_REQUIRED, and as `StoppedMember.salvage` */
+  /** Salvages the shard. @throws ArchiveError ARCHIVE_REQUIRED, and as `StoppedMember.salvage` */
   async salvage<T>(target: string, use: Use<T>): Promise<T> {
     const finish = async (engine: Engine) => ({
       result: await use(engine, this.#describe(summaryOf(engine))),
@@ -102,13 +102,13 @@ export class NewestData implements SalvageSource {
     return decide(this.#archive.history, { type: "recovery", ...position });
   }
 
-  /** Shard 0 names the directories of the others, also if they have no objects. */
+  /** The shard's catalog, or null if it's empty. Shard 0 lists even shards without objects. */
   get #catalog(): Catalog | null {
     const catalog = this.#decide(NOTHING)?.catalog;
     return catalog && catalog.logDirectories.length + catalog.manifests.length > 0 ? catalog : null;
   }
 
-  /** @returns null without a member */
+  /** Builds the state from the surviving member's data. @returns null if there is no member */
   async #fromMember<T>(
     target: string,
     use: (engine: Engine) => Promise<T> | null,
@@ -147,7 +147,7 @@ export class NewestData implements SalvageSource {
     });
   }
 
-  /** Tries the newest chain first. @returns null unless one gets beyond `reached` */
+  /** Restores the newest usable full backup and its log. @returns null unless past `reached` */
   async #fromFullBackup<T>(
     target: string,
     reached: LogEnd,
@@ -162,7 +162,7 @@ export class NewestData implements SalvageSource {
         onDamage: (error) => this.#noteDamage(error),
       });
       try {
-        // After a damaged segment, the state has the entries before it.
+        // If a segment is damaged, the state keeps the entries before that segment.
         await state
           .advance({ ...catalog, fulls }, { type: "latest" })
           .catch((error: unknown) => this.#noteDamage(error));
@@ -197,7 +197,7 @@ export class NewestData implements SalvageSource {
       ? `. The archive goes on to ${describeEnd(last)}, but that can't be restored: ${cause}`
       : "";
     const reason = `${this.#explain(reached, isCut)}${loss}`;
-    // A standby may have read the demotion while the archive was intact.
+    // Stay read-only if the lost part had a demotion, which a standby may have read.
     const isReadOnly = isCut && (tail?.demotedAt ?? 0) > 0;
     return { ...found, source, reason, firstRevision, isReadOnly };
   }

@@ -20,14 +20,14 @@ import { buildShard, layoutOf, type Reader } from "./reader.ts";
 
 interface TestedShard {
   readonly directory: string;
-  /** The full backup, and the last entry that retention must keep with it. */
+  /** The ID of the tested full backup, and the last entry that retention must keep with it. */
   readonly id: string;
   readonly index: number;
   readonly revision: number;
   readonly keys: number;
 }
 
-/** @throws ArchiveError, CryptoError, StorageError */
+/** Runs a restore test and records its outcome. @throws ArchiveError, CryptoError, StorageError */
 export async function testRestore(reader: Reader): Promise<object> {
   const startedMs = performance.now();
   const outcome = (error: string) =>
@@ -74,7 +74,7 @@ export async function testRestore(reader: Reader): Promise<object> {
   };
 }
 
-/** A restore would use an older full backup, but a test must not hide that it has to. */
+/** Fails the test if the newest full backup is unusable, although a restore could fall back. */
 function checkNewestFull({ manifests, fulls, markers, directory }: Catalog): void {
   const expired = idsMarked(markers, "expired");
   const newest = manifests.findLast(({ id }) => !expired.has(id));

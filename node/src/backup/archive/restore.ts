@@ -31,7 +31,7 @@ import { follow, type Standby } from "./standby.ts";
 
 export interface ArchiveRestore {
   readonly config: Config;
-  /** The new cluster's key ring. */
+  /** Loads the new cluster's key ring. */
   loadRing(): Promise<KeyRing>;
   /** The node that each shard is restored on; empty for an unsharded store. */
   readonly firstMembers: readonly ShardMember[];
@@ -42,10 +42,10 @@ export interface ArchiveRestore {
 
 const SCRATCH_BYTES = 64 * 1024;
 
-/** The store had fewer shards. */
+/** Thrown if the backed-up store had fewer shards, so this shard has nothing to restore. */
 class UnusedShard extends Error {}
 
-/** @throws ArchiveError, StorageError, CryptoError: the node is still blank */
+/** Restores a shard. @throws ArchiveError, StorageError, CryptoError: the node stays blank */
 export async function restoreArchive(reader: Reader, request: ArchiveRestore): Promise<object> {
   const { config, loadRing } = request;
   const directory = openDataDir(config.dataDir, { name: config.name });
@@ -79,7 +79,7 @@ export async function restoreArchive(reader: Reader, request: ArchiveRestore): P
       } catch (error) {
         await state.close();
         await engine?.close();
-        // Otherwise, every restart would fail at the same row.
+        // Delete a corrupt saved state, or every restart would fail at the same row.
         if (error instanceof StorageError && error.code === "CORRUPT") removeEngine(saved);
         throw error;
       }
@@ -132,7 +132,7 @@ async function obtainPlan(
   );
 }
 
-/** @returns the shard's state in the new store */
+/** Builds the state that the plan names. @returns the shard's state in the new store */
 async function buildPlanned(
   reader: Reader,
   { plan, config, firstMembers }: ArchiveRestore & { readonly plan: RestorePlan },
@@ -179,15 +179,15 @@ async function createResealer(reader: Reader, directory: string, ring: KeyRing):
   };
 }
 
-/** null if the new ring has the key of the full backup, so the values can probably stay. */
+/** Returns a re-encrypter, or null if the new ring has the full backup's key and needs none yet. */
 async function earlyResealer(reader: Reader, directory: string, ring: KeyRing) {
   if (reader.cipher.isLastKeyIn(directory, ring)) return null;
   return await createResealer(reader, directory, ring);
 }
 
 /**
- * Re-encrypts the values unless all of them have a key of the new cluster's ring.
- * @returns whether they now have its active key instead of the one in the state's settings
+ * Re-encrypts the values, unless the new cluster's ring has the keys of all of them.
+ * @returns whether they now use that ring's active key instead of the key in the state's settings
  */
 async function reencrypt(reader: Reader, state: ArchivedState, ring: KeyRing): Promise<boolean> {
   const { machine, directory, isResealed } = state.built;
@@ -209,7 +209,7 @@ async function reencrypt(reader: Reader, state: ArchivedState, ring: KeyRing): P
   return true;
 }
 
-/** @throws ArchiveError PLAN_REQUIRED unless the text is the output of `plan` */
+/** Parses a restore plan. @throws ArchiveError PLAN_REQUIRED unless it's the output of `plan` */
 export function parsePlan(text: string): RestorePlan {
   try {
     const plan: RestorePlan = JSON.parse(text);

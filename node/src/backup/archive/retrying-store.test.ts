@@ -4,7 +4,7 @@ import { MemoryStore } from "../../../testing/archive/memory-store.ts";
 import { ArchiveError } from "../../archive/index.ts";
 import { withRetries } from "./retrying-store.ts";
 
-test("reads are retried after a first success, for a limited time, unless denied", async () => {
+test("bucket reads are retried for a while after a first success, unless denied", async () => {
   const codes: string[] = [];
   const failing = Object.assign(new MemoryStore(), {
     get: async () =>

@@ -7,9 +7,9 @@ const PERMANENT = /^(ARCHIVE_|AccessDenied|InvalidObjectState|NoSuchBucket|E(ACC
 
 export interface RetryPolicy {
   readonly outageMsMax: number;
-  /** Ends the retries of downloads that nobody waits for. */
+  /** Aborts the retries of downloads that are no longer needed. */
   readonly signal: AbortSignal;
-  /** Called once for each outage. */
+  /** Called once for each outage of the bucket. */
   onOutage(error: ArchiveError): void;
 }
 

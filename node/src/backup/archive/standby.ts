@@ -1,4 +1,4 @@
-/** Keeps a state at the latest revision that all shards have archived, until a plan arrives. */
+/** Keeps a standby at the latest revision that all shards have archived, until it's promoted. */
 import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describeTimeline, type RestorePoint, type RestoreTarget } from "@kvcluster/protocol";
@@ -17,15 +17,15 @@ import { markDamage } from "./markers.ts";
 import { POLL_MS } from "./plan.ts";
 import type { Reader } from "./reader.ts";
 
-/** The primary may itself have been restored, which begins another timeline. */
+/** How often to reselect the timeline. A restore of the primary begins a new one. */
 const POLLS_PER_SELECTION = 30;
-/** An attempt that keeps failing may download a whole full backup each time. */
+/** Maximum retry delay. Each failing attempt may download a whole full backup. */
 const RETRY_MS_MAX = 60_000;
 const LATEST = { type: "latest" } as const;
 
 export interface Standby {
   readonly planFile: string;
-  /** Exists only while the standby has caught up. */
+  /** The path of a status file that exists only while the standby is caught up. */
   readonly statusFile: string | undefined;
 }
 
@@ -38,7 +38,7 @@ export function writeStatus(file: string | undefined, point: RestorePoint | null
   }
 }
 
-/** Waits out every error of the archive or the keys. @returns the text of the plan */
+/** Follows the archive until a plan arrives, retrying on errors. @returns the plan's text */
 export async function follow(
   reader: Reader,
   { planFile, statusFile, shard }: Standby & { readonly shard: number },
@@ -69,13 +69,13 @@ export async function follow(
       problem = { message, delayMs, atMs: performance.now() };
       if (delayMs > 0) continue;
       reader.warn(`${code}: ${message}`);
-      // The primary responds with a full backup.
+      // Mark the damage, so that the primary takes a new full backup.
       if (error instanceof DamageError) await markDamage(reader, error);
     }
   }
 }
 
-/** A copy that begins to write to the same archive, as in a drill, doesn't stop the standby. */
+/** Reselects the timeline. If a copy of the store has begun a second one, keeps the current. */
 async function selectAgain(
   reader: Reader,
   timelines: Timelines,

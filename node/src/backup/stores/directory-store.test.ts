@@ -67,7 +67,7 @@ test("a put succeeds although another process removes its emptied directory", as
   assert.deepEqual(await store.get("a/b/new"), BYTES);
 });
 
-test("a hung mount occupies one thread, and calls that timed out never start", async (t) => {
+test("a hung mount blocks only one thread, and calls that time out never start", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const { store } = open();
   const mount = Promise.withResolvers<never>();
@@ -92,7 +92,7 @@ test("puts stop before the file system is full, and deletes still work", async (
   await store.delete("a");
 });
 
-test("objects, listings and paths are limited", async () => {
+test("the directory store limits objects and listings, and rejects invalid paths", async () => {
   const { root, store } = open({ objectBytesMax: 3, namesMax: 1 });
   await store.put("a", BYTES);
   writeFileSync(join(root, "b"), "abcd");

@@ -22,7 +22,7 @@ export class DirectoryStore implements ObjectStore {
   readonly #limits: StoreLimits;
   readonly #waiting = new Set<() => void>();
   #isBusy = false;
-  /** Only a writer removes the temporary files of crashed writers. */
+  /** Whether this process has written. Only then does it remove abandoned temporary files. */
   #isWriter = false;
 
   constructor(root: string, limits: StoreLimits) {
@@ -80,7 +80,7 @@ export class DirectoryStore implements ObjectStore {
     const file = join(this.#root, checkPath(path));
     await this.#exclusively(async () => {
       await unless(["ENOENT"], fs.unlink(file));
-      // A manifest must not reappear after a power cut, when its parts are gone.
+      // Sync the delete, or a power cut could bring back a manifest whose parts are gone.
       await unless(["ENOENT"], syncDirectory(dirname(file)));
       const kept = ["ENOTEMPTY", "EEXIST", "ENOENT", "ENOTDIR", "EBUSY", "EACCES", "EPERM"];
       for (let at = dirname(file); at !== this.#root; at = dirname(at)) {
@@ -101,7 +101,7 @@ export class DirectoryStore implements ObjectStore {
       await fs.rm(temporary, { force: true });
       throw error;
     }
-    // Up to the root, because whoever created a parent may not have synced it.
+    // Sync all directories up to the root, because a parent's creator may not have synced it.
     const topLength = Math.min(this.#root.length, dirname(created ?? file).length);
     for (let at = directory; ; at = dirname(at)) {
       await syncDirectory(at);
@@ -109,7 +109,7 @@ export class DirectoryStore implements ObjectStore {
     }
   }
 
-  /** The node's own data may be on the same file system. */
+  /** Rejects a write that would fill the file system, which may also hold the node's data. */
   async #checkSpace(directory: string, bytes: number): Promise<void> {
     const { bavail, blocks, bsize } = await fs.statfs(directory);
     const reserved = Math.min(this.#limits.reservedBytes, (blocks * bsize) / 10);
@@ -121,7 +121,7 @@ export class DirectoryStore implements ObjectStore {
 
   #exclusively<T>(task: () => Promise<T>): Promise<T> {
     return withWatchdog(this.#limits, async ({ signal, expect }) => {
-      // A system call shows no progress, and an fsync on a busy disk can take seconds.
+      // Allow extra time: a system call reports no progress, and an fsync can take seconds.
       expect("the file system", 2 * this.#limits.idleMsMax);
       if (this.#isBusy) {
         await new Promise<void>((resolve) => {
@@ -141,7 +141,7 @@ export class DirectoryStore implements ObjectStore {
   }
 }
 
-/** Returns null if the call fails with one of the codes. */
+/** Awaits a call, and returns null if it fails with one of the given error codes. */
 async function unless<T>(codes: readonly string[], call: Promise<T>): Promise<T | null> {
   try {
     return await call;

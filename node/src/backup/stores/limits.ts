@@ -2,7 +2,7 @@
 import { ArchiveError } from "../../archive/index.ts";
 
 export interface StoreLimits {
-  /** How long a call may make no progress. */
+  /** How long a call to the object store may go without progress. */
   readonly idleMsMax: number;
   /** Time limit for one S3 request, with its retries, however steady its progress. */
   readonly requestMsMax: number;
@@ -37,7 +37,7 @@ export function isName(name: string): boolean {
   return !/^\.{0,2}$|[/\p{Cc}]/u.test(name);
 }
 
-/** Paths contain names that were read from the archive, and must not lead out of it. */
+/** Validates a path. Its names may come from the archive, and must not lead out of it. */
 export function checkPath(path: string): string {
   if (path.split("/").every(isName)) return path;
   throw new ArchiveError("ARCHIVE_DAMAGED", `${JSON.stringify(path)} isn't a valid path`);

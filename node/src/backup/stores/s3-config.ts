@@ -1,4 +1,4 @@
-/** The options of the SDK's client, and the mounted files that they depend on. */
+/** The options of the S3 client, and the mounted files that they depend on. */
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
@@ -9,13 +9,13 @@ import type { StoreLimits } from "./limits.ts";
 import { fieldOf } from "./store-error.ts";
 import type { S3Location } from "./store-url.ts";
 
-/** Shorter than the time after which servers and NAT gateways drop an idle connection. */
+/** Idle timeout of a socket. It's shorter than those of servers and NAT gateways. */
 const IDLE_SOCKET_MS = 8000;
 
 export interface S3Files {
   readonly ca?: string;
   readonly credentials?: { accessKeyId: string; secretAccessKey: string; sessionToken?: string };
-  /** The SDK's own files. Only it parses them, but a change needs a new client. */
+  /** The AWS SDK's config files. Only the SDK parses them, but a change needs a new client. */
   readonly shared?: readonly string[];
 }
 
@@ -41,13 +41,13 @@ function readSharedFiles(): readonly string[] {
     try {
       return readFileSync(path.startsWith("~/") ? join(homedir(), path.slice(2)) : path, "utf8");
     } catch {
-      // The SDK also treats a file that it can't read as empty.
+      // Treat an unreadable file as empty, as the AWS SDK does.
       return "";
     }
   });
 }
 
-/** The variables for Node's agents. As in curl and Go, a proxy without a scheme is `http:`. */
+/** Returns the proxy variables. As in curl and Go, a proxy without a scheme uses `http:`. */
 function proxyVariables(): Record<string, string> {
   const read = (name: string): string =>
     (process.env[name.toLowerCase()] || process.env[name] || "").trim();
@@ -56,7 +56,7 @@ function proxyVariables(): Record<string, string> {
     if (/^https?:$/.test(URL.parse(url)?.protocol ?? "")) return [name, url];
     throw new ArchiveError("BACKUP_SETTING_INVALID", `${name} must be like http://HOST:PORT`);
   });
-  // Node matches a bare domain only exactly. Other programs also match the names below it.
+  // In NO_PROXY, Node matches a bare domain exactly, but other programs also match subdomains.
   const direct = read("NO_PROXY")
     .split(/[\s,]+/)
     .flatMap((host) => (/^[a-z]/i.test(host) ? [host, `.${host}`] : [host]));
@@ -87,7 +87,7 @@ export function s3Config(
   return {
     ...(endpoint !== null && { endpoint }),
     ...(credentials !== undefined && { credentials }),
-    // Otherwise the SDK reads its shared files once per process.
+    // Without `ignoreCache`, the SDK reads its config files only once per process.
     ignoreCache: true,
     region: knownRegion || "us-east-1",
     followRegionRedirects: !knownRegion,
@@ -99,7 +99,7 @@ export function s3Config(
     maxAttempts: 3,
     retryMode: "standard",
     requestHandler: { httpAgent: agent, httpsAgent: { ...agent, ca }, socketTimeout: requestMsMax },
-    // For STS. All calls share one lookup of the credentials, which no signal can abort.
+    // Timeouts for STS. All calls share one credential lookup, which no signal can abort.
     clientConfig: {
       requestHandler: {
         connectionTimeout: idleMsMax / 2,

@@ -33,7 +33,7 @@ type Action =
 export class S3Connection {
   readonly location: S3Location;
   readonly limits: StoreLimits;
-  /** The header `Server` of the last response. */
+  /** The `Server` header of the last response. */
   server = "";
   #current: { readonly files: string; readonly client: S3Client } | null = null;
 
@@ -42,7 +42,7 @@ export class S3Connection {
     this.limits = limits;
   }
 
-  /** @throws the SDK's error, with the field `action` */
+  /** Sends an S3 command. @throws the SDK's error, with the needed permission in `action` */
   async send<Input extends ServiceInputTypes, Output extends ServiceOutputTypes>(
     action: Action,
     command: $Command<Input, Output, S3ClientResolvedConfig, ServiceInputTypes, ServiceOutputTypes>,
@@ -50,7 +50,7 @@ export class S3Connection {
   ): Promise<Output> {
     try {
       return await withWatchdog(this.limits, (watchdog) => {
-        // The innermost step reads the whole body, so the SDK's retries cover that, too.
+        // Read the whole body in the innermost middleware, so that the SDK retries that too.
         command.middlewareStack.add(
           (next) => async (call) => {
             watchdog.expect("a response", extraMs);
@@ -70,7 +70,7 @@ export class S3Connection {
         return this.#client().send(command, { abortSignal: watchdog.signal });
       });
     } catch (error) {
-      // A client never asks again for credentials that have no expiry time, such as a helper's.
+      // Replace the client, because it never reloads credentials that have no expiry time.
       if (STALE_CREDENTIALS.test(fieldOf(error, "name"))) this.#current = null;
       throw Object.assign(Object(error), { action });
     }
@@ -88,7 +88,7 @@ export class S3Connection {
   }
 }
 
-/** Copies each chunk at once. Chunks that were kept would cause full garbage collections. */
+/** Reads a response body. Copies each chunk at once, since kept chunks cause full GCs. */
 async function readBody(
   body: Readable,
   { bytesMax, declared }: { readonly bytesMax: number; readonly declared: number },
@@ -108,7 +108,7 @@ export function unexpected(what: string): ArchiveError {
   return new ArchiveError("EPROTO", `${what}: check that the endpoint is an S3 API`);
 }
 
-/** Returns null if the credentials may not make the request, or the server doesn't have it. */
+/** Returns null if the request was denied or the server doesn't implement it. */
 export function nullIfUnavailable(error: unknown): null {
   const status = fieldOf(error, "$metadata", "httpStatusCode");
   const isStale = STALE_CREDENTIALS.test(fieldOf(error, "name"));

@@ -9,10 +9,10 @@ import { checkNameCount, checkPath, isName } from "./limits.ts";
 import { nullIfUnavailable, type S3Connection, unexpected } from "./s3-connection.ts";
 import type { ObjectVersion, VersionListing } from "./versions.ts";
 
-/** The SDK parses a page without yielding to the event loop. */
+/** Names per page. Kept small, because the SDK blocks the event loop while it parses a page. */
 const PAGE_NAMES = 500;
 
-/** What both kinds of listing have in common. */
+/** The paging logic that object listings and version listings share. */
 class Pages {
   readonly input: { Bucket: string; Prefix: string; Delimiter: string; MaxKeys: number };
   readonly directories = new Set<string>();
@@ -31,12 +31,12 @@ class Pages {
     return key.startsWith(Prefix) ? copy(key.slice(Prefix.length)) : "";
   }
 
-  /** @returns whether another page follows */
+  /** Adds a page to the listing. @returns whether another page follows */
   add(page: {
     readonly IsTruncated?: boolean | undefined;
     readonly CommonPrefixes?: readonly { readonly Prefix?: string | undefined }[] | undefined;
   }): boolean {
-    // Anything else that passed for an empty archive would let a cluster start blank.
+    // A bogus response must not look like an empty archive, or a cluster would start blank.
     if (page.IsTruncated === undefined) throw unexpected("the response isn't a listing");
     for (const { Prefix } of page.CommonPrefixes ?? []) {
       const name = this.nameOf(Prefix).replace(/\/$/, "");
@@ -45,7 +45,7 @@ class Pages {
     return page.IsTruncated;
   }
 
-  /** Pages may be empty, so they count, too. */
+  /** Enforces the listing's size limit. Empty pages count too, so that it always ends. */
   checkSize(names: number): void {
     const count = Math.max(names + this.directories.size, this.#count * PAGE_NAMES);
     checkNameCount(count, this.#connection.limits);
@@ -53,7 +53,7 @@ class Pages {
   }
 }
 
-/** A substring would keep its page's whole XML in memory. */
+/** Copies a string, because a substring would keep its page's whole XML in memory. */
 function copy(text: string): string {
   return Buffer.from(text).toString();
 }
@@ -106,7 +106,7 @@ export async function listVersions(
   }
 }
 
-/** Whether versioning is or was on. Returns null if the server doesn't say. */
+/** Reports whether the bucket is or was versioned. Returns null if that is unknown. */
 export async function hasVersioning(connection: S3Connection): Promise<boolean | null> {
   const command = new GetBucketVersioningCommand({ Bucket: connection.location.bucket });
   const found = await connection.send("GetBucketVersioning", command).catch(nullIfUnavailable);

@@ -1,4 +1,4 @@
-/** The past of a versioned bucket: a read-only store of one moment, and a list of its changes. */
+/** Reads a versioned bucket's history: its objects at a past time, and a list of its changes. */
 import { posix } from "node:path";
 import type { BucketChange } from "@kvcluster/protocol";
 import { LRUCache } from "lru-cache";
@@ -11,7 +11,7 @@ import { changesIn, groupChanges, objectsBefore, type StoredVersion } from "./ve
 
 /** A restore reads one directory of segments or parts at a time, for each of 16 shards. */
 const DIRECTORIES_CACHED = 64;
-/** As in CLUSTER/log/HOUR. */
+/** Maximum depth of the archive's directories, as in CLUSTER/log/HOUR. */
 const DEPTH_MAX = 3;
 
 interface PastDirectory extends Listing {
@@ -84,7 +84,7 @@ export async function readChanges(connection: S3Connection): Promise<readonly Bu
   return groupChanges(changes.flat());
 }
 
-/** The deletes of timelines. Empty if the bucket's versions can't be listed. */
+/** Lists the deletions of timelines. Empty if the bucket's versions can't be listed. */
 export async function readDeletedTimelines(
   connection: S3Connection,
 ): Promise<readonly BucketChange[]> {

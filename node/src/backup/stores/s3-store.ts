@@ -17,7 +17,7 @@ const MIB = 2 ** 20;
 const UPLOAD_MS_PER_MIB = { min: 1000, max: 16_000 };
 /** Servers whose listings are known to continue after delete markers. */
 const RELIABLE_SERVERS = /^(AmazonS3|MinIO)/;
-/** Versioning may be turned on, or the right to list versions be granted, at any time. */
+/** How often to recheck versioning, which may be enabled or permitted at any time. */
 const VERSIONING_CHECK_MS = 60_000;
 
 export class S3Store implements ObjectStore {
@@ -111,7 +111,7 @@ function addressOf({ location }: S3Connection, path: string): { Bucket: string; 
   return { Bucket: location.bucket, Key: location.prefix + checkPath(path) };
 }
 
-/** Returns null if the object, or that version of it, doesn't exist. */
+/** Downloads an object. Returns null if it, or the requested version, doesn't exist. */
 export async function download(
   connection: S3Connection,
   path: string,
@@ -122,12 +122,12 @@ export async function download(
   const found = await connection.send(action, command).catch(nullIfMissing);
   if (found === null) return null;
   if (!(found.Body instanceof Readable)) throw unexpected("the response has no body");
-  // The connection has read it into a single chunk.
+  // The connection has already read the body into a single chunk.
   const [body = Buffer.alloc(0)] = await found.Body.toArray();
   return body;
 }
 
-/** Yields to the event loop after each MiB, which takes about 2 ms. */
+/** Computes an MD5 hash. Yields to the event loop after each MiB, which takes about 2 ms. */
 async function md5(bytes: Uint8Array): Promise<string> {
   const hash = createHash("md5");
   for (let at = 0; at < bytes.length; at += MIB) {
@@ -137,7 +137,7 @@ async function md5(bytes: Uint8Array): Promise<string> {
   return hash.digest("base64");
 }
 
-/** Any other 404 means a missing bucket, or comes from a proxy. */
+/** Returns null for a missing object. Other 404s, from a missing bucket or a proxy, throw. */
 function nullIfMissing(error: unknown): null {
   if (["NoSuchKey", "NoSuchVersion"].includes(fieldOf(error, "name"))) return null;
   throw error;

@@ -15,7 +15,7 @@ export function fieldOf(error: unknown, ...path: readonly string[]): string {
   return String(path.reduce((value, name) => Reflect.get(Object(value), name), error) ?? "");
 }
 
-/** @param call what was attempted, which the message names if that was denied */
+/** Converts an error. @param call the attempted operation, named in the message if denied */
 export function toArchiveError(
   cause: unknown,
   location: StoreLocation,
@@ -49,7 +49,7 @@ function describe(error: unknown): readonly [code: string, reason: string] {
   return [serverCode, `${message} (HTTP ${status}${hint})`];
 }
 
-/** Also removes the password of a proxy. */
+/** Removes IDs, times, object names and proxy passwords from an error message. */
 function withoutIds(message: string): string {
   return message
     .replaceAll(/\/\/[^\s/]*@/g, "//")

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { inspect } from "node:util";
 import { parseStoreUrl } from "./store-url.ts";
 
-test("paths are decoded, and extra slashes make no difference", () => {
+test("the path of an archive URL is decoded, and extra slashes make no difference", () => {
   for (const [url, expected] of Object.entries({
     "file:///a%20b//c/": { path: "/a b/c" },
     "s3://b": { bucket: "b", prefix: "", pathStyle: null },

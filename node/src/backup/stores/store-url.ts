@@ -7,7 +7,7 @@ import { isName } from "./limits.ts";
 export interface S3Location {
   readonly type: "s3";
   readonly bucket: string;
-  /** Empty, or ends with a slash. */
+  /** The prefix of all object names. It's empty, or ends with a slash. */
   readonly prefix: string;
   readonly endpoint: string | null;
   readonly region: string | null;
@@ -32,7 +32,7 @@ function invalid(reason: string): ArchiveError {
   return new ArchiveError("ARCHIVE_URL_INVALID", `the archive's URL ${reason}`);
 }
 
-/** @throws ArchiveError ARCHIVE_URL_INVALID */
+/** Parses the URL of an archive. @throws ArchiveError ARCHIVE_URL_INVALID */
 export function parseStoreUrl(text: string): StoreLocation {
   const url = /^(s3:\/\/|file:\/\/\/)[^#]+$/.test(text) ? URL.parse(text) : null;
   if (url === null) throw invalid("must be s3://BUCKET/PREFIX or file:///DIRECTORY");
@@ -106,9 +106,9 @@ function parseEncryption(
 
 function parseAsOf(text: string | null): number | null {
   if (text === null) return null;
-  // In a query, the plus sign of an offset stands for a space.
+  // URL decoding turns the plus sign of a UTC offset into a space, so restore it.
   const target = parseTarget(text.replace(/ (?=\d\d:\d\d$)/, "+"), 0);
-  // An age would be another time for each process of a restore.
+  // Require an absolute time. A relative one would differ between a restore's processes.
   if (target?.type === "time" && text.includes(":")) return target.timeMs;
   throw invalid("needs a time such as 2026-03-01T12:00:00Z for asOf");
 }

@@ -1,28 +1,28 @@
-/** What the versions in a bucket say about its past. Pure. */
+/** Derives a bucket's history from its object versions. Pure. */
 import type { BucketChange } from "@kvcluster/protocol";
 import { TIMELINES } from "../../archive/index.ts";
 
 export interface ObjectVersion {
   readonly name: string;
   readonly id: string;
-  /** The server's clock. AWS and SeaweedFS round it down to a second. */
+  /** When the version was written, by the server's clock. AWS and SeaweedFS truncate to seconds. */
   readonly timeMs: number;
   readonly isLatest: boolean;
-  /** null for a delete marker. */
+  /** The version's size, or null for a delete marker. */
   readonly bytes: number | null;
 }
 
 export interface VersionListing {
-  /** Those of one object are in the server's order, newest first, apart from delete markers. */
+  /** The versions. Each object's are newest first, except that delete markers are unordered. */
   readonly versions: readonly ObjectVersion[];
   readonly directories: readonly string[];
 }
 
 export type StoredVersion = ObjectVersion & { readonly bytes: number };
 
-/** Begins the name of each object of `kv backup check`. It sorts after all of the archive's. */
+/** The name prefix of `kv backup check`'s test objects. It sorts after all archive objects. */
 export const PROBE_PREFIX = "zz-check-";
-/** A longer pause between two changes begins a new group. */
+/** A pause longer than this between two bucket changes begins a new group of changes. */
 const PAUSE_MS_MAX = 5000;
 
 /** The versions of each object, newest first. A tie goes to the data, not to a delete marker. */
@@ -37,7 +37,7 @@ function histories(versions: readonly ObjectVersion[]): readonly (readonly Objec
   );
 }
 
-/** The objects that existed just before a time. */
+/** Returns the objects that existed just before a time. */
 export function objectsBefore(
   versions: readonly ObjectVersion[],
   timeMs: number,
@@ -47,7 +47,7 @@ export function objectsBefore(
   );
 }
 
-/** The changes in one directory that can alter what earlier objects restore to. */
+/** Returns the changes in one directory that can alter the result of a restore. */
 export function changesIn(
   directory: string,
   versions: readonly ObjectVersion[],
@@ -70,7 +70,7 @@ export function groupChanges(changes: readonly BucketChange[]): readonly BucketC
   const groups: BucketChange[] = [];
   const open = new Map<string, number>();
   for (const change of changes.toSorted((one, other) => one.fromMs - other.fromMs)) {
-    // A forged marker must not hide in a group that the cluster's own markers have begun.
+    // Group by marker kind, so that a forged marker can't hide among the cluster's own.
     const key = change.type === "deleted" ? change.type : `${change.type} ${change.kinds}`;
     const at = open.get(key) ?? -1;
     const last = groups[at];

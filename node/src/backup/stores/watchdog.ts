@@ -11,7 +11,7 @@ export interface Watchdog {
   expect(awaited: string, extraMs?: number): void;
 }
 
-/** @throws ArchiveError ETIMEDOUT, even if the task ignores the signal */
+/** Runs a task until it stalls. @throws ArchiveError ETIMEDOUT, even if it ignores the signal */
 export async function withWatchdog<T>(
   { idleMsMax, requestMsMax }: StoreLimits,
   task: (watchdog: Watchdog) => Promise<T>,

@@ -45,7 +45,7 @@ export function applyCommand(view: StateView, sink: EffectSink, command: Command
   return dispatch(view, sink, command);
 }
 
-/** A write that took effect before a demotion must not be reported as rejected. */
+/** Whether a write was already applied. Its retry must succeed even after a demotion. */
 function isRetry(view: StateView, command: Command): boolean {
   return command.type === "idempotent" && view.recordOf(command.mark) !== null;
 }
@@ -86,7 +86,7 @@ function dispatch(view: StateView, sink: EffectSink, command: Command): CommandR
     case "verifyHash":
       return { type: "verified", revision: view.revision };
     case "changeSettings":
-    // The caller applies these with `settingsAfter` (cluster-settings.ts).
+    // The caller applies these commands with `settingsAfter` (cluster-settings.ts).
     case "beginReencryption":
       return { type: "settings", revision: view.revision };
     case "reencrypt":
@@ -131,7 +131,7 @@ function applyCompact(view: StateView, sink: EffectSink, revision: Revision): Co
   return { type: "compacted", revision: view.revision, compactRevision: revision };
 }
 
-/** The keys and ranges that a transaction may read. */
+/** Returns the keys and ranges that a transaction may read. */
 function spansOf(transaction: Transaction): readonly KeySpan[] {
   const spans = allComparisons(transaction).map(({ range }) => range);
   for (const one of allOperations(transaction)) {
@@ -141,7 +141,7 @@ function spansOf(transaction: Transaction): readonly KeySpan[] {
   return spans;
 }
 
-/** The keys that a shard must own to apply a client's command. */
+/** Returns the keys that a shard must own to apply a client's command. */
 function intervalsOf(command: Command): readonly Interval[] {
   switch (command.type) {
     case "put":
@@ -162,7 +162,7 @@ function intervalsOf(command: Command): readonly Interval[] {
   }
 }
 
-/** The keys that a command may attach to leases. */
+/** Returns the keys that a command may attach to leases. */
 export function leasedPuts(
   command: Command,
 ): readonly { readonly key: Uint8Array; readonly lease: bigint }[] {
@@ -178,7 +178,7 @@ export function leasedPuts(
 
 const NO_KEYS: readonly Uint8Array[] = [];
 
-/** The single keys that a command reads, which the caller can prefetch. */
+/** Returns the single keys that a command reads, which the caller can prefetch. */
 export function keysRead(command: Command): readonly Uint8Array[] {
   switch (command.type) {
     case "put":

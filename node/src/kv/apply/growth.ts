@@ -13,7 +13,7 @@ export function hasPrefix(key: Uint8Array, prefix: Uint8Array): boolean {
   return key.length >= prefix.length && prefix.every((byte, at) => key[at] === byte);
 }
 
-/** @param writes the command's. They don't overlap. */
+/** Reports whether a command's writes, which must not overlap, exceed its `growthMax`. */
 export function growsTooMuch(
   view: StateView,
   { growthMax }: LimitedGrowth,

@@ -23,7 +23,7 @@ import { type EffectSink, failed, type StateView } from "./state.ts";
 
 /** The longest TTL that etcd grants. */
 const TTL_MS_MAX = 9e12;
-/** The TTL of a lease that only its keys have named. It applies if the import is abandoned. */
+/** The TTL of a lease known only from its keys. It applies if the import is abandoned. */
 const UNKNOWN_TTL_MS = 3_600_000;
 const NO_REVISION = toRevision(0);
 
@@ -45,12 +45,12 @@ export function isBlockedByImport({ settings }: StateView, { type }: Command): b
   return settings.import?.isActive === true && !RUN_DURING_IMPORT.has(type);
 }
 
-/** The records and deletions that a step contains. */
+/** Returns the records and deletions that an import step contains. */
 export function changesIn(step: ImportStep): readonly ImportedChange[] {
   return "changes" in step ? step.changes : [];
 }
 
-/** Applies a step once. A retry of the latest step succeeds and changes nothing. */
+/** Applies an import step once. A retry of the latest step succeeds and changes nothing. */
 export function applyImport(
   view: StateView,
   sink: EffectSink,
@@ -69,7 +69,7 @@ export function applyImport(
   return { type: "settings", revision: view.revision };
 }
 
-/** The checks of ordinary puts, except that a missing lease will be created. */
+/** Checks imported puts like ordinary ones, except that a missing lease will be created. */
 function putRejection(view: StateView, changes: readonly ImportedChange[]): CommandFailure | null {
   const puts = changes.filter(({ version }) => version > 0);
   if (!puts.every(({ value }) => isSealedForNow(view.settings, value)))
@@ -87,7 +87,7 @@ function stateBefore({ revision }: StateView): ImportState {
 
 function isAllowed(view: StateView, state: ImportState, step: ImportStep): boolean {
   if (step.type === "finish") return state.isActive;
-  // A write after the import, or a restore, has used revisions that belong to the source.
+  // Reject the step if a write or a restore has used revisions that belong to the source etcd.
   if (view.revision !== state.revision) return false;
   if (step.type !== "begin") return state.isActive;
   return view.revision <= 1 || step.source === view.settings.import?.source;
@@ -203,17 +203,17 @@ function replay(
   return { isLoading: false, revision: step.revision, changes };
 }
 
-/** The loaded records already reflect this change, but a watch may start at its revision. */
+/** Adds an event for a change that is already loaded, since a watch may start at its revision. */
 function addBaseEvent(view: StateView, sink: EffectSink, change: ImportedChange): void {
   const { key, version, modRevision } = change;
-  // A watch reads the value of a put from its record.
+  // Skip a superseded put, because a watch reads a put's value from the current record.
   if (version > 0 && view.get(key)?.modRevision !== modRevision) return;
   // The previous version is compacted. Readers only need to know whether there was one.
   const previousRevision = toRevision(version === 1 ? 0 : 1);
   sink.addEvent({ type: version === 0 ? "delete" : "put", key, previousRevision });
 }
 
-/** etcd's history has no grants or revocations, so a lease exists for as long as it has keys. */
+/** Stores an imported change. etcd's history has no lease events, so leases follow their keys. */
 function store(
   view: StateView,
   sink: EffectSink,

@@ -27,7 +27,7 @@ import { type EffectSink, failed, type LeaseView, nextRevision, type StateView }
  */
 export const LEASE_KEY_BYTES_MAX: number = 16 * 1024 * 1024;
 
-/** The lease of a key after a put. */
+/** Returns the lease that a key has after a put. */
 export function leaseAfter(
   { lease = NO_LEASE }: PutOperation,
   previous: RecordMetadata | undefined,
@@ -36,8 +36,8 @@ export function leaseAfter(
 }
 
 /**
- * Why these puts can't attach their keys to their leases, or null if they can. Capacity that the
- * same command frees doesn't count.
+ * Returns why these puts can't attach their keys to their leases, or null if they can. Capacity
+ * that the same command frees doesn't count.
  */
 export function leaseRejection(
   view: LeaseView,
@@ -87,20 +87,20 @@ export function applyCheckpoint(
 type Grant = Extract<Command, { readonly type: "grantLease" }>;
 
 /**
- * Leases that a creator can have for each free one. One alone gets four fifths of all leases, two
- * get four ninths each (dynamic thresholds, Choudhury and Hahne 1998).
+ * How many leases a client may have for each free lease slot. A single client can get 4/5 of all
+ * leases, and two get 4/9 each (dynamic thresholds, Choudhury and Hahne 1998).
  */
 const LEASES_PER_FREE_LEASE = 4;
-/** Starts an owner that names a creator. The prefixes that start other owners are Latin-1. */
+/** Marks a lease's owner string as naming a creator. Other owners start with Latin-1 text. */
 const CREATOR_MARK = "\u2401";
 const CREATOR_CHARS = 12;
 
-/** @param creator a hash of the client's identity, with at least 12 characters */
+/** Builds a lease's owner string. @param creator a hash of the client, 12 characters or more */
 export function withCreator(creator: string, description: string): string {
   return `${CREATOR_MARK}${creator.slice(0, CREATOR_CHARS)}${description}`;
 }
 
-/** Splits the result of `withCreator`. Imported leases and guests have no creator. */
+/** Splits a lease's owner into creator and description. Imports and guests have no creator. */
 export function creatorOf(owner: string): {
   readonly creator: string | null;
   readonly description: string;
@@ -154,7 +154,7 @@ export function applyLeaseEnd(
   return endLease(view, sink, { lease, why });
 }
 
-/** If a move or a pause holds some keys, the lease becomes a guest, whose timer tries again. */
+/** Ends a lease. If a move or pause blocks some deletes, it becomes a guest and is retried. */
 function endLease(
   view: StateView,
   sink: EffectSink,
@@ -176,8 +176,8 @@ function endLease(
 
 /**
  * Leases live on shard 0. A guest is the row that holds a lease's keys on another shard. When its
- * timer fires, the leader asks shard 0 whether the lease still exists. Its owner is no
- * prefix that a client can have.
+ * timer fires, the leader checks with shard 0 whether the lease still exists. A guest's owner
+ * matches no client's prefix.
  */
 const GUEST: Lease = { ttlMs: 500, owner: LAST };
 
@@ -190,8 +190,8 @@ function grantGuest(view: StateView, sink: EffectSink, lease: bigint): void {
 }
 
 /**
- * Prepares a lease for a new key. A guest gets a new `grantedAt`: the key may belong to a later
- * lease with the same ID, which an `endGuest` that is under way must not end.
+ * Prepares a lease for a new key. A guest gets a new `grantedAt`, because the key may belong to a
+ * later lease with the same ID, which an `endGuest` in flight must not end.
  */
 export function hostGuest(view: StateView, sink: EffectSink, lease: bigint): void {
   if (lease === NO_LEASE) return;

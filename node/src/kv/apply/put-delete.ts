@@ -109,7 +109,7 @@ export function applyBatch(
   return { type: "batch", revision: isEffective ? revision : view.revision, puts, deletes };
 }
 
-/** Why the puts among these operations can't be applied, or null if they can. */
+/** Returns why the puts among these operations can't be applied, or null if they can. */
 export function putsRejection(
   view: StateView,
   operations: readonly (PutOperation | { readonly type: "delete" })[],
@@ -133,7 +133,7 @@ function isMet(condition: Condition, current: RecordMetadata | undefined): boole
   }
 }
 
-/** The record that a put stores. */
+/** Returns the record that a put stores. */
 export function recordAfter(
   operation: PutOperation,
   revision: Revision,
@@ -153,7 +153,7 @@ const singleByte = new TextDecoder("latin1");
 
 export function hasDuplicateKey(operations: readonly { readonly key: Uint8Array }[]): boolean {
   const count = operations.length;
-  // Keys with different hashes are different. Strings of them cost ten times as much.
+  // Fast path: distinct hashes prove distinct keys, at a tenth of the cost of building strings.
   if (new Set(operations.map(({ key }) => hashOf(key))).size === count) return false;
   return new Set(operations.map(({ key }) => singleByte.decode(key))).size < count;
 }

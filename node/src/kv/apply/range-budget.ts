@@ -6,10 +6,10 @@ import { type KeySpan, NO_LEASE, type RangeLimits, type StoredRecord } from "../
 import { isEmptySpan } from "../write-set.ts";
 import type { StateView } from "./state.ts";
 
-/** Bytes of a row beside its key. */
+/** The overhead of a row in bytes, not counting its key. */
 const ROW_BYTES = 24;
 
-/** The existing keys of a span, in order. */
+/** Returns the existing keys of a span, in order. */
 export function rowsIn(view: StateView, span: KeySpan): ReturnType<StateView["range"]> {
   const { start, end } = span;
   if (end !== null) return isEmptySpan(span) ? [] : view.range(start, end);
@@ -18,15 +18,15 @@ export function rowsIn(view: StateView, span: KeySpan): ReturnType<StateView["ra
 }
 
 /**
- * What deleting a key adds to its command's batch: the event, the deletion, and a row each for a
- * lease and a detached value. The old record doesn't count, because it's written ahead of the batch
- * (mvcc/write/pending-effects.ts).
+ * Returns the bytes that deleting a key adds to the write batch: the event, the deletion, and a row
+ * each for a lease and a detached value. The old record doesn't count, because it's written ahead
+ * of the batch (mvcc/write/pending-effects.ts).
  */
 function deletionBytes(key: Uint8Array, { lease, value }: StoredRecord): number {
   return (2 + Number(lease !== NO_LEASE) + Number(value === null)) * (key.length + ROW_BYTES);
 }
 
-/** The most that deleting a key can add to a batch, whatever its record is. */
+/** Returns the most bytes that deleting a key can add to a batch, whatever its record is. */
 export function deletionBytesMax(key: Uint8Array): number {
   return 4 * (key.length + ROW_BYTES);
 }
@@ -40,7 +40,7 @@ export class RangeBudget {
     this.#bytesLeft = bytesMax;
   }
 
-  /** Charges one key that is read. Returns false if that exceeds the budget. */
+  /** Counts one key read against the command's range budget. Returns false if it's exceeded. */
   read(): boolean {
     this.#keysLeft -= 1;
     return this.#keysLeft >= 0;

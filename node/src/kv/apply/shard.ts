@@ -22,7 +22,7 @@ import { type CommandResult, type ShardStep, type StoredRecord, toRevision } fro
 import { applyGuestEnd, applyWidening, hostGuest } from "./lease.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
-/** How long the balancer leaves a range alone after it, or an administrator, has placed it. */
+/** How long the balancer leaves a range in place after it has been moved. */
 const REST_MS = 3_600_000;
 const PURGED_KEYS_MAX = 1024;
 
@@ -33,7 +33,7 @@ interface Context {
 }
 
 type Step<Type extends ShardStep["type"]> = Extract<ShardStep, { readonly type: Type }>;
-/** What a step changes. null: it conflicts with the state. */
+/** The fields that a sharding step changes, or null if the step conflicts with the state. */
 type Changed = Partial<ShardState> | null;
 
 export function applyShardStep(view: StateView, sink: EffectSink, step: ShardStep): CommandResult {
@@ -55,7 +55,7 @@ export function applyShardStep(view: StateView, sink: EffectSink, step: ShardSte
   return { type: "settings", revision: view.revision };
 }
 
-/** Only a cluster that was never written can become a further shard. */
+/** Returns the initial shard state. Only a never-written cluster can become an added shard. */
 function stateBefore(view: StateView, step: ShardStep): ShardState | null {
   if (step.type !== "configure") return null;
   if (step.shard > 0 && (view.revision > 1 || view.leases > 0)) return null;
@@ -106,8 +106,8 @@ function change(
 }
 
 /**
- * A backup needs the same shards, and the same owners, in all of its snapshots. And a restore
- * purges only the copies that had begun before the pause.
+ * Whether a step is blocked while a backup has paused the shard. All of a backup's snapshots need
+ * the same shards and owners, and a restore purges only the copies begun before the pause.
  */
 function waitsForResume({ map }: ShardState, step: ShardStep): boolean {
   if (step.type === "configure") return step.map.shards.length !== map.shards.length;
@@ -125,18 +125,18 @@ function advancePast(context: Context, revision: number): number {
   return view.revision;
 }
 
-/** On shard 0, this is a compare-and-swap. The others take any newer map of their store. */
+/** Stores a shard map. Shard 0 takes only the next version, and other shards any newer one. */
 function configure({ view, state }: Context, { shard, map }: Step<"configure">): Changed {
   const { version, shards } = state.map;
   const isNext = shard === 0 ? map.version === version + 1 : map.version > version;
-  // A recovery changes the ID of shard 0. Another store would first send a map without this shard.
+  // A recovery changes shard 0's ID, so detect a foreign store by a map that lacks this shard.
   const isSameStore =
     shard < map.shards.length || map.shards[0]?.clusterId === shards[0]?.clusterId;
   if (shard !== state.shard || !isNext || !isSameStore) return null;
   return { map, shardedAt: isSharded(state) ? state.shardedAt : view.index };
 }
 
-/** The tenures that remain if the history before `floor` is gone. Neighbors become one. */
+/** Returns the tenures left once history before `floor` is gone. Adjacent ones are merged. */
 export function tenuresFrom(
   state: ShardState,
   floor: number,
@@ -186,7 +186,7 @@ function begin({ state }: Context, { move }: Step<"begin">): Changed {
   return { begun: move.id, incoming: { move, steps: 0, cursor, keys: 0, bytes: 0 } };
 }
 
-/** A step that counts this must be listed in `readsValue`. */
+/** Returns a record's size. A step that uses this must be listed in `readsValue`. */
 function bytesOf(key: Uint8Array, record: StoredRecord | undefined): number {
   return record === undefined ? 0 : key.length + valueBytes(record);
 }
@@ -202,7 +202,7 @@ function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
       (version === 0 || isSealedForNow(view.settings, value)),
   );
   if (!isValid) return null;
-  // No record may be newer than the state, nor than the tombstone that a later step gives it.
+  // Advance past the copied revisions, so no record is newer than the state or its tombstone.
   if (changes.length > 0)
     advancePast(
       context,
@@ -221,7 +221,7 @@ function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
   for (const record of records) {
     if (view.recordOf(record) === null) sink.remember(record, record.result);
   }
-  // A re-encryption may have changed the size of a value in between.
+  // Clamp at 0, because a re-encryption may have changed a value's size since it was counted.
   return { incoming: { ...incoming, steps: steps + 1, cursor, keys, bytes: Math.max(0, bytes) } };
 }
 
@@ -231,14 +231,14 @@ function freeze(context: Context, { move }: Step<"freeze">): Changed {
   return { frozen: { start: move.start, end: move.end, revision: advancePast(context, 0) } };
 }
 
-/** The commit point of a move. */
+/** Gives up the moving range on the source shard. This is the commit point of a move. */
 function release(context: Context, step: Step<"release">): Changed {
   const { view, state } = context;
   const { move, copiedRevision, targetRevision, size } = step;
   const { frozen } = state;
   if (move.id <= state.decided.move || frozen === null || !encloses(frozen, move)) return null;
   if (copiedRevision < frozen.revision) return null;
-  // Not the revision of the freeze: this shard has served reads since then.
+  // End the tenure at a new revision, because this shard has served reads since the freeze.
   const until = advancePast(context, targetRevision);
   const ending = { move: move.id, until, target: move.to, purgedAt: null };
   return {
@@ -268,7 +268,7 @@ function discard({ state }: Context, { move }: Step<"discard">): Changed {
   return { incoming: null, garbage: [...state.garbage, copied] };
 }
 
-/** These are ordinary deletions, so the past stays readable. The fence hides their events. */
+/** Deletes a move's leftover keys. Their history stays readable, but watches see no events. */
 function purge({ view, sink, state }: Context, { move }: Step<"purge">): Changed {
   const [garbage, ...rest] = state.garbage;
   if (garbage?.move !== move) return null;

@@ -17,28 +17,28 @@ import type {
 } from "../types.ts";
 import { toRevision } from "../types.ts";
 
-/** The state as all commands before this one left it. */
+/** A read-only view of the state after all earlier commands. */
 export interface StateView extends LeaseView, ReencryptionView {
-  /** Of the entry that is applied. */
+  /** The term of the log entry that is being applied. */
   readonly term: number;
   readonly compactRevision: Revision;
   readonly leaseClockMs: number;
   get(key: Uint8Array): StoredRecord | undefined;
-  /** The value of a current record that has it in a row of its own. */
+  /** Returns a current record's value that is stored in a separate row. */
   detachedValue(key: Uint8Array, modRevision: Revision): Uint8Array;
-  /** Keys that exist in [start, end), in order, as they were when the iteration began. */
+  /** Iterates over the keys in [start, end) in order, as they were when the iteration began. */
   range(
     start: Uint8Array,
     end: Uint8Array,
   ): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }>;
   lease(id: bigint): StoredLease | undefined;
-  /** How many leases there are. */
+  /** The total number of leases. */
   readonly leases: number;
-  /** How many of them have this creator (`creatorOf`). */
+  /** Returns the number of leases that this client has created (see `creatorOf`). */
   leasesOf(creator: string): number;
-  /** Keys that have the lease, in order, as they were when the iteration began. */
+  /** Iterates over a lease's keys in order, as they were when the iteration began. */
   leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }>;
-  /** The number of the idempotency record with this mark, or null. */
+  /** Returns the number of the idempotency record for this request, or null. */
   recordOf(mark: IdempotencyMark): number | null;
 }
 
@@ -47,10 +47,10 @@ export type LeaseMarks = Partial<Pick<StoredLease, "idleSinceMs" | "span">>;
 /** The progress of a command that deletes all keys of a range, and puts none there. */
 export interface RangeDelete {
   readonly start: Uint8Array;
-  /** Exclusive; empty: to the last key. */
+  /** The end of the range, exclusive. Empty means up to the last key. */
   readonly end: Uint8Array;
   readonly revision: Revision;
-  /** Keys that it has deleted before this one. */
+  /** The number of keys that the range delete has deleted so far. */
   readonly deleted: number;
 }
 
@@ -58,23 +58,23 @@ export interface RangeDelete {
 export interface EffectSink {
   put(key: Uint8Array, record: KvRecord, previous: StoredRecord | undefined): void;
   delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void;
-  /** Like `delete`. It must be called for every key of the range. */
+  /** Deletes one key as part of a range delete. It must be called for every key in the range. */
   deleteInRange(key: Uint8Array, of: RangeDelete, previous: StoredRecord): void;
-  /** A lease that exists keeps its keys. */
+  /** Creates a lease. If the lease already exists, it keeps its keys. */
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void;
-  /** Changes a lease that exists, but not its timer. */
+  /** Updates the metadata of an existing lease without resetting its timer. */
   markLease(id: bigint, marks: LeaseMarks): void;
-  /** Does nothing if the clock is already further. */
+  /** Advances the replicated lease clock. Does nothing if it's already later. */
   advanceLeaseClock(clockMs: number): void;
-  /** After its last key was deleted. */
+  /** Removes a lease. Call it after the lease's last key has been deleted. */
   endLease(id: bigint, why: LeaseEnd): void;
-  /** A record from another shard keeps its time. */
+  /** Stores an idempotency record. One that comes from another shard keeps its timestamp. */
   remember(mark: IdempotencyMark & { readonly atMs?: number }, result: CommandResult): void;
-  /** The same value, encrypted with another key. */
+  /** Replaces a stored value with the same value encrypted with another key. */
   replaceValue(key: Uint8Array, value: Uint8Array, record: StoredRecord): void;
   compact(compactRevision: Revision): void;
   changeSettings(settings: ClusterSettings): void;
-  /** Advances to a revision without a change. Without the history, it also compacts there. */
+  /** Advances to a revision without a change. Unless `keepsHistory`, also compacts there. */
   skipTo(revision: Revision, options: { readonly keepsHistory: boolean }): void;
   /** Continues the latest revision, to which earlier entries have added this many changes. */
   resumeRevision(changes: number): void;
@@ -86,7 +86,7 @@ export interface EffectSink {
 
 const NO_REVISION = toRevision(0);
 
-/** The result of a rejected command. */
+/** Returns the result of a rejected command. */
 export function failed(
   view: StateView,
   code: CommandFailure,
@@ -104,7 +104,7 @@ export function nextRevision(view: StateView): Revision {
   return revisionAfter(view.settings, view.revision);
 }
 
-/** What a put needs to check its lease. */
+/** The part of the state that a put needs to check its lease. */
 export interface LeaseView {
   get(key: Uint8Array): RecordMetadata | undefined;
   lease(id: bigint): { readonly keyBytes: number } | undefined;

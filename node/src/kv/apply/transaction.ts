@@ -27,11 +27,11 @@ import { RangeBudget, rowsIn } from "./range-budget.ts";
 import { type EffectSink, failed, nextRevision, type StateView } from "./state.ts";
 
 /**
- * Keys that all comparisons of one transaction may read. Each member reads them while other writes
- * wait. Unlike the keys of a delete, a client can have the same ones read again and again.
+ * Maximum number of keys that one transaction's comparisons may read. Each member reads them while
+ * other writes wait. Unlike with a delete, a client can repeat this on the same keys.
  */
 export const COMPARED_KEYS_MAX = 50_000;
-/** A key counts once more for each this many bytes. */
+/** A long key counts as one more compared key for every this many bytes. */
 const BYTES_PER_COMPARED_KEY = 256;
 
 /**
@@ -49,7 +49,7 @@ export function applyTransaction(
   if (typeof succeeded === "string") return failed(view, succeeded);
   const rejection = putsRejection(view, plan.writes);
   if (rejection !== null) return failed(view, rejection);
-  // After the cheap checks, or a failing transaction could scan the same range again and again.
+  // Scan only after the cheap checks, or a failing transaction could rescan a range repeatedly.
   if (!plan.chargeDeletes()) return failed(view, "RANGE_TOO_LARGE");
   if (growsTooMuch(view, command, plan.writes)) return failed(view, "CONFLICT");
   const revision = nextRevision(view);
@@ -69,7 +69,7 @@ export function applyTransaction(
 
 /** Picks the branches and checks the operations, without changing anything. */
 class Plan {
-  /** In the order of the operations, which is also the order of the events. They don't overlap. */
+  /** The planned writes in operation order, which is also event order. They don't overlap. */
   readonly writes: (PutOperation | { readonly type: "delete"; readonly range: KeySpan })[] = [];
   readonly #written = new WriteSet();
   readonly #view: StateView;
@@ -114,7 +114,7 @@ class Plan {
       } else if (!holdsFor(comparison, record)) return false;
     }
     if (comparison.target !== "value") return keys > 0 || holdsFor(comparison, undefined);
-    // A key that was deleted and created again has a new revision, so the count is enough.
+    // A recreated key has a newer revision, so the count is enough to detect deleted keys.
     return keys === comparison.keys ? comparison.holds : "CONFLICT";
   }
 

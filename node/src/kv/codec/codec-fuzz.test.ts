@@ -1,4 +1,4 @@
-/** Damaged and invented bytes: every decoder of this layer rejects with DecodeError or decodes. */
+/** Fuzzes the decoders: on damaged or random bytes, each either decodes or throws DecodeError. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
@@ -33,7 +33,7 @@ const decoders: readonly ((bytes: Uint8Array) => unknown)[] = [
 
 const header = { origin: 1, sequence: 2, timestampMs: 3 };
 
-/** A row in which the record of `PACKED_KEY` is the second one. */
+/** Returns a packed history row whose second record is that of `PACKED_KEY`. */
 function packedRow(): Uint8Array {
   const revision = toRevision(1);
   const numbers = { createRevision: revision, modRevision: revision, version: 1, lease: 0n };
@@ -102,13 +102,13 @@ test("random bytes are rejected with DecodeError", () => {
   const draw = drawFrom(seededRandom(2));
   for (let round = 0; round < ROUNDS; round += 1) {
     const bytes = Uint8Array.from({ length: draw(60) }, () => draw(256));
-    // Most formats begin with a version or tag of 1 to 4: let some pass that gate.
+    // Most formats begin with a version or tag of 1 to 4, so give some inputs a valid start.
     if (draw(2) === 0 && bytes.length > 1) bytes.set([1 + draw(4), draw(7)]);
     for (const decode of decoders) rejectsOrDecodes(decode, bytes);
   }
 });
 
-test("mutated bytes are rejected with DecodeError or decode to something", () => {
+test("mutated bytes either decode or are rejected with DecodeError", () => {
   const draw = drawFrom(seededRandom(3));
   let rejected = 0;
   let decoded = 0;
@@ -119,6 +119,6 @@ test("mutated bytes are rejected with DecodeError or decode to something", () =>
       else rejected += 1;
     }
   }
-  // A fuzz that only ever rejects, or never does, tests one branch.
+  // Check that the fuzzer produced both outcomes. Otherwise it tested only one branch.
   assert.ok(rejected > ROUNDS && decoded > ROUNDS / 10, `${rejected} rejected, ${decoded} decoded`);
 });

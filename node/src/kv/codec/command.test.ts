@@ -25,14 +25,14 @@ test("a command decodes to what was encoded", () => {
   }
 });
 
-test("the leader's time is stamped in place and changes nothing else", () => {
+test("stamping the leader's time into an encoded command changes nothing else", () => {
   const command: Command = {
     type: "put",
     key: Uint8Array.of(1),
     value: Uint8Array.of(2, 3),
     condition: { type: "modRevision", revision: toRevision(2 ** 52) },
   };
-  // A view with an offset, as a proposal from the network is.
+  // Use a view with an offset, like a proposal that arrives from the network.
   const bytes = new Uint8Array(100);
   const encoded = encodeCommand(header, command);
   bytes.set(encoded, 31);
@@ -42,7 +42,7 @@ test("the leader's time is stamped in place and changes nothing else", () => {
   assert.deepEqual(decodeCommand(view), { header: { ...header, timestampMs }, command });
 });
 
-test("the format on disk is the documented one", () => {
+test("a command's encoding matches the documented format", () => {
   const put: Command = {
     type: "put",
     key: Uint8Array.of(0x6b),
@@ -58,7 +58,7 @@ test("the format on disk is the documented one", () => {
   );
 });
 
-test("numbers outside of their field and empty keys are rejected when encoding", () => {
+test("out-of-range numbers and empty keys are rejected when a command is encoded", () => {
   const none = { type: "none" } as const;
   const empty = new Uint8Array(0);
   for (const command of [
@@ -76,7 +76,7 @@ test("numbers outside of their field and empty keys are rejected when encoding",
   assert.throws(() => encodeCommand({ ...header, timestampMs: 0.5 }, compact), RangeError);
 });
 
-test("a version, a type or a byte too many that this release does not know is rejected", () => {
+test("a command with an unknown version or type, or a trailing byte, is rejected", () => {
   const encoded = encodeCommand(header, compact);
   const version = Uint8Array.from(encoded);
   version[0] = FEATURE_VERSION + 1;

@@ -71,7 +71,7 @@ export function writeCondition(writer: ByteWriter, condition: Condition): void {
   if (condition.type === "modRevision") writer.u64(condition.revision);
 }
 
-/** @throws DecodeError */
+/** Decodes the condition of a put or a delete. @throws DecodeError */
 function readCondition(reader: ByteReader): Condition {
   const number = reader.u8();
   switch (number) {
@@ -91,7 +91,7 @@ function readCondition(reader: ByteReader): Condition {
 /** These numbers are stored on disk and sent to peers. Never reuse or change one. */
 const COMMAND_NUMBERS = {
   put: 1,
-  /** A put that names a lease, also in a batch. Other puts save the lease's eight bytes. */
+  /** A put with a lease, alone or in a batch. Other puts omit the lease's eight bytes. */
   leasedPut: 2,
   delete: 3,
   deleteRange: 4,
@@ -111,10 +111,10 @@ const COMMAND_NUMBERS = {
   checkpointLeases: 18,
   import: 19,
   shard: 20,
-  /** Its mark has a key. */
+  /** An idempotent command that also names a key, so that its record can move between shards. */
   keyedIdempotent: 21,
   archive: 22,
-  /** A `growthMax`, followed by the command that has it. */
+  /** A quota limit (`growthMax`), followed by the command that it applies to. */
   limitedGrowth: 23,
 } as const;
 
@@ -170,7 +170,7 @@ const FEATURE_VERSIONS = {
   archive: 1,
 } as const satisfies Record<Command["type"], number>;
 
-/** A command may be proposed once the cluster's feature version is at least this. */
+/** Returns the feature version that the cluster needs before a command may be proposed. */
 export function neededFeatureVersion(command: Command): number {
   return command.type === "idempotent"
     ? Math.max(FEATURE_VERSIONS.idempotent, neededFeatureVersion(command.command))
@@ -181,9 +181,9 @@ const TIMESTAMP_OFFSET = 18;
 const HEADER_BYTES = 26;
 const ORIGIN_MAX = 2 ** 48 - 1;
 const U32_MAX = 2 ** 32 - 1;
-/** The least that an operation takes: its type, a key's length and one byte of key. */
+/** Minimum encoded size of an operation: its type, a key's length and one byte of key. */
 const ITEM_BYTES_MIN = 6;
-/** No lease has this ID. */
+/** Encodes "keep the key's current lease". No real lease has this ID. */
 const KEPT_LEASE = 0n;
 
 function assertWithin(value: number, max: number, what: string): void {
@@ -224,13 +224,13 @@ export function decodeCommand(bytes: Uint8Array): {
   return { header, command };
 }
 
-/** A command without a header. */
+/** The binary format of a command without its header. */
 export const commandFormat: Format<Command> = {
   write: (writer, command) => writeBody(writer.u8(numberOf(command)), command),
   read: (reader) => readBody(reader, reader.u8()),
 };
 
-/** Reads the header only. @throws DecodeError as decodeCommand */
+/** Decodes only a command's header. @throws DecodeError as decodeCommand */
 export function readHeader(data: Uint8Array): CommandHeader {
   const reader = new ByteReader(data);
   readVersion(reader);
@@ -239,7 +239,7 @@ export function readHeader(data: Uint8Array): CommandHeader {
 }
 
 /**
- * Writes the leader's time into an encoded command, in place: only before the command is appended.
+ * Writes the leader's time into an encoded command in place. Call it only before the append.
  * @throws DecodeError when `data` is too short to be a command; NewerVersionError
  */
 export function stampTimestamp(data: Uint8Array, timestampMs: number): void {
@@ -266,7 +266,7 @@ function readHeaderFields(reader: ByteReader): CommandHeader {
   return { origin, sequence: reader.u64(), timestampMs: reader.u64() };
 }
 
-/** A guess that saves a copy. */
+/** The estimated size of encoded settings. A good estimate avoids growing the buffer. */
 const SETTINGS_BYTES = 128;
 
 function operationBytes(operation: PutOperation | DeleteOperation): number {
@@ -493,7 +493,7 @@ function readBody(reader: ByteReader, number: number): Command {
 function readIdempotent(reader: ByteReader, hasKey: boolean): Command {
   const mark = hasKey ? { ...readMark(reader), key: reader.text() } : readMark(reader);
   const number = reader.u8();
-  // Checked first: commands inside of each other, thousands deep, would use up the stack.
+  // Reject nesting before decoding, because deeply nested commands would overflow the stack.
   const { idempotent, keyedIdempotent } = COMMAND_NUMBERS;
   const command =
     number === idempotent || number === keyedIdempotent ? null : readBody(reader, number);
@@ -505,7 +505,7 @@ function readLimitedGrowth(reader: ByteReader): Command {
   const growthMax = growthFormat.read(reader);
   const number = reader.u8();
   const { put, leasedPut, batch, transaction } = COMMAND_NUMBERS;
-  // Checked first, because nested commands would use up the stack.
+  // Check the type before decoding, because deeply nested commands would overflow the stack.
   const canGrow = [put, leasedPut, batch, transaction].some((one) => one === number);
   const command = canGrow ? readBody(reader, number) : null;
   if (command?.type === "put" || command?.type === "batch" || command?.type === "transaction") {
@@ -531,7 +531,7 @@ function readLease(reader: ByteReader): bigint | "kept" {
 
 function readOperations(reader: ByteReader): readonly (PutOperation | DeleteOperation)[] {
   const count = reader.u32();
-  // Checked before anything is allocated: a damaged count must not ask for gigabytes.
+  // Check the count before allocating, so that a damaged one can't allocate gigabytes.
   if (count * ITEM_BYTES_MIN > reader.remaining) {
     throw new DecodeError(`${count} operations do not fit in ${reader.remaining} bytes`);
   }

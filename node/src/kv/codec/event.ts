@@ -19,16 +19,16 @@ const FORMAT_VERSION = 1;
 const TYPE_NUMBERS = { put: 1, delete: 2 } as const;
 const HEADER_BYTES = 10;
 
-/** The first byte of a block. */
+/** The format version of an event block, which is its first byte. */
 export const EVENT_BLOCK_FORMAT = 1;
-/** Bytes of the length before each event of a block. */
+/** The size of the length prefix of each event in a block. */
 export const EVENT_LENGTH_BYTES = 4;
 
 /** An event as stored, without its revision. */
 export interface StoredEvent {
   readonly type: "put" | "delete";
   readonly key: Uint8Array;
-  /** modRevision of the record that this event superseded; 0: it created the key. */
+  /** The modRevision of the record that this event superseded, or 0 if it created the key. */
   readonly previousRevision: Revision;
 }
 
@@ -36,7 +36,7 @@ export function eventBytes(key: Uint8Array): number {
   return HEADER_BYTES + key.length;
 }
 
-/** Encodes `event` at `at`. @returns the offset after it */
+/** Encodes an event into the buffer at offset `at`. @returns the offset after it */
 export function writeEvent(scratch: Scratch, at: number, event: StoredEvent): number {
   scratch.bytes[at] = FORMAT_VERSION;
   scratch.bytes[at + 1] = TYPE_NUMBERS[event.type];
@@ -45,7 +45,7 @@ export function writeEvent(scratch: Scratch, at: number, event: StoredEvent): nu
   return at + eventBytes(event.key);
 }
 
-/** @throws DecodeError when the bytes are no event */
+/** Decodes one stored event. @throws DecodeError if the bytes aren't an event */
 export function decodeEvent(bytes: Uint8Array): StoredEvent {
   if (bytes.length <= HEADER_BYTES || bytes[0] !== FORMAT_VERSION) {
     throw new DecodeError(`${bytes.length} bytes of format ${bytes[0]} are no event`);
@@ -58,7 +58,7 @@ export function decodeEvent(bytes: Uint8Array): StoredEvent {
   };
 }
 
-/** The events of a block, in order; keys are views on it. @throws DecodeError */
+/** Decodes a block's events in order. Their keys are views of the input. @throws DecodeError */
 export function decodeEventBlock(bytes: Uint8Array): readonly (EventPosition & StoredEvent)[] {
   const reader = new ByteReader(bytes);
   const format = reader.u8();

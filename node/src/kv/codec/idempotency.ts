@@ -13,14 +13,14 @@ import type { IdempotencyMark, IdempotencyRecord } from "../types.ts";
 import { fromNumbers, toNumbers } from "./result.ts";
 
 const FORMAT_VERSION = 1;
-/** Of an id, and of a fingerprint. */
+/** The size of an idempotency ID, and of a request fingerprint. */
 const PART_BYTES = 16;
 export const MARK_BYTES: number = 2 * PART_BYTES;
-/** An ID starts with this many bytes of a hash of its client. */
+/** An idempotency ID starts with this many bytes of a hash of the client's identity. */
 export const ID_CLIENT_BYTES = 2;
 const RECORD_BYTES = MARK_BYTES + 33;
 const HAS_KEY = 0x80;
-/** A record keeps only this many bytes of its key. */
+/** An idempotency record stores only this many bytes of the request's key. */
 export const RECORD_KEY_LENGTH_MAX = 64;
 
 export const idempotencyRecordFormat: Format<IdempotencyRecord> = {
@@ -28,7 +28,7 @@ export const idempotencyRecordFormat: Format<IdempotencyRecord> = {
   read: readRecord,
 };
 
-/** @throws RangeError for parts of another length: a bug of the caller */
+/** Encodes an idempotency mark. @throws RangeError if a part has the wrong length (a bug) */
 export function writeMark(writer: ByteWriter, { id, fingerprint }: IdempotencyMark): void {
   if (id.length !== PART_BYTES || fingerprint.length !== PART_BYTES) {
     throw new RangeError(`a mark of ${id.length} and ${fingerprint.length} bytes`);
@@ -36,7 +36,7 @@ export function writeMark(writer: ByteWriter, { id, fingerprint }: IdempotencyMa
   writer.raw(id).raw(fingerprint);
 }
 
-/** @throws DecodeError */
+/** Decodes an idempotency mark: an ID and a request fingerprint. @throws DecodeError */
 export function readMark(reader: ByteReader): IdempotencyMark {
   return {
     id: reader.raw(PART_BYTES),
@@ -58,14 +58,14 @@ function writeRecord(writer: ByteWriter, record: IdempotencyRecord): ByteWriter 
   return key === undefined ? writer : writer.text(key.slice(0, RECORD_KEY_LENGTH_MAX));
 }
 
-/** @param records encoded ones */
+/** Joins idempotency records into a block. @param records already encoded */
 export function encodeRecordBlock(records: readonly Uint8Array[]): Uint8Array {
   const writer = new ByteWriter(1 + records.length * RECORD_BYTES).u8(FORMAT_VERSION);
   for (const record of records) writer.raw(record);
   return writer.finish();
 }
 
-/** Ids are views on the input. @throws DecodeError when the bytes are no block */
+/** Decodes a block of idempotency records. IDs are views of the input. @throws DecodeError */
 export function decodeRecordBlock(bytes: Uint8Array): readonly IdempotencyRecord[] {
   const reader = openBlock(bytes);
   const records: IdempotencyRecord[] = [];
@@ -74,8 +74,8 @@ export function decodeRecordBlock(bytes: Uint8Array): readonly IdempotencyRecord
 }
 
 /**
- * The record at one position in a block, without decoding the others; undefined: the block ends
- * before it. @throws DecodeError when the bytes are no block
+ * Decodes only the record at one position in a block. Returns undefined if the block ends before
+ * that position. @throws DecodeError if the bytes aren't a block
  */
 export function decodeRecordInBlock(
   bytes: Uint8Array,

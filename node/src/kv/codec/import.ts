@@ -17,10 +17,10 @@ import {
 } from "../types.ts";
 import { readFlag } from "./transaction.ts";
 
-/** A step's number is its index in this list. Never reuse or change one. */
+/** The import step types, each encoded as its index. Never reuse or change an index. */
 const STEPS = ["begin", "rebase", "load", "replay", "leases", "finish"] as const;
 
-/** An estimate of a command's size, for its buffer. */
+/** Estimates an import command's encoded size, to size its buffer. */
 export function importBytes({ step }: ImportCommand): number {
   const changes = "changes" in step ? step.changes : [];
   return changes.reduce((sum, { key, value }) => sum + 40 + key.length + value.length, 256);
@@ -42,7 +42,7 @@ export function writeImport(writer: ByteWriter, { run, sequence, step }: ImportC
   }
 }
 
-/** @throws DecodeError */
+/** Decodes an import command. @throws DecodeError */
 export function readImport(reader: ByteReader): ImportCommand {
   return { type: "import", run: reader.text(), sequence: reader.u64(), step: readStep(reader) };
 }
@@ -104,7 +104,7 @@ export function writeImportState(writer: ByteWriter, state: ImportState): void {
   writer.u64(state.revision).u64(state.changes).u64(state.base).u64(state.floor);
 }
 
-/** @throws DecodeError */
+/** Decodes the stored progress of an import. @throws DecodeError */
 export function readImportState(reader: ByteReader): ImportState {
   return {
     source: reader.text(),

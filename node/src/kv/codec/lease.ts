@@ -31,7 +31,7 @@ export function encodeLease({
   return writer.finish();
 }
 
-/** @throws DecodeError when the bytes are no lease */
+/** Decodes a lease's row. @throws DecodeError if the bytes aren't a lease */
 export function decodeLease(bytes: Uint8Array): StoredLease {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
@@ -72,7 +72,7 @@ export function writeLeaseCommand(writer: ByteWriter, command: Grant | Revocatio
   }
 }
 
-/** @throws DecodeError */
+/** Decodes a command that revokes a lease. @throws DecodeError */
 export function readRevocation(reader: ByteReader): Revocation {
   const lease = reader.big64();
   const prefixes: Uint8Array[] = [];
@@ -80,14 +80,14 @@ export function readRevocation(reader: ByteReader): Revocation {
   return { type: "revokeLease", lease, ...(prefixes.length === 0 ? {} : { prefixes }) };
 }
 
-/** @throws DecodeError */
+/** Decodes a command that grants a lease. @throws DecodeError */
 export function readGrant(reader: ByteReader): Grant {
   const lease = reader.big64();
   const ttlMs = reader.u64();
   return { type: "grantLease", lease, ttlMs, owner: reader.text(), leasesMax: reader.u32() };
 }
 
-/** @throws DecodeError */
+/** Decodes a command that expires a lease. @throws DecodeError */
 export function readExpiry(reader: ByteReader): Expiry {
   const lease = reader.big64();
   return { type: "expireLease", lease, term: reader.u64(), grantedAt: reader.u64() };
@@ -105,7 +105,7 @@ export function writeCheckpoint(writer: ByteWriter, command: Checkpoint): void {
   }
 }
 
-/** @throws DecodeError */
+/** Decodes a lease checkpoint command. @throws DecodeError */
 export function readCheckpoint(reader: ByteReader): Checkpoint {
   return {
     type: "checkpointLeases",

@@ -1,11 +1,11 @@
 /**
- * The binary format of superseded records that share a row with the others of their batch. A record
- * is found by the change that superseded it, which is why a reader goes back from a newer version.
+ * The binary format of packed history: the records that one write batch superseded share a row. A
+ * reader starts at a newer version and finds the older one by the change that superseded it.
  *
  *   row     version (1), then for each record u32 length, entry
  *   entry   superseding revision u64, key bytes u32, key, record (record.ts)
  *
- * Which records are in which row is no part of the replicated state.
+ * The assignment of records to rows isn't part of the replicated state.
  */
 import { DecodeError } from "../../codec/index.ts";
 import type { Revision, StoredRecord } from "../types.ts";
@@ -19,12 +19,12 @@ import {
 } from "./record.ts";
 
 const FORMAT_VERSION = 1;
-/** Before each entry. */
+/** The size of the length prefix of each entry. */
 const LENGTH_BYTES = 4;
 const KEY_LENGTH_AT = 8;
 const KEY_AT = 12;
 
-/** What `supersededBy` replaced. */
+/** An old record of a key, and the revision that superseded it. */
 export interface PackedRecord {
   readonly supersededBy: Revision;
   readonly key: Uint8Array;
@@ -35,7 +35,7 @@ export function packedRecordBytes(key: Uint8Array, record: StoredRecord): number
   return KEY_AT + key.length + recordBytes(record);
 }
 
-/** Encodes an entry at `at`. @returns the offset after it */
+/** Encodes a packed history entry at offset `at`. @returns the offset after it */
 export function writePackedRecord(scratch: Scratch, at: number, packed: PackedRecord): number {
   const { supersededBy, key, record } = packed;
   writeU64(scratch.view, at, supersededBy);
@@ -45,8 +45,8 @@ export function writePackedRecord(scratch: Scratch, at: number, packed: PackedRe
 }
 
 /**
- * The record of `key` that `supersededBy` replaced, if it is in this row; its value is a view. The
- * others are passed over without decoding them: there can be hundreds. @throws DecodeError
+ * Finds the record of `key` that `supersededBy` replaced in this row. Its value is a view of the
+ * row. Skips the other records, possibly hundreds, without decoding them. @throws DecodeError
  */
 export function findPackedRecord(
   row: Uint8Array,

@@ -18,19 +18,19 @@ const KIND_TOMBSTONE = 2;
 const KIND_DETACHED = 3;
 const TWO_POW_32 = 2 ** 32;
 
-/** Bytes of a record before its value. */
+/** The size of a record's header, which precedes its value. */
 export const RECORD_HEADER_BYTES = 34;
 const LEASE_AT = 26;
 const DETACHED_BYTES = RECORD_HEADER_BYTES + 4;
 
 /**
- * A longer value gets a row of its own, which stays where it is when the record is superseded or
- * deleted. So no change of a key reads or copies more than this of what was there before. All
- * replicas must agree on it: the budget of a range delete counts the bytes of records.
+ * Maximum size of a value stored inside its record. A longer one gets its own row, which stays in
+ * place when the record is superseded or deleted, so a write never copies more of an old value. All
+ * replicas must agree on this limit, because it affects the budget of a range delete.
  */
 export const ATTACHED_VALUE_BYTES_MAX = 1024;
 
-/** What the history holds for a revision that deleted the key. Never mutate it. */
+/** The history's marker for a revision that deleted the key. Never mutate it. */
 export const TOMBSTONE: Uint8Array = Uint8Array.of(FORMAT_VERSION, KIND_TOMBSTONE);
 
 /** Writes a safe integer of at least 0 as 8 bytes, big-endian. */
@@ -39,35 +39,35 @@ export function writeU64(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, value % TWO_POW_32);
 }
 
-/** @throws DecodeError above 2^53 - 1 */
+/** Reads a big-endian unsigned 64-bit integer. @throws DecodeError above 2^53 - 1 */
 export function readU64(view: DataView, at: number): number {
   const value = view.getUint32(at) * TWO_POW_32 + view.getUint32(at + 4);
   if (!Number.isSafeInteger(value)) throw new DecodeError(`number above 2^53 - 1 at byte ${at}`);
   return value;
 }
 
-/** Most records have no lease, and a bigint of its own for each would cost more than the rest. */
+/** Reads a lease ID. Most records have none, so this avoids allocating a bigint for them. */
 function readLease(view: DataView, at: number): bigint {
   return view.getUint32(at) === 0 && view.getUint32(at + 4) === 0 ? 0n : view.getBigUint64(at);
 }
 
-/** Bytes that `record` takes when encoded. */
+/** Returns the encoded size of a record in bytes. */
 export function recordBytes(record: StoredRecord): number {
   return record.value === null ? DETACHED_BYTES : RECORD_HEADER_BYTES + record.value.length;
 }
 
-/** Bytes of a record's value, wherever it is. */
+/** Returns the size of a record's value, whether it's inline or in a separate row. */
 export function valueBytes(record: StoredRecord): number {
   return record.value === null ? record.valueBytes : record.value.length;
 }
 
-/** Each put raises the version by one, and the revision by at least one. */
+/** Whether a record is plausible: its version can't have grown faster than its revision. */
 export function isPossibleRecord(record: Omit<RecordMetadata, "lease">): boolean {
   const { modRevision, createRevision, version } = record;
   return createRevision >= 1 && version >= 1 && modRevision - createRevision >= version - 1;
 }
 
-/** The same record without its value. */
+/** Returns a copy of the record with the value's length in place of the value. */
 export function detach(record: KvRecord): DetachedRecord {
   return {
     modRevision: record.modRevision,
@@ -79,13 +79,13 @@ export function detach(record: KvRecord): DetachedRecord {
   };
 }
 
-/** Where to write and read: one buffer, and a view that begins at its first byte. */
+/** A buffer for encoding and decoding, with a DataView that starts at its first byte. */
 export interface Scratch {
   readonly bytes: Uint8Array;
   readonly view: DataView;
 }
 
-/** Encodes `record` at `at`. @returns the offset after it */
+/** Encodes a record into the buffer at offset `at`. @returns the offset after it */
 export function writeRecord(scratch: Scratch, at: number, record: StoredRecord): number {
   const { bytes, view } = scratch;
   bytes[at] = FORMAT_VERSION;
@@ -106,7 +106,7 @@ export function encodeRecord(record: StoredRecord): Uint8Array {
 }
 
 /**
- * A record, or null for a tombstone. The value is a view on the input.
+ * Decodes a record, or returns null for a tombstone. The value is a view of the input.
  * @throws DecodeError when the bytes are neither
  */
 export function decodeVersion(bytes: Uint8Array): StoredRecord | null {
@@ -115,7 +115,7 @@ export function decodeVersion(bytes: Uint8Array): StoredRecord | null {
   return readRecord({ bytes, view }, 0, bytes.length);
 }
 
-/** @throws DecodeError when the first `length` bytes are neither a tombstone nor a record */
+/** Whether the bytes are a tombstone. @throws DecodeError if they aren't a record either */
 function isTombstone(bytes: Uint8Array, length: number): boolean {
   if (bytes[0] !== FORMAT_VERSION) throw new DecodeError(`unknown record format ${bytes[0]}`);
   if (bytes[1] === KIND_TOMBSTONE && length === TOMBSTONE.length) return true;
@@ -128,8 +128,8 @@ function isTombstone(bytes: Uint8Array, length: number): boolean {
 }
 
 /**
- * The record that `writeRecord` put at `at`, up to `end`; its value is a view on the input.
- * @throws DecodeError when its numbers cannot be
+ * Decodes the record between the offsets `at` and `end`. Its value is a view of the input.
+ * @throws DecodeError if its revisions and version are inconsistent
  */
 export function readRecord({ bytes, view }: Scratch, at: number, end: number): StoredRecord {
   const modRevision = toRevision(readU64(view, at + 2));
@@ -150,14 +150,14 @@ export function readRecord({ bytes, view }: Scratch, at: number, end: number): S
   return { modRevision, createRevision, version, lease, value };
 }
 
-/** @throws DecodeError when the bytes are no record, also for a tombstone */
+/** Decodes a record. @throws DecodeError for anything else, including a tombstone */
 export function decodeRecord(bytes: Uint8Array): StoredRecord {
   const record = decodeVersion(bytes);
   if (record === null) throw new DecodeError("a tombstone where a record must be");
   return record;
 }
 
-/** Like `decodeRecord`, for the first `length` bytes of a buffer. */
+/** Decodes a record from the first `length` bytes of a buffer. */
 export function decodeRecordIn(scratch: Scratch, length: number): StoredRecord {
   if (isTombstone(scratch.bytes, length))
     throw new DecodeError("a tombstone where a record must be");

@@ -1,6 +1,6 @@
 /**
- * Results of commands as four numbers each: type, revision, and two whose meaning depends on the
- * type. They are in idempotency records, so never reuse a number and never change one.
+ * Encodes a command's result as four numbers: its type, its revision, and two that depend on the
+ * type. They are stored in idempotency records, so never reuse or change a type's number.
  */
 import { DecodeError } from "../../codec/index.ts";
 import {
@@ -11,7 +11,7 @@ import {
   toRevision,
 } from "../types.ts";
 
-/** A type's number is its index in this list. */
+/** The result types. Each is encoded as its index in this list. */
 const TYPES: readonly CommandResult["type"][] = [
   "put",
   "deleted",
@@ -25,7 +25,7 @@ const TYPES: readonly CommandResult["type"][] = [
   "transaction",
   "checkpointed",
 ];
-/** As for types. */
+/** The failure codes. Each is encoded as its index in this list. */
 const FAILURES: readonly CommandFailure[] = [
   "CONDITION_FAILED",
   "RANGE_TOO_LARGE",
@@ -55,7 +55,7 @@ export function numberOfFailure(code: CommandFailure): number {
   return FAILURES.indexOf(code);
 }
 
-/** @throws DecodeError for a number that no failure has */
+/** Returns the failure code that a number encodes. @throws DecodeError if there is none */
 export function failureOf(number: number): CommandFailure {
   const code = FAILURES[number];
   if (code === undefined) throw new DecodeError(`no failure has the number ${number}`);
@@ -74,7 +74,7 @@ export function toNumbers(result: CommandResult): ResultNumbers {
   return [TYPES.indexOf(result.type), result.revision, first, second];
 }
 
-/** Numbers have 53 bits, leases 64. */
+/** A JavaScript number holds 53 bits, so a 64-bit lease ID is split at this bit. */
 const LOW_BITS = 53;
 
 function highOf(lease: bigint): number {
@@ -114,7 +114,7 @@ function detailsOf(result: CommandResult): readonly [number, number] {
   }
 }
 
-/** The first number has the high bits of the lease, and whether the key was created. */
+/** Encodes a put's result. Its first number has the lease's high bits and the created flag. */
 function putDetails({
   created,
   lease = NO_LEASE,
@@ -129,7 +129,7 @@ function toPut(revision: Revision, first: number, second: number): CommandResult
   return { ...result, lease: toLease(Math.floor(first / 2), second) };
 }
 
-/** @throws DecodeError for numbers that no result has */
+/** Decodes a command's result from its four numbers. @throws DecodeError if they're invalid */
 export function fromNumbers([number, at, first, second]: ResultNumbers): CommandResult {
   const revision = toRevision(at);
   const type = TYPES[number];

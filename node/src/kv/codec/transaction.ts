@@ -35,7 +35,7 @@ const PUT_FLAGS = {
 } as const;
 const PUT_FLAGS_END = 32;
 
-/** Upper bound on what a comparison or an operation takes beside its keys and its value. */
+/** Upper bound on the size of a comparison or an operation, without its keys and value. */
 const PART_BYTES_MAX = 26;
 const LISTS_BYTES = 12;
 
@@ -43,7 +43,7 @@ function spanBytes({ start, end }: KeySpan): number {
   return start.length + (end?.length ?? 0);
 }
 
-/** Upper bound on the encoded size, in bytes. */
+/** Returns an upper bound on a transaction's encoded size, in bytes. */
 export function transactionBytes(transaction: Transaction): number {
   let bytes = LISTS_BYTES;
   for (const { range } of allComparisons(transaction)) bytes += PART_BYTES_MAX + spanBytes(range);
@@ -55,7 +55,7 @@ export function transactionBytes(transaction: Transaction): number {
   return bytes;
 }
 
-/** @throws RangeError for an empty key, which is a bug of the caller */
+/** Encodes a transaction. @throws RangeError for an empty key, which is a bug of the caller */
 export function writeTransaction(writer: ByteWriter, transaction: Transaction): void {
   writer.u32(transaction.comparisons.length);
   for (const comparison of transaction.comparisons) writeComparison(writer, comparison);
@@ -65,7 +65,7 @@ export function writeTransaction(writer: ByteWriter, transaction: Transaction): 
   }
 }
 
-/** @throws DecodeError */
+/** Decodes a transaction, including nested ones. @throws DecodeError */
 export function readTransaction(reader: ByteReader, depth = 1): Transaction {
   if (depth > TRANSACTION_DEPTH_MAX) throw new DecodeError("transactions are nested too deeply");
   return {
@@ -88,7 +88,7 @@ function writeComparison(writer: ByteWriter, comparison: Comparison): void {
     return;
   }
   const { target, operator, operand } = comparison;
-  // Revisions and versions are safe integers, so all operands beyond those compare alike.
+  // Revisions and versions are safe integers, so clamping the operand doesn't change the result.
   const clamped = target === "lease" ? operand : Math.max(-1, Math.min(Number(operand), 2 ** 53));
   writer.u8(OPERATORS.indexOf(operator)).big64(BigInt.asUintN(64, BigInt(clamped)));
 }
@@ -129,7 +129,7 @@ function writePut(writer: ByteWriter, put: TransactionPut): void {
   if (put.keepsValue) writer.u64(valueRevision);
 }
 
-/** A damaged count allocates nothing: each item consumes input, so the reader runs out first. */
+/** Decodes a list. A damaged count is harmless, because the input runs out first. */
 function readList<T>(reader: ByteReader, readOne: () => T): readonly T[] {
   const list: T[] = [];
   for (let left = reader.u32(); left > 0; left -= 1) list.push(readOne());

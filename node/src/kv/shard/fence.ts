@@ -6,10 +6,10 @@ import { type ClusterSettings, type Revision, toRevision } from "../types.ts";
 import { ALL_KEYS, covers, findInterval, hasKey, overlaps } from "./intervals.ts";
 import type { Interval, ShardMap, ShardState } from "./types.ts";
 
-/** Shard n writes only at revisions with the remainder n, so no two shards use the same one. */
+/** Maximum number of shards. Shard n's revisions are n modulo this, so they never collide. */
 export const SHARDS_MAX = 16;
 
-/** The state of a shard that joins a store. Shard 0 starts with all keys. */
+/** Returns the state of a shard that joins a store. Shard 0 starts with all keys. */
 export function firstShardState(shard: number, map: ShardMap): ShardState {
   return {
     shard,
@@ -29,17 +29,17 @@ export function firstShardState(shard: number, map: ShardMap): ShardState {
   };
 }
 
-/** Whether keys can be on other shards. */
+/** Whether the store has several shards, so that keys can be on other shards. */
 export function isSharded(state: ShardState | undefined): boolean {
   return state !== undefined && (state.shard > 0 || state.map.shards.length > 1);
 }
 
-/** The distance between the revisions of a shard's consecutive writes. */
+/** Returns the distance between the revisions of a shard's consecutive writes. */
 export function revisionStride({ sharding }: ClusterSettings): number {
   return isSharded(sharding) ? SHARDS_MAX : 1;
 }
 
-/** The first revision after `revision` that this shard may write at. */
+/** Returns the first revision after `revision` that this shard may write at. */
 export function revisionAfter({ sharding }: ClusterSettings, revision: number): Revision {
   if (sharding === undefined || !isSharded(sharding)) return toRevision(revision + 1);
   return toRevision(
@@ -61,14 +61,14 @@ export function acceptsWrites(state: ShardState, interval: Interval): boolean {
   return owns(state, interval) && !(state.frozen !== null && overlaps(state.frozen, interval));
 }
 
-/** Whether a move depends on the key as it is, so that not even a lease's end may delete it. */
+/** Whether a shard move needs the key unchanged, so that not even a lease's end may delete it. */
 export function isHeldByMove({ frozen, incoming }: ShardState, key: string): boolean {
   return (
     (frozen !== null && hasKey(frozen, key)) || (incoming !== null && hasKey(incoming.move, key))
   );
 }
 
-/** False for the deletions with which a shard removes records that it doesn't own. */
+/** Whether watches see an event. They don't see a shard purge keys that it doesn't own. */
 export function isVisibleEvent(
   { owned, past }: ShardState,
   key: string,

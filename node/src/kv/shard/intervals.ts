@@ -5,7 +5,7 @@
 import type { KeySpan } from "../types.ts";
 import type { Interval } from "./types.ts";
 
-/** Sorts after every key. */
+/** An interval bound that sorts after every key. */
 export const LAST = "\u0100";
 export const ALL_KEYS: Interval = { start: "", end: LAST };
 
@@ -13,12 +13,12 @@ export function toBound(key: Uint8Array): string {
   return Reflect.apply(String.fromCharCode, null, key);
 }
 
-/** The inverse of `toBound`. `LAST` becomes the empty end of a `KeySpan`. */
+/** Converts an interval bound back to a key. `LAST` becomes the empty end of a `KeySpan`. */
 export function fromBound(bound: string): Uint8Array {
   return Uint8Array.from(bound === LAST ? "" : bound, (character) => character.charCodeAt(0));
 }
 
-/** The interval that has only this key. */
+/** Returns the interval that contains only this key. */
 export function keyInterval(key: string): Interval {
   return { start: key, end: `${key}\0` };
 }
@@ -62,7 +62,7 @@ function higher(one: string, other: string): string {
   return other;
 }
 
-/** The smallest interval that encloses both. */
+/** Returns the smallest interval that encloses both intervals. */
 export function hull(one: Interval, other: Interval): Interval {
   return {
     start: lower(one.start, other.start),
@@ -70,7 +70,7 @@ export function hull(one: Interval, other: Interval): Interval {
   };
 }
 
-/** The parts of `intervals` within `bounds`. They keep their other fields. */
+/** Returns the parts of `intervals` within `bounds`. They keep their other fields. */
 export function clip<T extends Interval>(intervals: readonly T[], bounds: Interval): readonly T[] {
   return intervals
     .filter((one) => overlaps(one, bounds))
@@ -82,7 +82,7 @@ export function clip<T extends Interval>(intervals: readonly T[], bounds: Interv
     .filter(hasKeys);
 }
 
-/** The parts of `intervals` outside `hole`. */
+/** Returns the parts of `intervals` outside `hole`. */
 export function subtract<T extends Interval>(
   intervals: readonly T[],
   hole: Interval,
@@ -104,7 +104,7 @@ export function covers(intervals: readonly Interval[], wanted: Interval): boolea
   return reached >= wanted.end;
 }
 
-/** Finds the interval with a key. @param sorted disjoint intervals, in order */
+/** Finds the interval that contains a key. @param sorted disjoint intervals, in order */
 export function findInterval<T extends Interval>(sorted: readonly T[], key: string): T | undefined {
   for (let low = 0, high = sorted.length; low < high; ) {
     const middle = (low + high) >>> 1;

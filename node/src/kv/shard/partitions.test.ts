@@ -10,7 +10,7 @@ const BOUNDS = extend(extend(ALPHABET));
 const KEYS = extend(BOUNDS);
 const DECLARATIONS = [[""], ["a/"], ["", "a/"], ["/", "//", "\xff/"]];
 
-/** The definition in docs/sharding.md. */
+/** Returns a key's partition, as defined in docs/sharding.md. */
 function nameOf(prefixes: readonly string[], key: string): string | null {
   const [prefix] = prefixes
     .filter((one) => key.startsWith(one))
@@ -18,7 +18,7 @@ function nameOf(prefixes: readonly string[], key: string): string | null {
   return prefix === undefined ? null : prefix + /^[^/]*\/?/.exec(key.slice(prefix.length))?.[0];
 }
 
-test("a range is atomic within one partition, and can move if it has only whole ones", () => {
+test("a range is atomic within one partition, and movable if it has only whole ones", () => {
   for (const prefixes of DECLARATIONS) {
     const named = KEYS.map((key) => ({ key, name: nameOf(prefixes, key) }));
     for (const [at, start] of BOUNDS.entries()) {
@@ -38,7 +38,7 @@ test("a range is atomic within one partition, and can move if it has only whole 
   }
 });
 
-test("the keys on both sides of a declared prefix are one partition", () => {
+test("the keys before and after a declared prefix belong to the same partition", () => {
   assert.equal(findCrossing(["m/"], ["a", "z"].map(keyInterval)), null);
   assert.deepEqual(findCrossing(["m/"], ["a", "z", "m/x/1"].map(keyInterval)), [
     partitionOf(["m/"], "a"),

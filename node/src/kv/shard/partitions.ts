@@ -18,7 +18,7 @@ export interface Partition extends Interval {
   readonly isDefault: boolean;
 }
 
-/** @param prefixes sorted */
+/** Returns the partition that contains a key. @param prefixes the declared prefixes, sorted */
 export function partitionOf(prefixes: readonly string[], key: string): Partition {
   const prefix = prefixes.findLast((one) => key.startsWith(one));
   if (prefix === undefined) return gapAround(prefixes, key);

@@ -21,7 +21,7 @@ function after(shard: number, steps: readonly ShardStep[]): ShardMachine {
   return machine;
 }
 
-/** A row for each number of the source's steps, and a column for those of the target. */
+/** The expected outcomes, by the steps taken on the source (rows) and the target (columns). */
 const OUTCOMES = [
   ["owns, -", "owns, purges", "purges, owns"],
   ["owns, -", "owns, purges", "purges, owns"],
@@ -29,7 +29,7 @@ const OUTCOMES = [
   ["owns, -, incomplete", "-, owns, incomplete", "-, owns"],
 ];
 
-test("a moving range gets one owner, whichever steps its source and its target have taken", () => {
+test("a restore gives a moving range one owner, whichever steps the move had taken", () => {
   const outcomeOf = (source: number, target: number): string => {
     const shards = [after(0, SOURCE.slice(0, source)), after(1, TARGET.slice(0, target))];
     const { states, incomplete } = restoreShards(shards.map(({ state }) => state));
@@ -52,14 +52,14 @@ test("a moving range gets one owner, whichever steps its source and its target h
   assert.deepEqual(outcomes, OUTCOMES);
 });
 
-test("a removed prefix is gathered again if an outdated shard still has a part of it", () => {
+test("a restore keeps a removed prefix declared if an outdated shard still owns part of it", () => {
   const home = after(0, SOURCE).state;
   const map = { ...home.map, version: 9, prefixes: ["x/"], wantedPrefixes: ["x/"] };
   const { states } = restoreShards([{ ...home, map }, after(1, TARGET).state]);
   assert.deepEqual(states[1]?.map, { ...map, prefixes: ["", "x/"] });
 });
 
-test("a release and an adoption wait for the end of a backup's pause", () => {
+test("a move's release and adoption wait until a backup's pause has ended", () => {
   for (const [shard, [first = assert.fail(), step = assert.fail()]] of [SOURCE, TARGET].entries()) {
     const machine = after(shard, [first, { type: "pause" }]);
     assert.equal(machine.step(step).type, "failed");
@@ -83,6 +83,6 @@ test("neither a write nor the end of a lease changes a paused shard's keys", () 
   assert.equal(shard.machine.summary.keys, 0);
 });
 
-test("no copy begins during a pause, because the backup's header wouldn't list it", () => {
+test("no move starts to copy during a backup's pause, since the backup wouldn't list it", () => {
   assert.equal(after(1, [{ type: "pause" }]).step({ type: "begin", move }).type, "failed");
 });

@@ -8,14 +8,14 @@ import { findCut } from "./partitions.ts";
 import type { Interval, ShardMap, ShardState, Tenure } from "./types.ts";
 
 export interface RestoredShards {
-  /** Each key has one owner, and its other copies are garbage. The map has the old addresses. */
+  /** The restored states, with one owner for each key. Their map has the old addresses. */
   readonly states: readonly ShardState[];
-  /** No shard has a complete copy of these ranges. Only a salvage can have any. */
+  /** The ranges of which no shard has a complete copy. Only a salvage can have any. */
   readonly incomplete: readonly Interval[];
 }
 
 /**
- * @param states of all shards, by number
+ * Computes the shards' states after a restore. @param states of all shards, by number
  * @param intact the shards that have lost nothing and still serve, so they keep what they own
  */
 export function restoreShards(
@@ -30,7 +30,7 @@ export function restoreShards(
     unowned = subtract(unowned, range);
   };
   for (const shard of intact) for (const one of states[shard]?.owned ?? []) assign(shard, one);
-  // A later tenure began with all writes of the earlier ones.
+  // Prefer the latest owner's copy, because it includes all writes of the earlier owners.
   const copies = states.flatMap(completeCopies).sort((one, other) => other.since - one.since);
   for (const copy of copies) assign(copy.shard, copy, copy.restsUntilMs);
   const incomplete = unowned;
@@ -46,7 +46,7 @@ export function restoreShards(
   return { states: states.map(restore), incomplete };
 }
 
-/** Changes with everything that `restoreShards` decides by. */
+/** Returns a fingerprint of all the shard state that `restoreShards` depends on. */
 export function fingerprintOf(state: ShardState): string {
   const { map, begun, adopted, incoming, decided, garbage, floor } = state;
   const purges = garbage.filter(({ move }) => move > 0).map(({ start }) => start);
@@ -54,8 +54,8 @@ export function fingerprintOf(state: ShardState): string {
 }
 
 /**
- * The tenures and the garbage of a running shard that is to own exactly `ranges`.
- * @param since where the tenures of the ranges that it gains begin
+ * Returns the tenures and the garbage of a running shard that must own exactly `ranges`.
+ * @param since the revision at which its ownership of newly gained ranges begins
  */
 export function reassign(
   state: ShardState,
@@ -70,7 +70,7 @@ export function reassign(
   return { owned: [...kept, ...gained].sort(byStart), garbage };
 }
 
-/** A source still has a released range until its purge begins, which follows the adoption. */
+/** Returns the ranges that a shard has in full: owned, or released but not yet being purged. */
 function completeCopies({ shard, owned, past, garbage }: ShardState) {
   const released = past.filter((one) =>
     garbage.some((left) => left.move === one.move && encloses(left, one)),
@@ -78,7 +78,7 @@ function completeCopies({ shard, owned, past, garbage }: ShardState) {
   return [...owned, ...released].map((tenure) => ({ ...tenure, shard }));
 }
 
-/** Where a shard may have records. */
+/** Returns the ranges in which a shard may have records. */
 function storedRanges({ owned, incoming, garbage }: ShardState): ShardState["garbage"] {
   return [
     ...owned.map((one) => ({ ...one, keys: 0, bytes: 0 })),
@@ -90,13 +90,13 @@ function storedRanges({ owned, incoming, garbage }: ShardState): ShardState["gar
 function restoreMap(states: readonly ShardState[], tenures: readonly Tenure[]): ShardMap {
   const maps = states.map(({ map }) => map);
   const map = newestMap(maps);
-  // An outdated shard may own a part of a removed prefix, which must then be gathered again.
+  // An outdated shard may own part of a removed prefix, which must then move to shard 0 again.
   const isCut = tenures.some((one) => one.source > 0 && findCut(map.prefixes, one) !== null);
   const prefixes = isCut ? [...new Set(maps.flatMap((one) => one.prefixes))].sort() : map.prefixes;
   return { ...map, prefixes, goal: null, move: null, cancelReason: "", last: null };
 }
 
-/** @param maps at least one */
+/** Returns the shard map with the highest version. @param maps at least one */
 export function newestMap(maps: readonly ShardMap[]): ShardMap {
   return maps.reduce((newest, map) => (map.version > newest.version ? map : newest));
 }

@@ -8,21 +8,21 @@ export interface Interval {
 
 /** A shard's ownership of a range. */
 export interface Tenure extends Interval {
-  /** The shard has the range's state at this revision, and its later events. */
+  /** The revision since which the shard owns the range. It has that state and later events. */
   readonly since: number;
-  /** The shard that has the history before that. */
+  /** The previous owner, which has the range's history before `since`. */
   readonly source: number;
-  /** The balancer leaves the range alone until then, in ms since 1970. */
+  /** The balancer doesn't move the range before this time, in ms since 1970. */
   readonly restsUntilMs: number;
 }
 
-/** A tenure that a move has ended. Its history stays on this shard. */
+/** A shard's former ownership of a range that has moved. The history stays on this shard. */
 export interface PastTenure extends Tenure {
   readonly move: number;
-  /** The target's `since`. No event has this revision. */
+  /** The revision at which the target shard took over. No event has this revision. */
   readonly until: number;
   readonly target: number;
-  /** The revision by which its records were deleted here. null: not yet. */
+  /** The revision by which the range's records were deleted here, or null if not yet. */
   readonly purgedAt: number | null;
 }
 
@@ -34,26 +34,26 @@ export interface Size {
 
 /** The transfer of a range from one shard to another. */
 export interface Move extends Interval {
-  /** The version of the first map that has it. */
+  /** The move's ID: the version of the first shard map that contains it. */
   readonly id: number;
   readonly from: number;
   readonly to: number;
   readonly reason: "manual" | "fill" | "drain" | "gather" | "bytes" | "requests";
-  /** An estimate, for reporting the progress. */
+  /** The estimated size of the range, for reporting progress. */
   readonly size: Size;
   readonly startedAtMs: number;
 }
 
 /** How far a move has read its source. */
 export interface CopyCursor {
-  /** Keys before this one are copied, unless they have an event from `revision` and `sub` on. */
+  /** The next key to copy. Earlier keys are done, except for events from `revision`/`sub` on. */
   readonly key: string;
-  /** 0 before the first step. */
+  /** The revision of the next event to copy, or 0 before the first step. */
   readonly revision: number;
   readonly sub: number;
-  /** The number of the next idempotency record. */
+  /** The number of the next idempotency record to copy. */
   readonly record: number;
-  /** The step found no further key, event or idempotency record. */
+  /** Whether the last step found no more keys, events or idempotency records to copy. */
   readonly isCaughtUp: boolean;
 }
 
@@ -75,7 +75,7 @@ export interface ShardMember {
 }
 
 export interface ShardEntry {
-  /** Of the shard's Raft group. That of shard 0 identifies the whole store. */
+  /** The ID of the shard's Raft group. Shard 0's ID identifies the whole store. */
   readonly clusterId: string;
   readonly members: readonly ShardMember[];
   readonly phase: "filling" | "active" | "draining";
@@ -86,18 +86,18 @@ export interface ShardEntry {
  * doesn't say who owns a range: only each shard's own tenures do.
  */
 export interface ShardMap {
-  /** Plus one for each change. */
+  /** The map's version, which increases by one with each change. */
   readonly version: number;
-  /** Indexed by shard number. */
+  /** The store's shards, indexed by shard number. */
   readonly shards: readonly ShardEntry[];
-  /** The declared prefixes in force, sorted. */
+  /** The declared partition prefixes that are in effect, sorted. */
   readonly prefixes: readonly string[];
-  /** They take effect once the partitions of the removed ones are on shard 0. */
+  /** The requested prefixes. They take effect once removed prefixes' keys are on shard 0. */
   readonly wantedPrefixes: readonly string[];
   readonly balances: boolean;
   /** How long a drained shard still serves its history. */
   readonly retainMs: number;
-  /** An administrator's request, which takes one move for each present owner. */
+  /** An administrator's request to place a range. It takes one move for each current owner. */
   readonly goal: (Interval & { readonly to: number }) | null;
   readonly move: Move | null;
   /** Why `move` should be canceled; empty if it shouldn't. */
@@ -109,24 +109,24 @@ export interface ShardMap {
 export interface ShardState {
   readonly shard: number;
   readonly map: ShardMap;
-  /** Sorted and disjoint. */
+  /** The ranges that the shard owns, sorted and disjoint. */
   readonly owned: readonly Tenure[];
-  /** Oldest first. */
+  /** The ranges that the shard used to own, oldest first. */
   readonly past: readonly PastTenure[];
-  /** Tenures that ended by this revision may be forgotten, so earlier events can't be read. */
+  /** Events before this revision can't be read, since tenures that ended by then may be gone. */
   readonly floor: number;
-  /** The range that rejects writes, and the revision at which that began. */
+  /** The range whose writes are rejected during a move, and the revision at which that began. */
   readonly frozen: (Interval & { readonly revision: number }) | null;
-  /** As a source: the latest move that it has decided. `until` is null if it was canceled. */
+  /** The last move that this shard released or canceled as its source. Canceled: no `until`. */
   readonly decided: { readonly move: number; readonly until: number | null; readonly atMs: number };
   readonly incoming: Incoming | null;
-  /** As a target: the latest move that it has begun, and the latest that it has adopted. */
+  /** The IDs of the latest moves that this shard has begun and adopted as their target. */
   readonly begun: number;
   readonly adopted: number;
   readonly garbage: readonly Garbage[];
   /** The history starts a new segment after this revision, to keep tenures apart. */
   readonly splitAt: number;
-  /** The log entry that added a second shard. A lease from before may have keys anywhere. */
+  /** The index of the entry that added a second shard. Older leases may have keys anywhere. */
   readonly shardedAt: number;
   /** The revision at which a backup paused all changes of keys and tenures. 0: not paused. */
   readonly pausedAt: number;

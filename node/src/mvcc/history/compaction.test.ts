@@ -1,4 +1,4 @@
-/** What compactions leave of events and history, and how both are cut. */
+/** Tests what compactions leave of the events and the history, and how both are split up. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
@@ -33,7 +33,7 @@ import type { EngineRange, EngineRow } from "../engine.ts";
 import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
 import { historySegmentsAfter } from "./segments.ts";
 
-/** Numbers from `first` to `last`. */
+/** Returns the numbers from `first` to `last`. */
 function numbers(first: number, last: number): readonly number[] {
   return Array.from({ length: last - first + 1 }, (_, at) => first + at);
 }
@@ -51,7 +51,7 @@ function rowsIn(engine: MemoryEngine, range: EngineRange): readonly EngineRow[] 
 
 type BlockEvent = ReturnType<typeof decodeEventBlock>[number];
 
-/** The events of each block. */
+/** Returns the stored events, grouped by block. */
 function eventBlocks(engine: MemoryEngine): readonly (readonly BlockEvent[])[] {
   return rowsIn(engine, tagRange(TAG_EVENT)).map(({ key, value }) => {
     const events = decodeEventBlock(value);
@@ -66,7 +66,7 @@ function eventRevisions(engine: MemoryEngine): readonly number[] {
   return eventBlocks(engine).flatMap((events) => events.map(({ revision }) => revision));
 }
 
-/** Applies entries in portions, each of which makes a batch. */
+/** Applies entries in groups of `portion`, each as one write batch. */
 function applyIn(state: StateMachine, portion: number, entries: readonly Entry[]): void {
   for (let from = 0; from < entries.length; from += portion) {
     state.apply(entries.slice(from, from + portion), ORIGIN);
@@ -77,7 +77,7 @@ function historyKeys(engine: MemoryEngine): readonly HistoryPosition[] {
   return rowsIn(engine, tagRange(TAG_HISTORY)).map(({ key }) => decodeHistoryKey(key));
 }
 
-test("a compaction is done, or done again, after a crash at any point of it", () => {
+test("a compaction completes, or is redone, after a crash at any point", () => {
   const outcomes = new Set<string>();
   for (let kept = 0; kept <= 4; kept += 1) {
     const engine = new MemoryEngine();
@@ -99,11 +99,11 @@ test("a compaction is done, or done again, after a crash at any point of it", ()
   assert.deepEqual([...outcomes].toSorted(), ["false 6", "true 20", "true 6"]);
 });
 
-/** Every superseded record has a row of its own, whose key shows its segment. */
+/** Disable packing, so that each superseded record has a row whose key shows its segment. */
 const UNPACKED = { ...STATE_MACHINE_DEFAULTS, packedChangesMax: 0 };
 const HISTORY_SEGMENTS = { ...UNPACKED, historySegmentRevisions: 5 };
 
-test("a compaction takes the segments that hold nothing it leaves to be read", () => {
+test("a compaction deletes the history segments that no remaining revision needs", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine, HISTORY_SEGMENTS);
   applyIn(state, 4, putsOf("a", 1, 20));
@@ -147,7 +147,7 @@ test("a compaction takes the segments that hold nothing it leaves to be read", (
   assert.deepEqual(historySegmentsLeft(), [21], "the next history begins a segment");
 });
 
-test("a segment that a compaction had to leave goes with the next one", () => {
+test("a history segment that one compaction had to keep is deleted by the next", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine, HISTORY_SEGMENTS);
   const next = (command: Command): void => {
@@ -163,7 +163,7 @@ test("a segment that a compaction had to leave goes with the next one", () => {
   assert.equal(readerOf(engine).getAt(bytes("a"), toRevision(7)).type, "absent");
 });
 
-test("events of a batch lie in one row, in order, and many of them in several", () => {
+test("a batch's events share one row, in order, and a large batch uses several rows", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   state.apply([commandEntry(1, put("a", "1")), commandEntry(2, put("b", "1"))], ORIGIN);
@@ -225,7 +225,7 @@ test("a compaction that races with writes leaves little, and the next one remove
   }
 });
 
-test("a segment ends by its bytes, goes on after a restart, and holds revisions whole", () => {
+test("a history segment has a size limit, survives restarts, and never splits a revision", () => {
   const engine = new MemoryEngine();
   const options = { ...UNPACKED, historySegmentBytes: 1_000 };
   const state = StateMachine.open(engine, options);
@@ -273,7 +273,7 @@ test("a history that is never compacted has few segments", () => {
   assert.ok(segments.length > 20 && segments.length < 50, `${segments.length} segments`);
 });
 
-/** Rows of anything but meta data and leases. */
+/** Counts all rows except those of metadata and leases. */
 function countRows(engine: MemoryEngine): number {
   return rowsIn(engine, { start: Uint8Array.of(TAG_META + 1), end: Uint8Array.of(TAG_LEASE) })
     .length;

@@ -33,9 +33,9 @@ function removableUpTo(stats: StateStats, keepFrom: number): Revision {
 }
 
 /**
- * One step of removing the events before the compact revision or `keepFrom`, and the segments of
- * the history in which everything was superseded by then; when that is the latest revision, all of
- * the history. Call it with nothing pending, until `isCompactionPending` is false.
+ * Runs one step of deleting the events before the compact revision or `keepFrom`, and the history
+ * segments that were entirely superseded by then. At the latest revision, that is the whole
+ * history. Call it with no pending writes, until `isCompactionPending` is false.
  */
 export function removeCompacted(
   engine: Engine,
@@ -46,7 +46,7 @@ export function removeCompacted(
   const { removedRevision } = stats;
   const target = removableUpTo(stats, keepFrom);
   if (target > stats.retainedRevision) {
-    // Written first, so that a reader that misses a row can find out why.
+    // Store the retained revision first, so that a reader that misses a row can find out why.
     stats.retainedRevision = target;
     effects.write({ sync: false });
   }
@@ -62,7 +62,7 @@ export function removeCompacted(
       keyOf({ revision: target, sub: 0 }),
     );
   }
-  // Written last, so that the stats never claim too much after a crash.
+  // Store the removed revision last, so that it never claims too much after a crash.
   stats.removedRevision = target;
   effects.write({ sync: false });
 }

@@ -25,7 +25,7 @@ export class HistoryCursor implements RowSource {
   readonly #rows: EngineIterator;
   readonly #past: PastVersions;
   readonly #revision: Revision;
-  /** Rows per engine call. A seek skips further versions of the same key. */
+  /** The number of rows read per engine call. A seek skips further versions of the same key. */
   readonly #rowsMax: number;
   #batch: readonly EngineRow[] = [];
   #at = 0;
@@ -33,7 +33,7 @@ export class HistoryCursor implements RowSource {
   /** The key whose version was already found or found missing: its older versions are skipped. */
   #doneKey: Uint8Array | null = null;
 
-  /** @param rows over keys of `segment`, not yet read; the caller closes it */
+  /** @param rows an unread iterator over the keys of `segment`; the caller closes it */
   constructor(
     path: string,
     rows: EngineIterator,
@@ -53,8 +53,8 @@ export class HistoryCursor implements RowSource {
   }
 
   /**
-   * The next key that had a record at the revision and lost or changed it in the segment, or before
-   * a version of a newer segment.
+   * Returns the next key that existed at the revision, with the version in this segment from which
+   * the search for its record starts.
    */
   next(): Step {
     if (this.#at >= this.#batch.length && !this.#fill()) return null;
@@ -89,7 +89,7 @@ export class HistoryCursor implements RowSource {
     return this.#doneKey !== null && Buffer.compare(this.#doneKey, key) === 0;
   }
 
-  /** @returns false at the end of the range */
+  /** Reads the next batch of rows. @returns false at the end of the range */
   #fill(): boolean {
     if (this.#isEnded) return false;
     const last = this.#batch.at(-1);

@@ -9,7 +9,7 @@ import { EngineReader } from "../read/state-reader.ts";
 import { StateMachine } from "../state-machine.ts";
 
 const VERSIONS = 3000;
-/** Rows that a read in the past may ask for. */
+/** Maximum number of iterator steps that a historical read may take. */
 const STEPS_MAX = 40;
 
 function countRows(engine: Engine, tag: number): number {
@@ -19,7 +19,7 @@ function countRows(engine: Engine, tag: number): number {
   return length;
 }
 
-/** Counts calls of `next` of all walks. */
+/** Counts the calls of `next` on all of an engine's iterators. */
 function countSteps(engine: Engine): () => number {
   let steps = 0;
   const iterate = engine.iterate.bind(engine);
@@ -35,7 +35,7 @@ function countSteps(engine: Engine): () => number {
   return () => steps;
 }
 
-test("a read in the past takes few steps, however often the key was changed", async () => {
+test("a historical read takes few steps, however often the key was changed", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   const puts = Array.from({ length: VERSIONS }, (_, at) => put("key", `value ${at + 1}`));
@@ -55,10 +55,10 @@ test("a read in the past takes few steps, however often the key was changed", as
   }
 });
 
-test("a page of the past lets other work run after as many steps as others do", async () => {
+test("a historical scan yields to the event loop as often as a current one", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
-  // So few versions that none has a row of its own: each is found from the current record.
+  // Write too few versions for any to get its own row, so reads go back from the current record.
   const keys = Array.from({ length: 500 }, (_, at) => `key ${at}`);
   for (let round = 0; round < 7; round += 1) applyAll(state, ...keys.map((key) => put(key, "v")));
   const steps = countSteps(engine);
@@ -79,7 +79,7 @@ test("a page of the past lets other work run after as many steps as others do", 
   );
 });
 
-test("each batch packs what it supersedes into a row", () => {
+test("each write batch packs the records that it supersedes into one row", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   applyAll(state, put("key", "1"), put("key", "2"));
@@ -112,7 +112,7 @@ test("the first 128 records that a batch supersedes share rows, and all are foun
   }
 });
 
-test("a scan of the recent past doesn't walk over the keys that were deleted before", async () => {
+test("a scan at a recent revision skips the keys that were deleted before it", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   const keys = Array.from({ length: VERSIONS }, (_, at) => `lock/${at}`);

@@ -1,8 +1,8 @@
 /**
- * Finds the version of a key at a revision in the past. Most superseded records share rows with
- * others of their batch and are found only by the change that superseded them, so this goes back
- * from a newer version. Some versions also have rows of their own, sorted by key: a longer search
- * starts at the nearest one, so its length doesn't depend on how often the key was changed.
+ * Finds the version of a key at a past revision. Most superseded records share a row with others of
+ * their batch, and can only be found through the change that superseded them, so the search steps
+ * back from a newer version. Some versions also have their own rows, sorted by key. A long search
+ * starts at the nearest of those, so its cost doesn't depend on how often the key was changed.
  */
 import {
   decodeHistoryKey,
@@ -29,12 +29,12 @@ import type { StoredRow } from "../read/records.ts";
 import { historySegmentsAfter } from "./segments.ts";
 
 /**
- * Most readers in the past are watchers, a change or two behind: then going back takes less than
- * looking for a nearer version to start from.
+ * How many versions to step back before seeking a closer starting point. Most historical reads come
+ * from watches that are one or two changes behind, and for them stepping back is cheaper.
  */
 const STEPS_BEFORE_SEARCH = 2;
 
-/** The rows that it reads. */
+/** The range of storage keys that historical reads use. */
 export const PAST_RANGE: KeyRange = {
   start: tagRange(TAG_HISTORY).start,
   end: tagRange(TAG_PACKED_HISTORY).end,
@@ -43,7 +43,7 @@ export const PAST_RANGE: KeyRange = {
 /** A put or a delete of a key. */
 export type Change = StoredEvent & Pick<EventPosition, "revision">;
 
-/** What a historical read sees. */
+/** The point in the history that a historical read sees. */
 export interface PastPoint {
   readonly revision: Revision;
   /** If it's finite, the read ignores later segments and the current records (`readCeiling`). */
@@ -56,13 +56,13 @@ export class PastVersions {
   readonly #rows: EngineIterator;
   readonly #revision: Revision;
   readonly #ceiling: number;
-  /** Opened when it's needed, so its view may be newer and lack what a compaction has removed. */
+  /** A reverse iterator, opened lazily. Its view may be newer, and lack compacted rows. */
   #reversed: EngineIterator | null = null;
   #listed: readonly Revision[] | null = null;
 
   /**
-   * @param rows one view of `PAST_RANGE`, no older than the records to start from: what such a
-   * record superseded is in it. The caller closes it
+   * @param rows an iterator over `PAST_RANGE`. It must be no older than the records that searches
+   * start from, so that it has what they superseded. The caller closes it
    */
   constructor(engine: Engine, rows: EngineIterator, { revision, ceiling }: PastPoint) {
     this.#ceiling = ceiling;
@@ -77,12 +77,13 @@ export class PastVersions {
   }
 
   /**
-   * The record at the revision; null when there was none. Unless `latest` was created by the
-   * revision, the caller must check afterwards that the revision isn't compacted.
+   * Returns the key's record at the revision, or null if there was none. Unless `latest` was
+   * created by that revision, the caller must check afterwards that it isn't compacted.
    * @param latest the key's current record, or one that was deleted after the revision
    */
   find(key: Uint8Array, latest: StoredRecord | undefined): StoredRecord | null {
-    if (latest === undefined || latest.createRevision > this.#revision) return this.#lost(key);
+    if (latest === undefined || latest.createRevision > this.#revision)
+      return this.#findDeleted(key);
     const near = this.#back(key, latest, STEPS_BEFORE_SEARCH);
     if (near.modRevision <= this.#revision) return near;
     const found = this.#nearest(key);
@@ -90,7 +91,7 @@ export class PastVersions {
     return this.#back(key, isNearer ? found : near, Number.POSITIVE_INFINITY);
   }
 
-  /** The row as of the revision. @param row of a record that existed then, as it is or newer */
+  /** Returns a row as of the revision. @param row that version of the record, or a newer one */
   resolve(row: StoredRow): StoredRow {
     const { key, record } = row;
     if (record.modRevision <= this.#revision) return row;
@@ -100,8 +101,8 @@ export class PastVersions {
   }
 
   /**
-   * The record that a change after the revision replaced or deleted. It reads only the view of
-   * `rows`, so a later compaction can't affect it.
+   * Returns the record that a change after the revision replaced or deleted. It reads only the view
+   * of `rows`, so a later compaction can't affect it.
    * @throws StorageError CORRUPT if the record is missing
    */
   supersededBy({ type, key, revision, previousRevision }: Change): StoredRecord {
@@ -111,22 +112,22 @@ export class PastVersions {
     throw corrupt(this.#path, `the record that revision ${revision} superseded is missing`);
   }
 
-  /** The oldest version in the segment that is newer than the revision and has a row of its own. */
+  /** Finds the key's oldest version after the revision that has its own row in the segment. */
   firstAfter({ segment, key }: Pick<HistoryPosition, "segment" | "key">): Revision | null {
     return this.#rowAfter(segment, key)?.revision ?? null;
   }
 
-  /** The record of a key that was deleted since the revision, if it existed then. */
-  #lost(key: Uint8Array): StoredRecord | null {
+  /** Returns the past record of a key that has been deleted since, or null if it didn't exist. */
+  #findDeleted(key: Uint8Array): StoredRecord | null {
     const nearest = this.#nearest(key);
-    // What a deletion removed has a row of its own. So does the deletion itself.
+    // A deleted record always has its own row in the history, and so does its tombstone.
     if (nearest == null || nearest.createRevision > this.#revision) {
       return this.#sorted(key, this.#revision);
     }
     return this.#back(key, nearest, Number.POSITIVE_INFINITY);
   }
 
-  /** Goes back from `version` to the one at the revision, or as far as `stepsMax` steps lead. */
+  /** Steps back from `version` toward the version at the revision, at most `stepsMax` times. */
   #back(key: Uint8Array, version: StoredRecord, stepsMax: number): StoredRecord {
     let found = version;
     for (let step = 0; step < stepsMax && found.modRevision > this.#revision; step += 1) {
@@ -135,7 +136,7 @@ export class PastVersions {
     return found;
   }
 
-  /** Newest first. */
+  /** The history segments that this read needs, newest first. */
   get #segments(): readonly Revision[] {
     if (this.#listed !== null) return this.#listed;
     this.#rows.seek(tagRange(TAG_HISTORY).start);
@@ -144,7 +145,7 @@ export class PastVersions {
     return this.#listed;
   }
 
-  /** As `firstAfter`, in all segments; null: the key was deleted then. */
+  /** Finds the key's first version after the revision that has its own row. null: a tombstone. */
   #nearest(key: Uint8Array): StoredRecord | null | undefined {
     for (const segment of this.#segments.toReversed()) {
       const row = this.#rowAfter(segment, key);
@@ -176,7 +177,7 @@ export class PastVersions {
     return before;
   }
 
-  /** What `supersededBy` replaced, if it is packed. */
+  /** Returns the record that the revision `supersededBy` replaced, if it's in a packed row. */
   #packed(key: Uint8Array, supersededBy: Revision): StoredRecord | undefined {
     this.#rows.seek(packedHistoryKey({ revision: supersededBy, sub: 0 }));
     for (;;) {
@@ -192,7 +193,7 @@ export class PastVersions {
     }
   }
 
-  /** The newest version up to `revision` that has a row of its own; null: deleted, or none. */
+  /** Returns the newest version up to `revision` that has its own row; null if deleted or none. */
   #sorted(key: Uint8Array, revision: Revision): StoredRecord | null {
     for (const segment of this.#segments) {
       this.#rows.seek(historyKey({ segment, key, revision }));

@@ -23,7 +23,7 @@ import { HISTORY_SIZES_KEY } from "../meta.ts";
 
 const FORMAT_VERSION = 1;
 const ENTRY_BYTES = 16;
-/** The row is rewritten after the history has grown by this much. */
+/** The row of segment sizes is rewritten after the history has grown by this much. */
 const NOTED_EVERY_BYTES = 1024 * 1024;
 
 interface HistorySegmentSize {
@@ -38,7 +38,7 @@ interface HistorySegmentSize {
  *   version (1), then for each segment, oldest first: first revision u64, bytes u64
  */
 export class HistorySizes {
-  /** Oldest first. */
+  /** The sizes of the history segments, oldest first. */
   #segments: HistorySegmentSize[];
   #bytesToNote = 0;
 
@@ -46,7 +46,7 @@ export class HistorySizes {
     this.#segments = segments;
   }
 
-  /** @throws StorageError CORRUPT */
+  /** Reads the sizes of the history segments from the engine. @throws StorageError CORRUPT */
   static load(engine: Engine): HistorySizes {
     const [row] = engine.getMany([HISTORY_SIZES_KEY]);
     const location = { path: engine.path, key: HISTORY_SIZES_KEY };
@@ -57,7 +57,7 @@ export class HistorySizes {
     return this.#segments.reduce((sum, segment) => sum + segment.bytes, 0);
   }
 
-  /** First revision of the newest segment; null without any. */
+  /** The first revision of the newest segment, or null if there are no segments. */
   get newest(): Revision | null {
     return this.#segments.at(-1)?.first ?? null;
   }
@@ -66,7 +66,7 @@ export class HistorySizes {
     return this.#segments.at(-1)?.bytes ?? 0;
   }
 
-  /** Counts what was put into the newest segment. */
+  /** Adds bytes to the size of the newest segment. */
   add(first: Revision, bytes: number): void {
     let newest = this.#segments.at(-1);
     if (newest?.first !== first) {
@@ -79,8 +79,8 @@ export class HistorySizes {
   }
 
   /**
-   * A compaction removed the segments in which everything was superseded by the compact revision.
-   * @param boundary a segment that began by this revision ended there
+   * Drops the sizes of the segments that were entirely superseded by the compact revision.
+   * @param boundary every segment that began at or before this revision ended there
    */
   removeCompacted({ revision, compactRevision }: HistorySegmentWindow, boundary: Revision): void {
     const endOf = ({ first }: HistorySegmentSize, at: number): number =>
@@ -92,9 +92,9 @@ export class HistorySizes {
   }
 
   /**
-   * The revision at which a compaction leaves no more than `bytesMax`; 0 when there isn't more. The
-   * newest segment stays, unless it's too large by itself, as after a range delete. Then only a
-   * compaction at the latest revision removes it.
+   * Returns the revision to compact at to leave at most `bytesMax` of history, or 0 if it already
+   * fits. The newest segment is kept unless it's too large by itself, as after a range delete. Then
+   * only a compaction at the latest revision removes it.
    */
   revisionBeyond(bytesMax: number, latest: Revision): number {
     if (this.newestBytes > bytesMax) return latest;
@@ -109,7 +109,7 @@ export class HistorySizes {
     return revision;
   }
 
-  /** The row when it should be written again, else null. */
+  /** Returns the encoded segment sizes if they are due to be written, or else null. */
   takeRow(): Uint8Array | null {
     if (this.#bytesToNote < NOTED_EVERY_BYTES) return null;
     this.#bytesToNote = 0;
@@ -131,35 +131,35 @@ function decodeSizes(row: Uint8Array): HistorySegmentSize[] {
 
 /** A new segment starts when the current one reaches either limit. */
 export interface HistorySegmentLimits {
-  /** Revisions per segment. */
+  /** The number of revisions at which a history segment is full. */
   readonly historySegmentRevisions: number;
-  /** Bytes per segment. */
+  /** The size in bytes at which a history segment is full. */
   readonly historySegmentBytes: number;
 }
 
-/** Smaller segments would slow down historical reads, which seek once in each segment. */
+/** The default segment limits. Smaller ones slow historical reads, which seek in each segment. */
 export const HISTORY_SEGMENT_DEFAULTS: HistorySegmentLimits = {
   historySegmentRevisions: 131_072,
   historySegmentBytes: 32 * 1024 * 1024,
 };
 
 /**
- * The limits grow to a part of the whole history, so that a history that is never compacted has
- * dozens of segments rather than thousands.
+ * A segment may grow to a quarter of the history's revisions, so that a history that is never
+ * compacted has dozens of segments rather than thousands.
  */
 const PART_OF_REVISIONS = 4;
-/** A smaller part, because a compaction can't free the segment that has its revision. */
+/** A segment may grow to only 1/16 of the bytes, since a compaction can't free part of one. */
 const PART_OF_BYTES = 16;
 
 /** The segment that receives newly superseded records. */
 export class CurrentSegment {
   readonly sizes: HistorySizes;
   readonly #limits: HistorySegmentLimits;
-  /** Null: there is no history. */
+  /** The segment's first revision, or null if there is no history. */
   #first: Revision | null;
-  /** A segment that began by then ended there. */
+  /** A forced segment boundary: every segment that began by this revision ended there. */
   #boundary = toRevision(0);
-  /** Like `#boundary`, but a compaction doesn't rely on it. */
+  /** Another forced segment boundary, but one that compactions don't rely on. */
   #split = 0;
   #bytes = 0;
   #revisionsMax = 0;
@@ -169,7 +169,7 @@ export class CurrentSegment {
   constructor(engine: Engine, limits: HistorySegmentLimits, kept: HistorySegmentWindow) {
     this.sizes = HistorySizes.load(engine);
     this.#limits = limits;
-    // A segment whose records are all packed has no rows that are named after it.
+    // Prefer the stored sizes: a segment whose records are all packed has no rows of its own.
     this.#first = this.sizes.newest ?? newestSegment(engine);
     this.#bytes = this.sizes.newestBytes;
     this.#size(kept);
@@ -199,8 +199,8 @@ export class CurrentSegment {
   }
 
   /**
-   * Values with an older encryption key are only in segments that end where the re-encryption did,
-   * so that a compaction there removes all of them.
+   * Takes forced segment boundaries from the settings. A segment ends where a re-encryption did, so
+   * that a compaction there removes all values with an older encryption key.
    *
    * A segment also ends after records were loaded. Such a record can be older than a tombstone of
    * its key, which would hide it in the same segment.
@@ -210,28 +210,28 @@ export class CurrentSegment {
     this.#split = Math.max(settings.import?.base ?? 0, settings.sharding?.splitAt ?? 0);
   }
 
-  /** The segments that a compaction may remove, see `deadSegments`. */
+  /** Returns the history segments that a compaction may remove; see `deadSegments`. */
   dead(engine: Engine, window: HistorySegmentWindow): KeyRange | null {
     return deadSegments(engine, window, this.#boundary);
   }
 
-  /** @throws Error before the first `advance` */
+  /** The current segment's first revision. @throws Error before the first `advance` */
   get first(): Revision {
     if (this.#first === null) throw new Error("no segment was begun");
     return this.#first;
   }
 
-  /** Counts what was put into it. */
+  /** Adds bytes to the size of the current segment. */
   add(bytes: number): void {
     this.#bytes += bytes;
     this.sizes.add(this.first, bytes);
   }
 
-  /** A compaction removed what `dead` had returned. */
+  /** Records that a compaction has removed the segments that `dead` returned. */
   forgetCompacted(window: HistorySegmentWindow): void {
     this.sizes.removeCompacted(window, this.#boundary);
     if (window.revision === window.compactRevision) this.#first = null;
-    // The segment may be too large for the history that is left. Then the next write ends it.
+    // Recompute the limits for the smaller history. The next write may then end the segment.
     this.#size(window);
   }
 
@@ -249,7 +249,7 @@ export interface HistorySegmentWindow {
   readonly compactRevision: Revision;
 }
 
-/** All segments that have rows, newest first. */
+/** Returns all history segments that have rows, newest first. */
 export function storedSegments(engine: Engine): readonly Revision[] {
   const rows = engine.iterate({ ...tagRange(TAG_HISTORY), values: false });
   try {
@@ -268,7 +268,7 @@ function newestSegment(engine: Engine): Revision | null {
   }
 }
 
-/** The segment of the next history row; null after the last row. */
+/** Returns the segment of the next history row, or null after the last row. */
 function nextSegment(path: string, rows: EngineIterator): Revision | null {
   const [row] = rows.next(1);
   if (row === undefined || row.key[0] !== TAG_HISTORY) return null;
@@ -276,9 +276,9 @@ function nextSegment(path: string, rows: EngineIterator): Revision | null {
 }
 
 /**
- * Segments with something that was superseded after `revision`, newest first: in all but the last
- * everything was. Older ones hold nothing that is seen at `revision` or later.
- * @param rows placed at the first row of the history
+ * Yields the segments with records that were superseded after `revision`, newest first. Only the
+ * last one can also have earlier records. Older segments aren't visible at `revision` or later.
+ * @param rows positioned at the first row of the history
  */
 export function* historySegmentsAfter(
   path: string,
@@ -293,14 +293,14 @@ export function* historySegmentsAfter(
 }
 
 /**
- * The segments that a compaction may remove, as one range: in them everything was superseded by the
- * compact revision. Null when there is none. Ranges of later compactions do not overlap this one:
- * RocksDB keeps, for each part of overlapping ones, a list of all that cover it.
+ * Returns the range of the segments that were entirely superseded by the compact revision, or null
+ * if there are none. Ranges of later compactions don't overlap it, because overlapping range
+ * tombstones are expensive in RocksDB.
  *
- * It checks all segments that are left, not only at those after the last compaction. That one had
- * to leave an older segment if the next segment was still empty, because nothing showed where the
- * older ended. Once newer tombstones are gone, a version in such a segment would be read again.
- * @param boundary a segment that began by this revision ended there
+ * It checks all remaining segments, not only those after the last compaction. That compaction had
+ * to keep an older segment if the next was still empty, because nothing showed where the older one
+ * ended. Once newer tombstones are gone, a version in such a segment would become visible again.
+ * @param boundary every segment that began at or before this revision ended there
  */
 function deadSegments(
   engine: Engine,
@@ -310,7 +310,7 @@ function deadSegments(
   const segments = storedSegments(engine);
   const isAllDead = revision === compactRevision;
   const last = segments.findIndex((segment) => segment <= compactRevision + 1);
-  // Every segment begins after the compact revision: none ended by then.
+  // Every segment begins after the compact revision, so none can be removed.
   if (last < 0 && !isAllDead) return null;
   const isLastDead = boundary <= compactRevision && (segments[last] ?? revision) <= boundary;
   const newest = segments[isAllDead ? 0 : isLastDead ? last : last + 1];

@@ -8,7 +8,7 @@ import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
 const MIB = 1_048_576;
 const OPTIONS = { ...STATE_MACHINE_DEFAULTS, historySegmentBytes: 4 * MIB };
 
-test("the history's bytes say where to compact, also after a restart", () => {
+test("the history's size determines where to compact, even after a restart", () => {
   const engine = new MemoryEngine();
   let state = StateMachine.open(engine, OPTIONS);
   const overwrite = (count: number): void => {
@@ -33,7 +33,7 @@ test("the history's bytes say where to compact, also after a restart", () => {
   assert.equal(state.historyBeyond(2 * MIB), 0, "the newest segment stays");
 });
 
-test("a range delete that exceeds the history's bytes by itself is compacted at once", () => {
+test("a range delete that alone exceeds the history's size limit is compacted at once", () => {
   const state = StateMachine.open(new MemoryEngine(), OPTIONS);
   for (let n = 0; n < 30; n += 1) applyAll(state, put(`key ${n}`, "x".repeat(MIB)));
   const everything = { start: new Uint8Array(0), end: new Uint8Array(0) };

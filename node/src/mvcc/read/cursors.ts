@@ -14,27 +14,27 @@ export type Step = StoredRow | null | undefined;
 export interface RowSource {
   next(): Step;
   /**
-   * Goes on at the first row at or after `key`, which lies in the range and ahead.
-   * @returns false when that row had been read already, which costs nothing
+   * Skips to the first row at or after `key`, which must be in the range and ahead of the cursor.
+   * @returns false if that row had already been read, so that no seek was needed
    */
   skipTo(key: Uint8Array): boolean;
 }
 
-/** Rows read at first after a seek: the next one is often that of another group. */
+/** The batch size after a seek. It's small, because another seek often follows right away. */
 const ROWS_AFTER_SKIP = 4;
 
-/** Current records of keys that existed at a revision, changed since or not. */
+/** Iterates over the current records of the keys that already existed at a revision. */
 export class CurrentCursor implements RowSource {
   readonly #path: string;
   readonly #rows: EngineIterator;
   readonly #revision: Revision;
   readonly #rowsMax: number;
-  /** Rows of the next batch. */
+  /** The number of rows to read in the next batch. */
   #batchRows: number;
   #batch: readonly EngineRow[] = [];
   #at = 0;
 
-  /** @param rows over current records, positioned at the first; the caller closes it */
+  /** @param rows an iterator over current records, at the first one; the caller closes it */
   constructor(
     path: string,
     rows: EngineIterator,
@@ -91,10 +91,10 @@ export class CurrentCursor implements RowSource {
  */
 export class MergedRows implements RowSource {
   readonly #sources: readonly RowSource[];
-  /** The next row of each source, undefined while it is searched. */
+  /** The next row of each source, or undefined while that source is still searching. */
   readonly #heads: Step[];
 
-  /** @param sources newest first */
+  /** @param sources the row sources to merge, newest first */
   constructor(sources: readonly RowSource[]) {
     this.#sources = sources;
     this.#heads = sources.map(() => undefined);
@@ -128,7 +128,7 @@ export class MergedRows implements RowSource {
   }
 }
 
-/** The end sorts behind every key. */
+/** Compares two rows by key. null, the end of a source, sorts after every key. */
 function compareSteps(one: StoredRow | null, other: StoredRow | null): number {
   if (one === null) return other === null ? 0 : 1;
   return other === null ? -1 : Buffer.compare(one.key, other.key);

@@ -9,16 +9,16 @@ import type { KeyGrouping, ScanRequest } from "../../replica/index.ts";
 import type { RowSource } from "./cursors.ts";
 import type { StoredRow } from "./records.ts";
 
-/** The common prefix of the key's group; null if the key is in no group. */
+/** Returns the common prefix of the key's group, or null if the key is in no group. */
 export function groupOf(key: Uint8Array, grouping: KeyGrouping): Uint8Array | null {
   const { delimiter, prefixBytes } = grouping;
   const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
   const at = bytes.indexOf(delimiter, prefixBytes);
-  // A copy: the key may be a view of a whole batch of rows.
+  // Copy the prefix, because the key may be a view of a whole batch of rows.
   return at === -1 ? null : Uint8Array.from(key.subarray(0, at + delimiter.length));
 }
 
-/** The first key that can follow a group; null: there is none. */
+/** Returns the first key after all keys of a group, or null if there is none. */
 function afterGroup(group: Uint8Array): Uint8Array | null {
   const end = prefixEnd(group);
   return end.length === 0 ? null : end;
@@ -80,12 +80,12 @@ class PageBuilder {
     this.#request = request;
   }
 
-  /** Nothing that could still come would change the response. */
+  /** Whether the page is complete, so that further rows can't change the response. */
   get isComplete(): boolean {
     return this.#hasMore && this.#count >= this.#request.countMax;
   }
 
-  /** Takes the next row of the range. */
+  /** Adds the next row of the range to the page. */
   add(row: StoredRow): void {
     const { keysOnly, countMax } = this.#request;
     if (this.#count < countMax) this.#count += 1;
@@ -96,7 +96,7 @@ class PageBuilder {
     this.#rows.push({ key: this.#copy(row.key), record });
   }
 
-  /** A row is a view of a whole batch, of which the page may take little else. */
+  /** Copies bytes out of a row, so that the page doesn't keep the row's whole batch in memory. */
   #copy(bytes: Uint8Array): Uint8Array {
     if (this.#slabUsed + bytes.length > this.#slab.byteLength) {
       const doubled = Math.min(2 * this.#slab.byteLength, SLAB_BYTES_MAX);
@@ -109,7 +109,7 @@ class PageBuilder {
     return copy;
   }
 
-  /** Takes the next group of the range. */
+  /** Adds the next group of keys with a common prefix to the page. */
   addGroup(group: Uint8Array): void {
     if (this.#takes(group.length)) this.#groups.push(group);
   }

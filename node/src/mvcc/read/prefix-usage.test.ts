@@ -1,4 +1,4 @@
-/** What is counted under prefixes, against a count of all keys. */
+/** Tests the per-prefix usage counters against a full count of the keys. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
@@ -27,7 +27,7 @@ async function countAll(engine: MemoryEngine, prefix: Uint8Array): Promise<reado
   return [own.length, sizes.reduce((sum, size) => sum + size, 0)];
 }
 
-test("the stats are exact, whatever changes while the keys are read", async () => {
+test("prefix usage is exact, whatever changes during the initial scan", async () => {
   const prefixes = ["", "a", "a\0", "\xff", "none"].map(bytes);
   for (let seed = 1; seed <= 40; seed += 1) {
     const draw = drawFrom(seededRandom(seed));
@@ -51,7 +51,7 @@ test("the stats are exact, whatever changes while the keys are read", async () =
   }
 });
 
-test("large values count with all of their bytes", () => {
+test("a large value counts toward prefix usage with its full size", () => {
   const state = StateMachine.open(new MemoryEngine());
   state.countUsage([bytes("a")]);
   state.readUsage();
@@ -63,7 +63,7 @@ test("large values count with all of their bytes", () => {
   assert.equal(state.usage, null);
 });
 
-test("a prefix that was counted isn't read again when others change", () => {
+test("a prefix that was counted isn't scanned again when the set of prefixes changes", () => {
   const state = StateMachine.open(new MemoryEngine());
   applyAll(state, put("a", "v"), put("b", "v"));
   state.countUsage([bytes("a")]);

@@ -14,12 +14,12 @@ import {
 import type { Engine } from "../engine.ts";
 import { currentRecords } from "./records.ts";
 
-/** Numbers per prefix in `PrefixUsage.stats`: keys and bytes. */
+/** How many numbers each prefix has in `PrefixUsage.stats`: its keys and its bytes. */
 export const USAGE_STATS = 2;
 
 interface Counted {
   readonly prefix: Uint8Array;
-  /** Keys before this one are counted; null: all are. */
+  /** The first key that the scan hasn't counted yet, or null when it has finished. */
   next: Uint8Array | null;
   keys: number;
   bytes: number;
@@ -35,7 +35,7 @@ function isRead(key: Uint8Array, { next }: Counted): boolean {
   return next === null || Buffer.compare(key, next) < 0;
 }
 
-/** What a key counts: itself and its encrypted value. */
+/** Returns what a key counts toward a quota: its own size plus its encrypted value's. */
 function sizeOf(key: Uint8Array, record: StoredRecord): number {
   return key.length + valueBytes(record);
 }
@@ -44,7 +44,7 @@ export class PrefixUsage {
   readonly #engine: Engine;
   readonly #counted: readonly Counted[];
 
-  /** @param before has counted some of the prefixes, and isn't used any more */
+  /** @param before an earlier instance, whose counts are taken over; don't use it afterwards */
   constructor(engine: Engine, prefixes: readonly Uint8Array[], before: PrefixUsage | null = null) {
     this.#engine = engine;
     const known = before === null ? [] : before.#counted;
@@ -54,23 +54,23 @@ export class PrefixUsage {
     });
   }
 
-  /** Some keys haven't been read yet. */
+  /** Whether the initial scan still has keys to read. */
   get isReading(): boolean {
     return this.#counted.some(({ next }) => next !== null);
   }
 
-  /** See USAGE_STATS. */
+  /** The number of keys and bytes under each prefix, as consecutive pairs. */
   get stats(): Float64Array {
     return Float64Array.from(this.#counted.flatMap(({ keys, bytes }) => [keys, bytes]));
   }
 
-  /** Reads the next rows. Everything that was applied must have been written. */
+  /** Scans the next rows. All applied changes must have been written to the engine. */
   read(rowsMax: number): void {
     const counted = this.#counted.find(({ next }) => next !== null);
     if (counted === undefined || counted.next === null) return;
     const [start, end] = [currentKey(counted.next), prefixEnd(currentKey(counted.prefix))];
     let rows = 0;
-    // One extra row shows where the next step starts.
+    // Read one extra row to learn where the next step starts.
     for (const { key, record } of currentRecords(this.#engine, { start, end }, rowsMax + 1)) {
       if (rows === rowsMax) {
         counted.next = Uint8Array.from(key);
@@ -83,7 +83,7 @@ export class PrefixUsage {
     counted.next = null;
   }
 
-  /** Counts what goes through a sink. */
+  /** Wraps a sink so that the changes that pass through it update the counts. */
   watching(sink: EffectSink): EffectSink {
     return {
       put: (key, record, previous) => {

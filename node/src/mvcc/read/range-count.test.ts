@@ -1,4 +1,4 @@
-/** Counts at a past revision while the state changes. */
+/** Tests counting keys at a past revision while the state changes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InterleavedEngine } from "../../../testing/mvcc/interleaved-engine.ts";
@@ -22,7 +22,7 @@ function creates(keys: string, at: number): ImportStep {
   return { type: "replay", revision, changes };
 }
 
-test("an import may continue the latest revision at any step of a count", async () => {
+test("a count stays correct if an import extends the latest revision at any step", async () => {
   for (let at = 0, steps = 1; at < steps; at += 1) {
     const engine = new MemoryEngine();
     const state = StateMachine.open(engine);
@@ -40,7 +40,7 @@ test("an import may continue the latest revision at any step of a count", async 
   }
 });
 
-test("a compaction doesn't interrupt a count", async () => {
+test("a compaction doesn't interrupt a running count of keys", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   applyAll(state, ...Array.from({ length: 601 }, (_, n) => put(`k${n}`, "v")));

@@ -32,14 +32,14 @@ export interface ReaderOptions {
   readonly rowsPerSlice: number;
   /** Bytes that a scan reads before it lets other work run. */
   readonly bytesPerSlice: number;
-  /** Rows that the history segments of a scan together read at a time. */
+  /** The number of rows that a scan reads at a time, across all history segments. */
   readonly historyRows: number;
   /**
    * A historical scan uses the events since its revision instead of the history segments, if they
    * take at most this many bytes.
    */
   readonly recentEventBytes: number;
-  /** Lets other work run. */
+  /** Yields to the event loop, so that other work can run. */
   readonly defer: () => Promise<void>;
 }
 
@@ -51,15 +51,15 @@ export const READER_DEFAULTS: ReaderOptions = {
   defer: () => setImmediate(),
 };
 
-/** Rows that a history segment reads at a time at least. */
+/** Minimum number of rows to read from a history segment at a time. */
 const HISTORY_ROWS_MIN = 4;
 /** Maximum number of steps to find a historical row (see `PastVersions`). */
 const STEPS_PER_PAST_ROW = 8;
 
-/** Skipping this many rows costs about as much as reading one. */
+/** The number of rows that can be skipped for about the cost of reading one. */
 const SKIPS_PER_ROW = 4;
 
-/** About what an event takes with a short key. */
+/** The approximate size of a stored event with a short key. */
 const EVENT_BYTES = 64;
 
 type View = ReturnType<StateViews["open"]>;
@@ -78,7 +78,7 @@ export class RangeScanner {
   readonly #assertOpen: () => void;
   readonly #ceiling: number;
 
-  /** `assertOpen` is called after each time slice. For `ceiling`, see `PastPoint`. */
+  /** Creates a scanner. It calls `assertOpen` after each time slice. `ceiling`: see `PastPoint`. */
   constructor(
     views: StateViews,
     options: ReaderOptions,
@@ -100,7 +100,7 @@ export class RangeScanner {
     return count === null ? await this.#scanPage(request) : { ...page, count };
   }
 
-  /** See `StateReader.sizes`. */
+  /** Returns the sizes of a range's first `max` keys, without reading their large values. */
   async sizes(range: KeyRange, max: number): Promise<readonly KeySize[]> {
     const { rows, stats } = this.#openCurrent(range, []);
     try {
@@ -133,7 +133,7 @@ export class RangeScanner {
       if (compactRevision <= page.revision) throw this.#views.lostValue(page.revision);
       if (request.revision !== null)
         return { type: "failed", code: "REVISION_COMPACTED", revision };
-      // The latest revision was asked for, and there is a newer one.
+      // The request is for the latest revision, and there is a newer one now, so scan again.
     }
   }
 
@@ -178,7 +178,7 @@ export class RangeScanner {
     return this.#views.open({ start, end: tagRange(TAG_EVENT).end, sharesMemory: true }, opened);
   }
 
-  /** Returns null if there are too many events. A compaction may have taken some. */
+  /** Returns the changes since `revision`, or null if too many. Some may have been compacted. */
   #changesSince(
     request: ScanRequest,
     revision: Revision,
@@ -189,7 +189,7 @@ export class RangeScanner {
     return readRecentChanges(this.#views.engine.path, rows, { ...request, revision, bytesMax });
   }
 
-  /** What was deleted after `revision`; null if there are too many events since. */
+  /** Finds the keys deleted after `revision` through the events. null if there are too many. */
   #openRecent(request: ScanRequest, revision: Revision, opened: Opened): Past | null {
     const changes = this.#changesSince(request, revision, this.#openEvents(revision, opened));
     if (changes === null) return null;
@@ -209,7 +209,7 @@ export class RangeScanner {
       const { rows, stats } = this.#openCurrent(request, opened);
       if (windowFailure(stats, revision) !== null) return null;
       const events = this.#openEvents(revision, opened);
-      // After a write between the two views, the events wouldn't be those of these rows.
+      // Give up if a write came between the two views: the events wouldn't match the rows.
       if (events.stats.batches !== stats.batches) return null;
       const changes = this.#changesSince(request, revision, events);
       if (changes === null) return null;
@@ -233,8 +233,8 @@ export class RangeScanner {
   }
 
   /**
-   * One cursor for each history segment with something that was superseded after `revision`, newest
-   * first, and what finds the versions that have no rows of their own.
+   * Opens a cursor for each history segment with records superseded after `revision`, newest first,
+   * and the lookup for versions that have no rows of their own.
    */
   #openHistory(request: ScanRequest, revision: Revision, opened: Opened): Past {
     const { path } = this.#views.engine;

@@ -28,7 +28,7 @@ import { decodeSettings, SETTINGS_KEY, STATS_KEY } from "../meta.ts";
 import type { StateViews } from "./state-views.ts";
 
 export interface FencedRead extends KeySpan {
-  /** null: the latest. Then the caller must check `position` afterwards. */
+  /** The revision to read, or null for the latest. Then the caller must check `position` after. */
   readonly revision: Revision | null;
 }
 
@@ -92,7 +92,7 @@ export class ReadFence {
     return { ...result, events };
   }
 
-  /** Costs an unsharded store nothing. */
+  /** Returns the shard's current state. For an unsharded store, it reads nothing. */
   #refresh(): ShardState | null {
     const { visible, retained } = this.#views;
     return visible.sawSharding || retained.sawSharding ? this.position().state : null;

@@ -19,12 +19,12 @@ function show(result: ScanResult): string {
         .join(" ");
 }
 
-/** Contenders that join a lock's queue and leave it again. */
+/** Returns the commands of clients that join a lock's queue and leave it again. */
 function contenders(count: number): readonly Command[] {
   return Array.from({ length: count }, (_, n) => [put(`q/${n}`, ""), remove(`q/${n}`)]).flat();
 }
 
-test("a compaction at any step of a scan neither hides a deleted key nor ages it", async () => {
+test("a compaction mid-scan never hides a deleted key or yields an older version", async () => {
   const outcomes = new Set<string>();
   for (let compactAt = 0; compactAt < 8; compactAt += 1) {
     const engine = new MemoryEngine();
@@ -57,7 +57,7 @@ test("a scan of a recent revision doesn't read the keys that were deleted before
   assert.ok(counting.rowsRead < 20, `${counting.rowsRead} rows read`);
 });
 
-test("keys that came and went after the revision cost a scan no turns", async () => {
+test("keys created and deleted after a scan's revision cost it no extra time slices", async () => {
   const engine = new MemoryEngine();
   applyAll(StateMachine.open(engine), put("q/holder", "1"), ...contenders(500));
   let turns = 0;
@@ -69,7 +69,7 @@ test("keys that came and went after the revision cost a scan no turns", async ()
   assert.equal(turns, 0);
 });
 
-test("a scan reads a bounded part of the events of one large revision", async () => {
+test("a scan reads only a limited number of events, even within one large revision", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, eventBlockBytes: 1024 });
   const others = Array.from({ length: 2000 }, (_, n) => put(`z/${n}`.padEnd(100), ""));

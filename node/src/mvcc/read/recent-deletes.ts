@@ -1,9 +1,9 @@
 /**
- * The keys of a range that were deleted since a recent revision, found through the events.
+ * Finds the keys of a range that were deleted since a recent revision, by reading the events.
  *
- * A scan of the history costs as much as the range has ever had keys, and a busy lock leaves
- * thousands. This costs as much as has changed since the revision. A transaction reads just before
- * its own commit, so that is usually next to nothing.
+ * A history scan visits every key that the range has ever had, and a busy lock leaves thousands.
+ * This reads only the changes since the revision. A transaction reads just before its own commit,
+ * so there are usually very few.
  */
 import { decodeEventBlock, type Revision } from "../../kv/index.ts";
 import type { ScanRequest } from "../../replica/index.ts";
@@ -20,8 +20,8 @@ interface Search extends Pick<ScanRequest, "start" | "end"> {
 
 /**
  * Reads the changes of a range after a revision.
- * @param path of the engine, for errors
- * @param rows over event blocks, at the first one with an event after the revision
+ * @param path the engine's directory, for error messages
+ * @param rows an iterator at the first event block with an event after the revision
  * @returns null if the events exceed `bytesMax`
  */
 export function readRecentChanges(
@@ -44,7 +44,7 @@ export function readRecentChanges(
   return changes;
 }
 
-/** Returns the first change of each key that existed before these changes and that they delete. */
+/** Returns the first change of each key that existed before these changes and gets deleted. */
 export function findRecentDeletes(changes: readonly Change[]): readonly Change[] {
   const firstChanges = new Map<string, Change>();
   const deleted = new Set<Change>();
@@ -57,7 +57,7 @@ export function findRecentDeletes(changes: readonly Change[]): readonly Change[]
   return [...deleted];
 }
 
-/** By how much these changes raised the number of keys. */
+/** Returns the net number of keys that these changes added. */
 export function growthOf(changes: readonly Change[]): number {
   let keys = 0;
   for (const { type, previousRevision } of changes) {
@@ -69,10 +69,10 @@ export function growthOf(changes: readonly Change[]): number {
 /** The rows that the deleted keys had at the revision, in key order. */
 export class RecentDeletes implements RowSource {
   readonly #past: PastVersions;
-  /** In descending order of keys: the next one is the last. */
+  /** The remaining changes in descending key order, so that the next one is at the end. */
   readonly #changes: Change[];
 
-  /** @param changes from `findRecentDeletes`, for the revision of `past` */
+  /** @param changes the result of `findRecentDeletes` for the revision that `past` reads */
   constructor(past: PastVersions, changes: readonly Change[]) {
     this.#past = past;
     this.#changes = changes.toSorted((one, other) => Buffer.compare(other.key, one.key));

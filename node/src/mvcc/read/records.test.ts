@@ -1,4 +1,4 @@
-/** Values with rows of their own, when a compaction removes them in the middle of a read. */
+/** Tests reads of large, separately stored values that a compaction deletes during the read. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InterleavedEngine } from "../../../testing/mvcc/interleaved-engine.ts";
@@ -21,7 +21,7 @@ const latest: ScanRequest = {
   countMax: 0,
 };
 
-/** A reader of one key whose value is replaced and removed for good before the reader's step. */
+/** Returns a reader whose key is overwritten and compacted just before the given read step. */
 function replacedBefore(step: number): EngineReader {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
@@ -41,7 +41,7 @@ function replacedBefore(step: number): EngineReader {
   return readerOf(interleaved);
 }
 
-test("a read whose value is removed under it gives the newer one or reports why", async () => {
+test("a read whose value is compacted midway returns the newer value or an error", async () => {
   const outcomes = new Set<string>();
   const shown = (value: Uint8Array | undefined): string => {
     assert.equal(value?.length, LARGE);

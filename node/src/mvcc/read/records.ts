@@ -36,7 +36,7 @@ export function* currentRecords(
   }
 }
 
-/** A record under its key, as its row holds it. */
+/** A key and its record in the stored form. */
 export interface StoredRow {
   readonly key: Uint8Array;
   readonly record: StoredRecord;
@@ -46,9 +46,9 @@ export interface StoredRow {
 export const READ_MS_MAX = 10;
 
 /**
- * The records of `rows` with their values, in one engine call; undefined where the value is gone.
- * When the disk is slow, only those of the first rows, one at least. A re-encryption may have
- * replaced a value meanwhile, so its length can differ from what its record says.
+ * Reads the values of `rows` in one engine call. A record is undefined if its value is gone. On a
+ * slow disk, only the first rows are returned, but at least one. A re-encryption may have replaced
+ * a value meanwhile, so its length can differ from the length in its record.
  */
 export function attachValues(
   engine: Engine,
@@ -70,7 +70,7 @@ export function attachValues(
   });
 }
 
-/** The number of leading records whose values fit in `bytesMax`; at least one. */
+/** Returns how many of the first records have values that fit in `bytesMax`; at least one. */
 export function countWithin(
   records: readonly (StoredRecord | undefined)[],
   bytesMax: number,

@@ -1,4 +1,4 @@
-/** Reads from a disk that needs some milliseconds for each row, as when nothing is cached. */
+/** Tests reads from a disk that takes milliseconds for each row, as when nothing is cached. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
@@ -7,8 +7,8 @@ import { StateMachine } from "../state-machine.ts";
 
 const ROW_MS = 2;
 const KEYS = 500;
-/** Heartbeats are due every 100 ms. */
-const CROSSING_MS_MAX = 50;
+/** Time limit for one blocking engine call. Heartbeats are due every 100 ms. */
+const ENGINE_CALL_MS_MAX = 50;
 
 class SlowEngine extends MemoryEngine {
   longestMs = 0;
@@ -48,6 +48,6 @@ for (const { size, length } of [
     const limits = { limit: KEYS, bytesMax: 1e9, countMax: 0 };
     const page = await reader.scan({ ...everything, ...limits, revision: null, keysOnly: false });
     assert.ok(page.type === "page" && page.rows.length === KEYS);
-    assert.ok(engine.longestMs <= CROSSING_MS_MAX, `${engine.longestMs} ms in one step`);
+    assert.ok(engine.longestMs <= ENGINE_CALL_MS_MAX, `${engine.longestMs} ms in one step`);
   });
 }

@@ -23,7 +23,7 @@ import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
 import { READER_DEFAULTS } from "./range-scanner.ts";
 import { EngineReader } from "./state-reader.ts";
 
-/** A response is right if it is what the model says, or the revision left the window meanwhile. */
+/** Asserts that a response matches the model, or that its revision was compacted meanwhile. */
 function assertRight(
   response: GetResult | ScanResult,
   asked: { readonly revision: Revision; readonly highest: Revision; readonly lowest: Revision },
@@ -39,7 +39,7 @@ function assertRight(
   }
 }
 
-test("reads are right whatever is applied and compacted between their steps", async () => {
+test("reads are correct whatever is applied and compacted between their steps", async () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= 60; seed += 1) {
     const draw = drawFrom(seededRandom(seed));
@@ -47,7 +47,7 @@ test("reads are right whatever is applied and compacted between their steps", as
     // In every other run, few or no records share a row.
     const packedChangesMax = seed % 2 === 0 ? draw(2) : STATE_MACHINE_DEFAULTS.packedChangesMax;
     const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, packedChangesMax });
-    // The history of the model is kept whole: what a revision held never changes.
+    // The model keeps its whole history, because the contents of a revision never change.
     const model = new ReferenceState();
     const work = (): void => {
       for (let n = draw(6); n > 0; n -= 1) {
@@ -94,7 +94,7 @@ test("reads are right whatever is applied and compacted between their steps", as
   ]);
 });
 
-/** What the model held, also before its compact revision. */
+/** Reads from the reference model, even before its compact revision. */
 function past(model: ReferenceState, read: () => GetResult | ScanResult): unknown {
   const { compactRevision } = model;
   model.compactRevision = toRevision(0);
@@ -103,7 +103,7 @@ function past(model: ReferenceState, read: () => GetResult | ScanResult): unknow
   return rest;
 }
 
-test("pages named by the first page's revision make one consistent whole", async () => {
+test("pages that are read at the first page's revision form a consistent result", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   const keys = Array.from({ length: 50 }, (_, n) => `key/${String(n).padStart(2, "0")}`);
@@ -117,7 +117,7 @@ test("pages named by the first page's revision make one consistent whole", async
     for (const { key, record } of page.rows) {
       found.push(`${Buffer.from(key)}=${Buffer.from(record.value)}`);
     }
-    // Between pages everything changes: overwritten, deleted, new keys in the middle.
+    // Between pages, overwrite keys, delete keys, and add new keys in the middle.
     applyAll(state, put("key/30", "new"), remove("key/40"), put("key/35a", "new"), put("a", "b"));
     const last = page.rows.at(-1);
     if (!page.more || last === undefined) break;
@@ -133,7 +133,7 @@ test("pages named by the first page's revision make one consistent whole", async
   );
 });
 
-test("a page ends at its bytes but has at least one row", async () => {
+test("a page ends at its byte limit, but has at least one row", async () => {
   const engine = new MemoryEngine();
   applyAll(StateMachine.open(engine), put("a", "x".repeat(50)), put("b", "y"), put("c", "z"));
   const reader = readerOf(engine);
@@ -150,7 +150,7 @@ test("a page ends at its bytes but has at least one row", async () => {
   assert.deepEqual(await keysOf({ limit: 1, countMax: 9 }), [["a"], true, 3]);
 });
 
-test("a long history of one key costs seeks, not a walk over its versions", async () => {
+test("a scan seeks past a key's long history instead of reading every version", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, packedChangesMax: 0 });
   const versions = 5000;
@@ -174,7 +174,7 @@ test("a long history of one key costs seeks, not a walk over its versions", asyn
   assert.equal(counting.rowsRead - before, 6, what);
 });
 
-test("a group costs a seek, not a walk over its keys", async () => {
+test("a scan with a delimiter seeks past each group instead of reading its keys", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   const directories = ["a/", "b//", "c"];
@@ -197,7 +197,7 @@ test("a group costs a seek, not a walk over its keys", async () => {
   }
 });
 
-test("a scan lets other work run between turns", async () => {
+test("a scan yields to the event loop between time slices", async () => {
   const engine = new MemoryEngine();
   const puts = Array.from({ length: 1000 }, (_, n) => put(`${n}`, "v"));
   applyAll(StateMachine.open(engine), ...puts);
@@ -213,7 +213,7 @@ test("a scan lets other work run between turns", async () => {
   assert.ok(turns >= 9 && turns <= 21, `${turns} turns`);
 });
 
-test("a closed reader rejects, and ends scans that are under way", async () => {
+test("a closed reader rejects new reads, and ends running scans", async () => {
   const engine = new MemoryEngine();
   applyAll(StateMachine.open(engine), put("a", "1"), put("b", "2"), put("c", "3"), put("d", "4"));
   const gate = Promise.withResolvers<void>();
@@ -231,7 +231,7 @@ test("a closed reader rejects, and ends scans that are under way", async () => {
   assert.throws(() => reader.getAt(bytes("a"), toRevision(1)), /the reader is closed/);
 });
 
-test("a row that does not decode is corruption that names the directory and the key", async () => {
+test("an undecodable row is reported as corruption, with the directory and the key", async () => {
   const engine = new MemoryEngine("/data/state");
   applyAll(StateMachine.open(engine), put("kk", "1"), put("kk", "2"));
   const reader = readerOf(engine);

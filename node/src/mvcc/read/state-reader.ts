@@ -60,7 +60,7 @@ import { type FencedRead, ReadFence } from "./read-fence.ts";
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 
-/** `StoredLease.keyBytes` of about 16 keys. */
+/** One unit of a lease's weight: the `StoredLease.keyBytes` of about 16 keys. */
 const KEY_BYTES_PER_WEIGHT = 4096;
 
 /** Maximum size of the values that one `getMany` returns. */
@@ -113,7 +113,7 @@ export class EngineReader implements StateReader {
     const code = windowFailure(stats, revision);
     if (code !== null) return { type: "failed", code, revision: stats.revision };
     const current = Number.isFinite(ceiling) ? undefined : this.#decode(location, value);
-    // Nothing was deleted or replaced after the latest revision.
+    // A read at the latest revision needs no history, since nothing was superseded after it.
     const isLatest = revision === stats.revision;
     if (current === undefined && isLatest) return { type: "absent", revision };
     const isCurrent = current !== undefined && current.modRevision <= revision;
@@ -208,7 +208,7 @@ export class EngineReader implements StateReader {
     return this.#fence.position();
   }
 
-  /** @throws StorageError CORRUPT, IO; CLOSED when that happened meanwhile */
+  /** Reads one page of a range. @throws StorageError CORRUPT, IO; CLOSED if closed meanwhile */
   async scan(request: ScanRequest): Promise<ScanResult> {
     this.#assertOpen();
     const { window = "visible" } = request;
@@ -240,7 +240,7 @@ export class EngineReader implements StateReader {
     await Promise.allSettled(this.#scans);
   }
 
-  /** Current records with their values; one whose value is gone was changed, and is read again. */
+  /** Adds the values to current records. If a value is gone, the key has changed and is reread. */
   #completeMany(
     keys: readonly Uint8Array[],
     records: readonly (StoredRecord | undefined)[],
@@ -266,7 +266,7 @@ export class EngineReader implements StateReader {
     });
   }
 
-  /** No compaction deletes a current value, so that of an unchanged record must be there. */
+  /** Rereads a key whose value was missing. If its record is unchanged, the value must exist. */
   #readAgain(key: Uint8Array, { modRevision }: StoredRecord): KvRecord | undefined {
     const stored = currentKey(key);
     const record = this.#decode(stored, this.#engine.getMany([stored])[0]);
@@ -296,7 +296,7 @@ interface PastKey extends PastPoint {
   readonly current: StoredRecord | undefined;
 }
 
-/** The version at a revision before `current`; null when there was none, or it is compacted. */
+/** Returns a key's version at a past revision, or null if there was none or it's compacted. */
 function historic(views: StateViews, past: PastKey): StoredRecord | null {
   const { key, revision, current } = past;
   const opened: Opened = [];
@@ -308,10 +308,10 @@ function historic(views: StateViews, past: PastKey): StoredRecord | null {
   }
 }
 
-/** Rows that are read at a time. */
+/** The number of rows to read in one engine call. */
 const ROWS_MAX = 1000;
 
-/** The first `max` rows of a range. */
+/** Returns the first `max` rows of a range. */
 function firstRows(engine: Engine, range: KeyRange, max: number): readonly EngineRow[] {
   const rows = engine.iterate(range);
   const found: EngineRow[] = [];
@@ -328,11 +328,11 @@ function firstRows(engine: Engine, range: KeyRange, max: number): readonly Engin
 }
 
 interface EventRows {
-  /** Of the engine, for errors. */
+  /** The engine's directory, for error messages. */
   readonly path: string;
-  /** At the first block that can have the events. */
+  /** An iterator positioned at the first block that can contain the wanted events. */
   readonly rows: EngineIterator;
-  /** The state's revision in the same view. */
+  /** The store's revision in the iterator's view. */
   readonly latest: Revision;
 }
 
@@ -360,10 +360,10 @@ function readEvents(source: EventRows, from: EventPosition, bytesMax: number): E
   return endBefore(last + 1);
 }
 
-/** Each advance of the revision leaves a block without events. */
+/** Maximum number of empty event blocks per read. Each jump of the revision leaves one. */
 const EMPTY_BLOCKS_MAX = 1024;
 
-/** After too many empty blocks, it yields the bare position that it has reached. */
+/** Yields the events from a position on. After too many empty blocks, yields just a position. */
 function* eventsFrom(
   { path, rows }: EventRows,
   { revision, sub }: EventPosition,

@@ -9,10 +9,10 @@ import { corrupt, decodeRow, type StorageError } from "../errors.ts";
 import { PAST_RANGE, type PastPoint, PastVersions } from "../history/past-versions.ts";
 import { blankStats, decodeStats, STATS_KEY, type StateStats } from "../meta.ts";
 
-/** What a reader has opened and must close. */
+/** The iterators that a read has opened and must close. */
 export type Opened = Pick<EngineIterator, "close">[];
 
-/** The past, and stats that are no older than any row of it. */
+/** A view of the history, with stats that are at least as new as any of its rows. */
 export interface OpenedPast {
   readonly versions: PastVersions;
   readonly stats: StateStats;
@@ -20,7 +20,7 @@ export interface OpenedPast {
 
 export class StateViews {
   readonly engine: Engine;
-  /** Whether any view so far had a shard's state. */
+  /** Whether any view so far has shown that the store has a sharding state. */
   sawSharding = false;
   readonly #batchBytesMax: number;
   readonly #window: HistoryWindow;
@@ -51,7 +51,7 @@ export class StateViews {
     return { rows, stats: this.statsOf(isStats ? first.value : undefined) };
   }
 
-  /** To be called after the records were read that it starts from (see `PastVersions`). */
+  /** Opens a view of the history. Call it after reading the current records (`PastVersions`). */
   openPast(point: PastPoint, opened: Opened): OpenedPast {
     const { rows, stats } = this.open(PAST_RANGE, opened);
     const versions = new PastVersions(this.engine, rows, point);
@@ -77,7 +77,7 @@ export class StateViews {
   }
 }
 
-/** Why a revision can't be read; null if it can. */
+/** Returns why a revision can't be read, or null if it can. */
 export function windowFailure(stats: StateStats, revision: Revision): ReadFailure | null {
   if (revision > stats.revision) return "REVISION_IN_FUTURE";
   return revision < stats.compactRevision ? "REVISION_COMPACTED" : null;

@@ -66,12 +66,12 @@ async function restore(t: TestContext, source: Store): Promise<Store> {
   return { engine, state };
 }
 
-/** A value that is too large for its record. */
+/** Returns a value that is too large to be stored inside its record. */
 function large(letter: string): string {
   return letter.repeat(2000);
 }
 
-/** etcd's put with `ignore_value`, which attaches the key to the lease. */
+/** Returns a put with etcd's `ignore_value`, which attaches the key to the lease. */
 function attachLease(key: string): Command {
   const operation = { type: "put", key: bytes(key), value: bytes(""), lease: LEASE } as const;
   const success = [{ ...operation, returnsPrevious: false, keepsValue: true }];
@@ -94,7 +94,7 @@ function reencrypt({ engine, state }: Store, newValues: Readonly<Record<string, 
 
 test("a backup has the current value of every key, however it was written", async (t) => {
   const source = await openStore(t);
-  // In descending order, so that the values are stored in another order than their records.
+  // Write the keys in descending order, so that values and records are stored in different orders.
   const keys = ["shrunk", "reencrypted", "recreated", "leased", "deleted"];
   applyAll(source.state, GRANT, ...keys.map((key) => put(key, large("o"))), put("grown", "o"));
   applyAll(source.state, attachLease("leased"), remove("deleted"), remove("recreated"));

@@ -13,32 +13,32 @@ import {
 } from "./format.ts";
 
 const LENGTHS_BYTES = 8;
-/** Above the largest encrypted value that settings allow (see largest-settings.test.ts). */
+/** Maximum size of a row. It exceeds any allowed value (see largest-settings.test.ts). */
 export const ROW_BYTES_MAX: number = 65 * 1024 * 1024;
 
 /** Splits a byte stream into rows, regardless of chunk boundaries. */
 class RowStream {
-  /** Reused for all chunks. Its `#held` bytes from `#start` on are an incomplete row. */
+  /** A buffer reused for all chunks. The `#held` bytes from `#start` on are an incomplete row. */
   #buffer = new Uint8Array(0);
   #start = 0;
   #held = 0;
-  /** Bytes that the next row takes, as far as is known. */
+  /** The size of the next row, as far as it's known yet. */
   #needed = LENGTHS_BYTES;
   #rows = 0;
   #lastKey: Uint8Array | null = null;
 
-  /** Complete rows so far. */
+  /** The number of complete rows so far. */
   get rows(): number {
     return this.#rows;
   }
 
-  /** No row is half there. */
+  /** Whether the stream is between two rows, with no partial row buffered. */
   get isAtBoundary(): boolean {
     return this.#held === 0;
   }
 
   /**
-   * Adds bytes. @returns the rows that they complete, as views that hold until the next call
+   * Adds bytes. @returns the rows that they complete, as views valid until the next call
    * @throws DecodeError for a row that is too large or out of order
    */
   push(bytes: Uint8Array): readonly EngineRow[] {
@@ -60,7 +60,7 @@ class RowStream {
     this.#held += bytes.length;
   }
 
-  /** @returns bytes that became rows */
+  /** Appends the complete rows in `bytes` to `rows`. @returns the number of bytes consumed */
   #cut(bytes: Uint8Array, rows: EngineRow[]): number {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     let at = 0;
@@ -90,7 +90,7 @@ class RowStream {
   }
 }
 
-/** For short keys, this is several times as fast as a call of `Buffer.compare`. */
+/** Compares two keys. For short keys, this is several times as fast as `Buffer.compare`. */
 function isBefore(one: Uint8Array, other: Uint8Array): boolean {
   const length = Math.min(one.length, other.length);
   let at = 0;
@@ -109,19 +109,19 @@ export class SnapshotDecoder {
   #rowBytes = 0;
   #crc = 0;
 
-  /** null before the first chunk. */
+  /** The snapshot's header, or null before the first chunk. */
   get header(): SnapshotHeader | null {
     return this.#header;
   }
 
-  /** The trailer has come, and it matches the rows. */
+  /** Whether the snapshot's trailer has arrived and matches the rows. */
   get isComplete(): boolean {
     return this.#isComplete;
   }
 
   /**
-   * Takes the next chunk. @returns the rows that it completes, as views that hold until the next
-   * call. @throws DecodeError when it is damaged or out of order
+   * Decodes the next chunk. @returns the rows that it completes, as views valid until the next
+   * call. @throws DecodeError if the chunk is damaged or out of order
    */
   push(bytes: Uint8Array): readonly EngineRow[] {
     const { kind, sequence, payload } = decodeChunk(bytes);

@@ -41,7 +41,7 @@ import {
 const ROWS_MAX = 512;
 const HISTORY_TAGS = [TAG_HISTORY, TAG_EVENT, TAG_SUPERSEDED_VALUE, TAG_PACKED_HISTORY];
 
-/** Rows in key order, as they were when this was created. */
+/** The rows of the state in key order, as they were when the export was opened. */
 export interface ExportedRows {
   /** Reads one batch. Returns null at the end, and no rows if the whole batch was omitted. */
   next(): readonly EngineRow[] | null;
@@ -72,7 +72,7 @@ export class RowsWithoutHistory implements ExportedRows {
   readonly #path: string;
   readonly #revision: Revision;
   readonly #rows: EngineIterator;
-  /** Sees the same state as `#rows`: nothing is written between the creation of the two. */
+  /** A second iterator. It sees the same state as `#rows`, since no write comes between them. */
   readonly #records: EngineIterator;
 
   /** @param revision the state's current revision */
@@ -136,16 +136,16 @@ const BATCHES_PER_CHUNK_MAX = 32;
 const LENGTHS_BYTES = 8;
 const lengths = Buffer.alloc(LENGTHS_BYTES);
 
-/** Joins rows into one byte stream, and cuts it into payloads. A value can fill 256 of them. */
+/** Joins rows into a byte stream, and cuts it into chunk payloads. A value can span 256. */
 class Payloads {
   readonly #source: ExportedRows;
-  /** Reused, because a buffer for each payload would keep the garbage collector busy. */
+  /** The payload buffer. It's reused to spare the garbage collector. */
   readonly #payload: Buffer;
   #batch: readonly EngineRow[] = [];
   /** The position of the next row in the batch, and how much of it is in earlier payloads. */
   #next = 0;
   #copied = 0;
-  /** Complete rows so far. */
+  /** The number of rows that have been written completely. */
   rows = 0;
 
   constructor(source: ExportedRows, bytesMax: number) {
@@ -153,7 +153,7 @@ class Payloads {
     this.#payload = Buffer.allocUnsafeSlow(bytesMax);
   }
 
-  /** Returns null at the end. The result is valid until the next call. */
+  /** Returns the next payload, or null at the end. The result is valid until the next call. */
   next(): Uint8Array | null {
     let end = 0;
     for (let batches = 0; end < this.#payload.length && batches < BATCHES_PER_CHUNK_MAX; ) {
@@ -194,7 +194,7 @@ class Payloads {
     return end;
   }
 
-  /** Puts bytes at `position`, except for those before `from` or beyond the payload's end. */
+  /** Copies bytes to `position`, skipping those before `from` or beyond the payload's end. */
   #place(bytes: Uint8Array, position: number, from: number): void {
     const first = Math.max(0, from - position);
     const last = Math.min(bytes.length, this.#payload.length - position);
@@ -232,7 +232,7 @@ export class SnapshotExport {
     this.#payloads = new Payloads(rows, options.payloadBytesMax);
   }
 
-  /** The next chunk, null after the last. @throws StorageError CORRUPT for a damaged block */
+  /** Returns the next chunk, or null after the last. @throws StorageError CORRUPT on damage */
   next(): Uint8Array | null {
     switch (this.#stage) {
       case "header":
@@ -257,7 +257,7 @@ export class SnapshotExport {
     }
   }
 
-  /** Must be called: an open export keeps old data on the disk. */
+  /** Closes the export, which keeps old data on disk while it's open. */
   close(): void {
     this.#stage = "closed";
     this.#payloads.close();

@@ -32,7 +32,7 @@ export type ChunkKind = keyof typeof KIND_NUMBERS;
 export interface Chunk {
   readonly kind: ChunkKind;
   readonly sequence: number;
-  /** A view on the chunk's bytes. */
+  /** The chunk's payload, as a view of its bytes. */
   readonly payload: Uint8Array;
 }
 
@@ -46,7 +46,7 @@ export function encodeChunk(chunk: Chunk): Uint8Array {
   return bytes;
 }
 
-/** @throws DecodeError when the chunk is damaged, cut or of an unknown version */
+/** Decodes a snapshot chunk. @throws DecodeError if damaged, truncated or of unknown version */
 export function decodeChunk(bytes: Uint8Array): Chunk {
   if (bytes.length > CHUNK_BYTES_MAX) throw new DecodeError(`a chunk of ${bytes.length} bytes`);
   const reader = new ByteReader(bytes);
@@ -75,7 +75,7 @@ export interface SnapshotHeader {
   readonly compactRevision: Revision;
   readonly keys: number;
   readonly hash: number;
-  /** Needed to read the rows. */
+  /** The feature version that a reader needs to decode the rows. */
   readonly featureVersion: number;
 }
 
@@ -112,11 +112,11 @@ export function decodeSnapshotHeader(payload: Uint8Array): SnapshotHeader {
   return { metadata, revision, compactRevision, keys, hash, featureVersion };
 }
 
-/** What must have come before the trailer. */
+/** The last chunk of a snapshot, with totals to check the earlier chunks against. */
 export interface SnapshotTrailer {
   readonly rows: number;
   readonly bytes: number;
-  /** See `extendCrc`. It rejects a mix of the chunks of two snapshots. */
+  /** A CRC of all row chunks (`extendCrc`), which detects a mix of chunks from two snapshots. */
   readonly crc: number;
 }
 
@@ -129,7 +129,7 @@ export function encodeSnapshotTrailer(trailer: SnapshotTrailer): Uint8Array {
   return new ByteWriter(20).u64(trailer.rows).u64(trailer.bytes).u32(trailer.crc).finish();
 }
 
-/** @throws DecodeError */
+/** Decodes the last chunk of a snapshot. @throws DecodeError */
 export function decodeSnapshotTrailer(payload: Uint8Array): SnapshotTrailer {
   const reader = new ByteReader(payload);
   const trailer = { rows: reader.u64(), bytes: reader.u64(), crc: reader.u32() };

@@ -13,7 +13,7 @@ import { StateMachine } from "../state-machine.ts";
 import { SnapshotDecoder } from "./decoder.ts";
 import type { SnapshotHeader } from "./format.ts";
 
-/** More rows of meta data than any version writes. */
+/** Maximum number of metadata rows in a snapshot, which is more than any version writes. */
 const META_ROWS_MAX = 1024;
 
 /** Imports one snapshot or backup: call `write` for each chunk, then `finish`. */
@@ -24,14 +24,14 @@ export class SnapshotImport {
   readonly #onRow: (row: EngineRow) => void;
   readonly #decoder = new SnapshotDecoder();
   readonly #meta: EngineRow[] = [];
-  /** Rejected or finished. */
-  #isDead = false;
+  /** Whether the import has failed or finished, and so accepts no more chunks. */
+  #hasEnded = false;
   #keys = 0;
 
   /**
-   * @param engine fresh and empty; after a rejection its directory must be thrown away
-   * @param metadata as the leader announced it; the snapshot must be that one. null for a backup
-   * @param onRow is called with each row before it is written; what it throws ends the import
+   * @param engine new and empty; if the import fails, its directory must be deleted
+   * @param metadata what the leader announced, which the snapshot must match; null for a backup
+   * @param onRow called with each row before it is written; an exception ends the import
    */
   constructor(
     engine: Engine,
@@ -50,7 +50,7 @@ export class SnapshotImport {
    * @throws StorageError NEWER_VERSION, DISK_FULL, IO
    */
   write(chunk: Uint8Array): boolean {
-    if (this.#isDead) return false;
+    if (this.#hasEnded) return false;
     return this.#attempt(() => this.#take(chunk));
   }
 
@@ -61,12 +61,12 @@ export class SnapshotImport {
    */
   finish(): StateSummary | null {
     const { header, isComplete } = this.#decoder;
-    if (this.#isDead || !isComplete || header === null || this.#keys !== header.keys) return null;
+    if (this.#hasEnded || !isComplete || header === null || this.#keys !== header.keys) return null;
     this.#loader.finish();
     const batch = this.#engine.createBatch();
     for (const { key, value } of this.#meta) batch.put(key, value);
     this.#engine.write(batch, { sync: true });
-    this.#isDead = true;
+    this.#hasEnded = true;
     const { summary } = StateMachine.open(this.#engine);
     return isSame(summary, header) ? summary : null;
   }
@@ -80,7 +80,7 @@ export class SnapshotImport {
         throw newerVersion("the snapshot", error);
       }
       if (!(error instanceof DecodeError)) throw error;
-      this.#isDead = true;
+      this.#hasEnded = true;
       return false;
     }
   }

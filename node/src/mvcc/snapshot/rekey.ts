@@ -1,4 +1,4 @@
-/** Reads the records of a state that no node is running on, and moves it to another key ring. */
+/** Reads the records of an offline state, and re-encrypts them for another key ring. */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   currentRange,
@@ -18,10 +18,10 @@ import { StateMachine } from "../state-machine.ts";
 import { readValue } from "./restore.ts";
 
 const PAGE_MAX = { rows: 512, bytes: 1024 * 1024 };
-/** An iterator is expensive to open, but keeps overwritten rows on the disk. */
+/** Reopen the iterator after this many bytes: it's costly to open, but pins overwritten rows. */
 const ITERATOR_BYTES_MAX = 32 * 1024 * 1024;
 const NO_KEY = new Uint8Array(0);
-/** More than any record takes whose value is in the same row. */
+/** Upper bound on the size of a record that has its value inline. */
 const RECORD_BYTES_MAX = 4096;
 
 interface PageRow extends KeyValue {
@@ -31,7 +31,7 @@ interface PageRow extends KeyValue {
 
 /**
  * Yields the current records of a range in key order, whichever shard owns them. The caller may
- * overwrite those that it has got.
+ * overwrite the records that it has received.
  */
 export async function* recordPages(
   engine: Engine,
@@ -81,9 +81,9 @@ function readRow(engine: Engine, row: EngineRow): PageRow {
 
 export interface Rekeying {
   reseal(key: Uint8Array, sealed: Uint8Array): Uint8Array;
-  /** An interrupted run has done the keys up to this one. */
+  /** The last key that an interrupted run has finished, or null to start from the beginning. */
   readonly after: Uint8Array | null;
-  /** May add rows to the batch that completes the keys up to `last`. */
+  /** Called before each batch is written, to add rows to it. The batch ends at the key `last`. */
   onBatch(batch: EngineBatch, last: Uint8Array): void;
 }
 

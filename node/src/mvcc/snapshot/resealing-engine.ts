@@ -1,8 +1,8 @@
 /**
- * Encrypts values with another key on their way into an engine, so that a restore into a new key
- * ring writes each of them once. The state hash covers the values of the commands, not the stored
- * ones, so a replay passes the same checks as without it. The exception is a command that reads a
- * stored value (`readsValue`), which must not be applied. The history keeps values of both keys.
+ * Encrypts values with another key as they are written to an engine, so that a restore into a new
+ * key ring writes each value only once. The state hash covers the values in the commands, not the
+ * stored ones, so a replay passes the same hash checks. A command that reads a stored value
+ * (`readsValue`) must not be applied, though. The history keeps values of both keys.
  */
 import {
   decodeRecordIn,
@@ -28,21 +28,21 @@ export interface Resealer {
   readonly addedBytes: number;
 }
 
-/** The state has to be built again with its original values, and re-encrypted by `rekey`. */
+/** Thrown if the state must be rebuilt with its original values, and re-encrypted by `rekey`. */
 export class ResealingFailed extends Error {}
 
-/** More than any record takes whose value is in the same row. */
+/** Upper bound on the size of a record that has its value inline. */
 const RECORD_BYTES_MAX = 4096;
 
-/** Its batches and its loader throw ResealingFailed. */
+/** An engine wrapper that re-encrypts values. Its batches and loader throw ResealingFailed. */
 export class ResealingEngine implements Engine {
   readonly path: string;
   readonly #engine: Engine;
   readonly #resealer: Resealer;
   readonly #bytes = new Uint8Array(RECORD_BYTES_MAX);
-  /** A DataView on each row would cost as much as a decryption. */
+  /** A reused buffer and DataView. A new DataView for each row would cost as much as decrypting. */
   readonly #scratch = { bytes: this.#bytes, view: new DataView(this.#bytes.buffer) };
-  /** Detached records, less their values. */
+  /** The number of records seen whose separately stored value hasn't arrived yet. */
   #unmatched = 0;
 
   constructor(engine: Engine, resealer: Resealer) {
@@ -71,18 +71,18 @@ export class ResealingEngine implements Engine {
     };
   }
 
-  /** The result is valid until the next call. */
+  /** Re-encrypts the value in a row, if it has one. The result is valid until the next call. */
   #convert(key: Uint8Array, row: Uint8Array): Uint8Array {
     try {
       if (key[0] === TAG_KEY) return this.#convertRecord(key.subarray(1), row);
       return key[0] === TAG_VALUE ? this.#convertDetached(valueOwner(key), row) : row;
     } catch (cause) {
-      // The value may be overwritten later. If it isn't, `rekey` reports the error.
+      // Fall back to `rekey`, which reports the error unless the value is overwritten by then.
       throw new ResealingFailed("a value can't be re-encrypted", { cause });
     }
   }
 
-  /** A value stays attached or detached, because the cost of a range delete depends on that. */
+  /** Re-encrypts a record. Its value stays inline or detached, which range delete costs rely on. */
   #convertRecord(key: Uint8Array, row: Uint8Array): Uint8Array {
     this.#bytes.set(row);
     const record = decodeRecordIn(this.#scratch, row.length);

@@ -58,7 +58,7 @@ export async function checkState(
   throw corrupt(engine.path, `the state has ${keys} keys instead of ${summary.keys}`);
 }
 
-/** The encrypted value of a current record's row. @throws StorageError CORRUPT */
+/** Returns the encrypted value of a current record's row. @throws StorageError CORRUPT */
 export function readValue(engine: Engine, { key, value }: EngineRow): Uint8Array {
   const record = decodeRow({ path: engine.path, key }, value, decodeRecord);
   const sealed = record.value ?? engine.getMany([valueKey(key.subarray(1), record.modRevision)])[0];
@@ -68,13 +68,13 @@ export function readValue(engine: Engine, { key, value }: EngineRow): Uint8Array
 
 export interface NewCluster {
   readonly configuration: Configuration;
-  /** Ahead of every revision that clients of the old cluster have seen. */
+  /** The new cluster's first revision. It must exceed all that the old cluster's clients saw. */
   readonly revision: Revision;
-  /** Replaces the shard's state. */
+  /** If set, replaces the stored sharding state. */
   readonly sharding?: ShardState | undefined;
-  /** Only a `recovery` keeps a demotion. The default is `snapshot`. */
+  /** How the new cluster came about; default `snapshot`. Only a `recovery` stays read-only. */
   readonly origin?: TimelineOrigin;
-  /** The new cluster begins demoted. */
+  /** Whether the new cluster starts read-only. */
   readonly isReadOnly?: boolean;
 }
 
@@ -100,7 +100,7 @@ export function forceNewCluster(
   if (sharding !== undefined) stats.shardingIndex = stats.appliedIndex;
   batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
   batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, members));
-  // A block without events: the latest block always has the latest revision.
+  // Write an empty event block, because the last block must always have the latest revision.
   batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
   engine.write(batch, { sync: true });
   return StateMachine.open(engine).summary;

@@ -24,7 +24,7 @@ import type { SnapshotExport } from "./export.ts";
 import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from "./format.ts";
 import { SnapshotImport } from "./import.ts";
 
-/** A state with members, history, deletions, a compaction half done and a value of many chunks. */
+/** Builds a state with members, history, deletions, a partial compaction and a huge value. */
 function makeState(engine: Engine, entries: number): StateMachine {
   const draw = drawFrom(seededRandom(5));
   const state = StateMachine.open(engine);
@@ -57,7 +57,7 @@ function dump(engine: Engine): string[] {
   return found;
 }
 
-test("an imported snapshot is the same state, history and all", () => {
+test("an imported snapshot has the same state as its source, including the history", () => {
   const engine = new MemoryEngine();
   const state = makeState(engine, 400);
   const source = state.exportSnapshot();
@@ -71,7 +71,7 @@ test("an imported snapshot is the same state, history and all", () => {
   for (const chunk of chunks) assert.ok(target.write(chunk));
   assert.deepEqual(target.finish(), state.summary);
   assert.deepEqual(dump(copy), dump(engine));
-  // Durable, and the two go on as one.
+  // The copy survives a crash, and both states stay equal as more entries are applied.
   const restored = StateMachine.open(copy.crash(0));
   assert.deepEqual(restored.configuration, state.configuration);
   assert.equal(restored.configurationIndex, state.configurationIndex);
@@ -112,7 +112,7 @@ test("a backup has no history, and applies later entries like the state that it 
   }
 });
 
-test("a snapshot between RocksDB directories has the state at its opening", async () => {
+test("a snapshot between RocksDB directories has the state from when it was opened", async () => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-snapshot-"));
   const from = await RocksEngine.open(join(directory, "from"), ROCKS_DEFAULTS);
   const to = await RocksEngine.open(join(directory, "to"), ROCKS_DEFAULTS);
@@ -131,14 +131,14 @@ test("a snapshot between RocksDB directories has the state at its opening", asyn
   }
 });
 
-test("the rest of a large value is not copied for each of its chunks", () => {
+test("a snapshot export doesn't copy the rest of a large value for each chunk", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   state.apply([commandEntry(1, put("big", "v".repeat(4 * CHUNK_BYTES_MAX)))], ORIGIN);
   const source = state.exportSnapshot();
   const [header, first] = [source.next(), source.next()];
   assert.ok(header !== null && first !== null);
-  // A copy that was made for the first chunk would still have the old bytes.
+  // Modify the stored value. A copy made for the first chunk would still have the old bytes.
   const [stored] = engine.getMany([valueKey(bytes("big"), state.summary.revision)]);
   stored?.fill(0x77);
   const second = source.next() ?? new Uint8Array(0);
@@ -146,13 +146,13 @@ test("the rest of a large value is not copied for each of its chunks", () => {
   source.close();
 });
 
-/** @returns whether the import took all chunks and then verified the whole */
+/** Reports whether an import accepts all the chunks and passes its final verification. */
 function isAccepted(source: SnapshotExport, chunks: readonly Uint8Array[]): boolean {
   const target = new SnapshotImport(new MemoryEngine(), source.metadata);
   return chunks.every((chunk) => target.write(chunk)) && target.finish() !== null;
 }
 
-test("a chunk that is damaged, missing, twice or out of order is rejected", () => {
+test("a snapshot chunk that is damaged, missing, duplicated or out of order is rejected", () => {
   const source = makeState(new MemoryEngine(), 50).exportSnapshot();
   const chunks = drain(source);
   assert.ok(isAccepted(source, chunks));
@@ -176,7 +176,7 @@ test("a chunk that is damaged, missing, twice or out of order is rejected", () =
   assert.ok(!isAccepted(source, [...chunks, ...chunks.slice(-1)]));
 });
 
-test("well-formed chunks that do not make a whole are rejected", () => {
+test("well-formed chunks that don't add up to a complete snapshot are rejected", () => {
   const source = makeState(new MemoryEngine(), 50).exportSnapshot();
   const [header = new Uint8Array(0), ...rest] = drain(source);
   const renumbered = (chunks: readonly Uint8Array[]): Uint8Array[] =>
@@ -189,7 +189,7 @@ test("well-formed chunks that do not make a whole are rejected", () => {
   assert.ok(!isAccepted(source, []));
 });
 
-test("the snapshot of another moment is rejected at its header", () => {
+test("a snapshot other than the announced one is rejected at its header", () => {
   const state = makeState(new MemoryEngine(), 50);
   const source = state.exportSnapshot();
   const { metadata } = source;
@@ -205,7 +205,7 @@ test("the snapshot of another moment is rejected at its header", () => {
   source.close();
 });
 
-test("an import that did not end leaves a directory that cannot be opened as a state", () => {
+test("an unfinished snapshot import leaves a directory that can't be opened as a state", () => {
   const source = makeState(new MemoryEngine(), 50).exportSnapshot();
   const engine = new MemoryEngine();
   const target = new SnapshotImport(engine, source.metadata);
@@ -215,7 +215,7 @@ test("an import that did not end leaves a directory that cannot be opened as a s
   assert.throws(() => StateMachine.open(engine), /has data but no applied index/);
 });
 
-test("an export of a blank state is a blank state", () => {
+test("the snapshot of a blank state imports as a blank state", () => {
   const state = StateMachine.open(new MemoryEngine());
   const source = state.exportSnapshot();
   const target = new SnapshotImport(new MemoryEngine(), source.metadata);

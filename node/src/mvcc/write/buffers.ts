@@ -31,12 +31,12 @@ export class BatchRow {
     this.#bytesMax = bytesMax;
   }
 
-  /** Bytes that wait for their row. */
+  /** The number of buffered bytes that haven't been written as a row yet. */
   get bytes(): number {
     return this.#length;
   }
 
-  /** @returns true when the row should be closed now */
+  /** Adds an item to the row. @returns true if the row is now full and should be closed */
   add({ revision, sub }: EventPosition, item: Uint8Array): boolean {
     if (this.#length === 0) this.#begin();
     const itemAt = this.#length + EVENT_LENGTH_BYTES;
@@ -77,7 +77,7 @@ const BYTES_KEPT_MAX = 4 * 1024 * 1024;
 export class ScratchBuffer implements Scratch {
   #bytes = new Uint8Array(BYTES_MIN);
   #view = new DataView(this.#bytes.buffer);
-  /** The last slice of each use. */
+  /** The most recent slice for each call site, kept for reuse. */
   #slices: Uint8Array[] = [];
 
   get bytes(): Uint8Array {

@@ -8,14 +8,14 @@ function idOf(number: number): Uint8Array {
   return Buffer.from(`${number}`.padStart(16));
 }
 
-test("ids are found for as long as they are there, through growth and in a circle", () => {
+test("the index finds exactly the IDs it holds, as it grows and wraps around", () => {
   const draw = drawFrom(seededRandom(1));
   const index = new IdempotencyIndex(2 ** 40, 10_000);
-  /** Of the oldest record, and of the next one. */
+  /** The numbers of the oldest record and of the next one to add. */
   let first = 0;
   let next = 0;
   for (let step = 0; step < 30_000; step += 1) {
-    // Grows to some thousands, then shrinks to none, again and again.
+    // The index repeatedly grows to a few thousand records, and then shrinks to none.
     const grows = Math.floor(step / 5_000) % 2 === 0;
     if (draw(10) < (grows ? 9 : 1)) {
       index.add(idOf(next), next);

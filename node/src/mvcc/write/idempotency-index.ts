@@ -6,7 +6,7 @@ import { ID_CLIENT_BYTES } from "../../kv/index.ts";
 import { keyedHash, randomHashSecret } from "./keyed-hash.ts";
 
 const ID_BYTES = 16;
-/** Enough for tests and idle clusters. */
+/** The index's initial capacity, which is enough for tests and idle clusters. */
 const CAPACITY_FIRST = 1_024;
 
 /** A record's slot is its number modulo the capacity. A link is a slot plus one, or 0 for none. */
@@ -14,9 +14,9 @@ interface Table {
   readonly capacity: number;
   readonly ids: Uint8Array;
   readonly timesMs: Float64Array;
-  /** To the latest record of each hash. */
+  /** For each hash bucket, a link to its latest record. */
   readonly latest: Uint32Array;
-  /** From each record to the one before it with the same hash. */
+  /** For each record, a link to the previous record in the same hash bucket. */
   readonly earlier: Uint32Array;
 }
 
@@ -45,7 +45,7 @@ export class IdempotencyIndex {
   #first: number;
   #next: number;
 
-  /** @param first the number of the first record to come */
+  /** @param first the sequence number of the first record that will be added */
   constructor(first: number, capacityMax: number) {
     this.#capacityMax = capacityMax;
     this.#table = tableOf(Math.min(CAPACITY_FIRST, capacityMax));
@@ -53,12 +53,12 @@ export class IdempotencyIndex {
     this.#next = first;
   }
 
-  /** The number of the oldest record. */
+  /** The sequence number of the oldest record. */
   get first(): number {
     return this.#first;
   }
 
-  /** The number that the next record gets. */
+  /** The sequence number that the next idempotency record gets. */
   get next(): number {
     return this.#next;
   }
@@ -67,29 +67,29 @@ export class IdempotencyIndex {
     return this.#next - this.#first;
   }
 
-  /** When the oldest record was made. There must be one. */
+  /** When the oldest record was created. The index must not be empty. */
   get oldestMs(): number {
     return this.#table.timesMs[this.#first % this.#table.capacity] ?? Number.NaN;
   }
 
-  /** The number of records whose client is that of this ID. */
+  /** Returns how many records belong to the same client as this ID. */
   sizeOfClient(id: Uint8Array): number {
     return this.#sizesByClient.get(clientAt(id, 0)) ?? 0;
   }
 
-  /** The number of records whose client is that of the oldest one. There must be one. */
+  /** How many records belong to the client of the oldest record. The index must not be empty. */
   get sizeOfOldestClient(): number {
     const { capacity, ids } = this.#table;
     return this.#sizesByClient.get(clientAt(ids, (this.#first % capacity) * ID_BYTES)) ?? 0;
   }
 
-  /** The number of the record with this id; null: there is none. */
+  /** Returns the sequence number of the record with this ID, or null if there is none. */
   find(id: Uint8Array): number | null {
     const { capacity, latest, earlier } = this.#table;
     let link = latest[this.#hash(id)] ?? 0;
     while (link > 0) {
       if (this.#isAt(link - 1, id)) {
-        // The records from `first` on fill the slots as a ring.
+        // Convert the slot to a record number. Records from `first` on fill the slots as a ring.
         return this.#first + ((link - 1 - (this.#first % capacity) + capacity) % capacity);
       }
       link = earlier[link - 1] ?? 0;
@@ -97,19 +97,19 @@ export class IdempotencyIndex {
     return null;
   }
 
-  /** @throws RangeError if the index is full */
+  /** Adds the ID of a new idempotency record. @throws RangeError if the index is full */
   add(id: Uint8Array, atMs: number): void {
     if (this.size === this.#table.capacity) this.#grow();
     this.#put(id, atMs);
     this.#count(clientAt(id, 0), 1);
   }
 
-  /** Forgets the oldest record. */
+  /** Removes the oldest idempotency record from the index. */
   drop(): void {
     const { capacity, ids, latest, earlier } = this.#table;
     const slot = this.#first % capacity;
     const hash = this.#hash(ids.subarray(slot * ID_BYTES, (slot + 1) * ID_BYTES));
-    // The oldest of its hash: the last link.
+    // The oldest record is the last link in its hash chain, so unlink it from the end.
     let at = latest[hash] ?? 0;
     if (at === slot + 1) latest[hash] = 0;
     else {
@@ -136,8 +136,8 @@ export class IdempotencyIndex {
   }
 
   /**
-   * To its full size at once. Growing step by step would copy hundreds of thousands of records in
-   * the end, and nothing is written meanwhile. The system gives memory only where it's used.
+   * Grows the table to its full size at once. Gradual growth would end up copying hundreds of
+   * thousands of records while writes wait. The OS only allocates the pages that are used.
    */
   #grow(): void {
     const old = this.#table;

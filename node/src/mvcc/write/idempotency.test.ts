@@ -62,7 +62,7 @@ function repeated(revision: number, record = 0): unknown {
   };
 }
 
-test("a write with an idempotency key takes effect once, also in one batch", () => {
+test("a write with an idempotency key takes effect once, even if repeated in one batch", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine, options);
   const write = now(once("k", put("a", "1")));
@@ -89,7 +89,7 @@ test("a retry after a snapshot is not applied again", () => {
   assert.deepEqual(applyAt(StateMachine.open(engine, options), write), [repeated(1)]);
 });
 
-test("a rejection is remembered, a conflict is not", () => {
+test("an idempotency record is stored for a rejection, but not for a conflict", () => {
   const state = StateMachine.open(new MemoryEngine(), options);
   const onlyNew = { ...put("a", "2"), condition: { type: "absent" } } as Command;
   applyAt(state, now(put("a", "1")), now(once("rejected", onlyNew)), now(remove("a")));
@@ -118,7 +118,7 @@ test("after a request was rejected early, no later copy of it takes effect", () 
   ]);
 });
 
-test("the oldest records are forgotten, by number and by the latest time so far", () => {
+test("the oldest idempotency records are evicted by count and by age", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine, options);
   const write = (name: string, atMs: number): Timed => ({
@@ -127,7 +127,7 @@ test("the oldest records are forgotten, by number and by the latest time so far"
   });
   const isRepeated = (at: StateMachine, name: string, atMs: number): boolean =>
     JSON.stringify(applyAt(at, write(name, atMs))).includes("repeated");
-  // Two are in one block, of which only the first goes.
+  // Two records share a block, and only the first of them is evicted.
   applyAt(state, write("a", 5000), write("b", 5000));
   applyAt(state, write("c", 5001), write("d", 5001));
   assert.deepEqual(
@@ -137,7 +137,7 @@ test("the oldest records are forgotten, by number and by the latest time so far"
   const restarted = StateMachine.open(engine, options);
   assert.equal(isRepeated(restarted, "a", 5001), false);
   assert.equal(isRepeated(restarted, "c", 5001), true);
-  // A leader's clock that is behind doesn't turn time back.
+  // A leader whose clock is behind doesn't set the replicated clock back.
   applyAt(restarted, write("e", 6002), write("f", 4000));
   assert.deepEqual(
     ["e", "f"].map((name) => isRepeated(restarted, name, 0)),
@@ -149,7 +149,7 @@ test("the oldest records are forgotten, by number and by the latest time so far"
   rows.close();
 });
 
-test("neither a copy nor the first write after a quiet hour reads or forgets thousands", () => {
+test("one write reads and expires only a few idempotency records, even among thousands", () => {
   const engine = new MemoryEngine();
   const settings = { ...options, idempotency: { recordsMax: 5000, recordMsMax: 1000 } };
   const state = StateMachine.open(engine, settings);
@@ -175,7 +175,7 @@ test("neither a copy nor the first write after a quiet hour reads or forgets tho
   assert.notDeepEqual(applyAt(state, write(forgotten, 9000)), [repeated(4001, forgotten)]);
 });
 
-test("one client's flood doesn't push out the records of a client that has few", () => {
+test("one client's flood doesn't evict the idempotency records of a quiet client", () => {
   const engine = new MemoryEngine();
   const idempotency = { recordsMax: 256, recordMsMax: 1000, shareRecords: 32 };
   const write = (name: string): Timed => now(once(name, put("a", "1")));

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyedHash, randomHashSecret } from "./keyed-hash.ts";
 
-/** The key 00 01 … 07 of the published test vectors. */
+/** The hash key 00 01 … 07, which the published test vectors use. */
 const SECRET = [0x03020100, 0x07060504] as const;
 
-/** Published hashes of the bytes 00 01 …, by their number. */
+/** The published hashes of the input 00 01 …, for each input length. */
 const VECTORS: readonly (readonly [number, number])[] = [
   [0, 0x5814c896],
   [1, 0xe7e864ca],
@@ -17,13 +17,13 @@ const VECTORS: readonly (readonly [number, number])[] = [
   [63, 0x87178304],
 ];
 
-test("hashes are those of HalfSipHash-1-3", () => {
+test("the keyed hash matches the HalfSipHash-1-3 test vectors", () => {
   for (const [length, hash] of VECTORS) {
     const bytes = Uint8Array.from({ length }, (_, at) => at);
     assert.equal(keyedHash(SECRET, bytes), hash | 0, `${length} bytes`);
   }
 });
 
-test("each draw gives another secret", () => {
+test("each generated hash secret is different", () => {
   assert.notDeepEqual(randomHashSecret(), randomHashSecret());
 });

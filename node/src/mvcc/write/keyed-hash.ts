@@ -5,7 +5,7 @@
  */
 import { randomBytes } from "node:crypto";
 
-/** 64 random bits, as two signed integers. */
+/** The hash's secret key: 64 random bits, as two signed integers. */
 export type HashSecret = readonly [number, number];
 
 export function randomHashSecret(): HashSecret {
@@ -14,10 +14,10 @@ export function randomHashSecret(): HashSecret {
 }
 
 const WORD_BYTES = 4;
-/** Rounds after the last word. */
+/** The number of SipHash finalization rounds after the last input word. */
 const FINAL_ROUNDS = 3;
 
-/** 32 bits as a signed integer, which V8 keeps without an object. */
+/** Returns a 32-bit hash as a signed integer, which V8 stores without allocating. */
 export function keyedHash(secret: HashSecret, bytes: Uint8Array): number {
   const words = Math.floor(bytes.length / WORD_BYTES);
   let v0 = secret[0];
@@ -58,7 +58,7 @@ function wordAt(bytes: Uint8Array, at: number): number {
   );
 }
 
-/** What is left after the whole words, and the length. */
+/** Returns the last input word: the leftover bytes and the input's length. */
 function lastWord(bytes: Uint8Array): number {
   let word = bytes.length << 24;
   const rest = bytes.length % WORD_BYTES;

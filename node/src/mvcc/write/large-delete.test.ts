@@ -22,7 +22,7 @@ async function valuesAt(engine: MemoryEngine, revision: number): Promise<readonl
 
 for (const isCompacted of [false, true]) {
   const name = isCompacted ? "a crash and a compaction" : "a crash";
-  test(`${name} between the batches of a delete can't lose a version`, async () => {
+  test(`${name} between the batches of a large delete loses no version of a key`, async () => {
     for (let kept = 0; kept < KEYS.length; kept += 1) {
       const before = new MemoryEngine();
       const options = { ...STATE_MACHINE_DEFAULTS, historyAheadBytes: 1 };
@@ -53,7 +53,7 @@ for (const isCompacted of [false, true]) {
   });
 }
 
-test("a range tombstone is flushed once before many scans step over its rows", (t) => {
+test("a range tombstone triggers one flush, so that many scans don't step over its rows", (t) => {
   const engine = new MemoryEngine();
   const flushes = t.mock.method(engine, "suggestFlush").mock;
   const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, pointTombstonesMax: 2 });

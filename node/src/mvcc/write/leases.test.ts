@@ -45,7 +45,7 @@ function resultOf(state: StateMachine, command: Command): unknown {
 test("a revoked lease deletes all of its keys in one revision, and no others", () => {
   const { engine, state } = open();
   applyAll(state, grant, withLease("a", LEASE), withLease("b", LEASE), withLease("c", LEASE));
-  // One key gets rid of the lease, one is written again and keeps it.
+  // One key is detached from the lease, and another is overwritten and keeps it.
   applyAll(state, put("a", "free"), withLease("b", "kept"));
   assert.deepEqual(resultOf(state, revoke), { type: "deleted", revision: 6, count: 2 });
   const [a, b, c] = readerOf(engine).getMany([bytes("a"), bytes("b"), bytes("c")]);
@@ -66,7 +66,7 @@ test("a lease that was granted, used and revoked in one batch leaves nothing beh
   assert.deepEqual(readerOf(engine).getMany([bytes("a")]), [undefined]);
 });
 
-test("an expiry does nothing in a later term than that of the leader which decided it", () => {
+test("a lease expiry is ignored if it's committed in a later term than it was decided", () => {
   const { state } = open();
   applyAll(state, grant, withLease("a", LEASE));
   const { term } = next(state, revoke);
@@ -79,7 +79,7 @@ test("the end of a lease doesn't end a later one with the same ID", () => {
   const { engine, state } = open();
   const first = next(state, grant);
   applyAll(state, grant);
-  // While the leader writes the end, a client revokes the lease and takes its ID again.
+  // While the leader proposes the expiry, a client revokes the lease and reuses its ID.
   const end = { type: "expireLease", lease: LEASE, term: first.term } as const;
   const { index } = first;
   applyAll(state, revoke, grant, withLease("a", LEASE));
@@ -117,7 +117,7 @@ test("a grant carries the limit on the number of leases, so that all replicas de
   const rejection = { type: "failed", code: "TOO_MANY_LEASES", revision: 0, current: 0 };
   applyAll(state, grantOf(1n, 2), grantOf(2n, 2));
   assert.deepEqual(resultOf(state, grantOf(3n, 2)), rejection);
-  // A client that asks again learns that it has its lease.
+  // A client that retries its grant learns that the lease exists.
   assert.deepEqual(resultOf(state, grantOf(2n, 2)), { ...rejection, code: "LEASE_EXISTS" });
   const reopened = StateMachine.open(engine);
   assert.equal(reopened.summary.leases, 2);
@@ -127,7 +127,7 @@ test("a grant carries the limit on the number of leases, so that all replicas de
   assert.deepEqual(resultOf(reopened, grantOf(3n, 2)), granted);
 });
 
-test("a lease takes no more keys than can be deleted at once", () => {
+test("a lease accepts no more keys than one command can delete", () => {
   const { state } = open();
   const name = (at: number): string => `${at}`.padStart(4000, "k");
   const count = Math.floor(LEASE_KEY_BYTES_MAX / deletionBytesMax(bytes(name(0))));
@@ -136,7 +136,7 @@ test("a lease takes no more keys than can be deleted at once", () => {
   const { revision } = state.summary;
   const rejection = { type: "failed", code: "LEASE_FULL", revision, current: 0 };
   assert.deepEqual(resultOf(state, withLease("x".repeat(4000), LEASE)), rejection);
-  // A key that has the lease already needs no more capacity.
+  // A key that is already attached to the lease needs no more capacity.
   assert.equal(
     state.apply([next(state, withLease(name(0), LEASE))], ORIGIN).proposalResults.length,
     1,

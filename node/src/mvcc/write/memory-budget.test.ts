@@ -1,4 +1,4 @@
-/** What applying commands takes in memory, by what crosses into the engine at a time. */
+/** Tests the memory use of applying commands, by the size of each engine read and write. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
@@ -76,7 +76,7 @@ test("deletes and overwrites neither read nor copy large values, which stay read
   }
 });
 
-test("a long run of deletes is read in portions", () => {
+test("a long run of deletes reads its records in limited batches", () => {
   const { engine, state, apply } = open();
   const keys = Array.from({ length: 12_000 }, (_, n) => keyOf(n));
   for (let from = 0; from < keys.length; from += 4000) {

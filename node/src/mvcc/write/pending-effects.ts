@@ -93,32 +93,32 @@ const HASH_MARKS = {
 export interface EffectsOptions extends HistorySegmentLimits {
   /** Size of the cache of recently written records. */
   readonly recordCacheBytes: number;
-  /** Keeps clients from choosing keys that are slow to look up. */
+  /** The hash table's secret, which keeps clients from choosing keys that are slow to look up. */
   readonly hashSecret: HashSecret;
   /** Size at which a row of events is closed, which bounds what a reader must load. */
   readonly eventBlockBytes: number;
-  /** The same for a row of superseded records. Each step back in the history reads one. */
+  /** Size at which a row of superseded records is closed. Each step back in history reads one. */
   readonly packedHistoryBytes: number;
   /** Maximum number of old records that one revision packs. A reader searches them linearly. */
   readonly packedChangesMax: number;
-  /** Rows that a range delete reads at a time. */
+  /** The number of rows that a range delete reads at a time. */
   readonly rangeRowsMax: number;
   /** A range delete of more keys than this writes one range tombstone for all of them. */
   readonly pointTombstonesMax: number;
-  /** Size from which a command writes the history of its deletes ahead, and of those batches. */
+  /** Size at which a large delete writes its history in separate batches, and of each batch. */
   readonly historyAheadBytes: number;
-  /** For a replay: called before the first change of each revision. After it throws, reopen. */
+  /** For replays: called before each revision's first change. If it throws, reopen the state. */
   readonly onRevision?: (revision: number, entry: Pick<StateView, "index" | "timestampMs">) => void;
   readonly idempotency: IdempotencyLimits;
 }
 
-/** After a range tombstone, a flush starts at the first of these scans, and the second waits. */
+/** The number of scans after a range tombstone at which a flush starts, and is awaited. */
 const SCANS_UNTIL_FLUSH = { started: 8, done: 24 } as const;
 
 const NO_REVISION = toRevision(0);
 const FIRST_REVISION = toRevision(1);
 
-/** Uses of the scratch buffer that every put has (see ScratchBuffer.slice). */
+/** IDs of the scratch buffer slices that every put uses (see ScratchBuffer.slice). */
 const SLICES = {
   event: 0,
   hashed: 1,
@@ -127,9 +127,9 @@ const SLICES = {
 } as const;
 
 export class PendingEffects implements StateView, EffectSink {
-  /** Changed as effects come in; written with every batch. */
+  /** The state's stats. They are updated with each effect, and written with every batch. */
   readonly stats: StateStats;
-  /** Of the entry whose effects come in, and when its leader proposed it. */
+  /** The term, index and proposal time of the log entry that is being applied. */
   term = 0;
   index = 0;
   timestampMs = 0;
@@ -141,7 +141,7 @@ export class PendingEffects implements StateView, EffectSink {
   readonly #ahead: EngineBatch;
   readonly #aheadBytes: number;
   readonly #onRevision: EffectsOptions["onRevision"];
-  /** The stats as the engine has them. */
+  /** The stats as they were last written to the engine. */
   #written: StateStats;
   readonly #scratch = new ScratchBuffer();
   /** Records that were read or changed since `forget`, as the last command left them. */
@@ -152,10 +152,10 @@ export class PendingEffects implements StateView, EffectSink {
   readonly #pointTombstonesMax: number;
   readonly #leases: PendingLeases;
   readonly #idempotency: PendingIdempotency;
-  /** Changes so far at the latest revision. */
+  /** The position of the latest change within the latest revision. */
   #sub = 0;
   #hasPendingTombstone = false;
-  /** Since the first range tombstone that may not be flushed yet. null: there is none. */
+  /** The number of scans since the first unflushed range tombstone, or null if there is none. */
   #scansSinceTombstone: number | null = null;
 
   constructor(engine: Engine, stats: StateStats, options: EffectsOptions) {
@@ -182,7 +182,7 @@ export class PendingEffects implements StateView, EffectSink {
     return this.#settings;
   }
 
-  /** Adopts settings without writing them. */
+  /** Switches to new cluster settings in memory, without writing them. */
   follow(settings: ClusterSettings): void {
     this.#settings = settings;
     this.#segment.follow(settings);
@@ -208,12 +208,12 @@ export class PendingEffects implements StateView, EffectSink {
     return this.stats.leaseClockMs;
   }
 
-  /** Rows that wait to be written. */
+  /** The number of row changes that are waiting to be written. */
   get operations(): number {
     return this.#batch.operations;
   }
 
-  /** Bytes that wait to be written. */
+  /** The number of bytes that are waiting to be written. */
   get bytes(): number {
     return this.#batch.bytes + this.#events.bytes + this.#superseded.bytes;
   }
@@ -225,7 +225,7 @@ export class PendingEffects implements StateView, EffectSink {
     const stored = missing.map(currentKey);
     const values = this.#engine.getMany(stored);
     for (const [at, key] of missing.entries()) {
-      // One key may be missing twice.
+      // The same key may be listed twice, so check the overlay again.
       if (this.#overlay.find(key) === undefined) this.#add(key, stored[at] ?? key, values[at]);
     }
   }
@@ -237,15 +237,15 @@ export class PendingEffects implements StateView, EffectSink {
     return this.#add(key, stored, this.#engine.getMany([stored])[0]);
   }
 
-  /** Sees what is written, not what is pending: write first. */
+  /** Iterates over a range in the engine. It doesn't see pending changes, so write them first. */
   range(start: Uint8Array, end: Uint8Array): Iterable<StoredRow> {
     this.#countScan();
     return currentRecords(this.#engine, currentRange(start, end), this.#rangeRowsMax);
   }
 
   /**
-   * Until a range tombstone is flushed, RocksDB steps over all rows under it in each scan that
-   * starts before them, even beyond the scan's end. One transaction can have thousands of scans.
+   * Counts scans to trigger a flush. Until a range tombstone is flushed, each scan that starts
+   * before it steps over all rows under it, and one transaction can have thousands of scans.
    */
   #countScan(): void {
     if (this.#scansSinceTombstone === null) return;
@@ -256,7 +256,7 @@ export class PendingEffects implements StateView, EffectSink {
     if (waits) this.#scansSinceTombstone = null;
   }
 
-  /** As `range`: sees what is written. @throws StorageError CORRUPT */
+  /** Reads a large value from the engine, not from pending writes. @throws StorageError CORRUPT */
   detachedValue(key: Uint8Array, modRevision: Revision): Uint8Array {
     const [value] = this.#engine.getMany([valueKey(key, modRevision)]);
     if (value !== undefined) return value;
@@ -275,7 +275,7 @@ export class PendingEffects implements StateView, EffectSink {
     return this.#leases.sizeOf(creator);
   }
 
-  /** As `range`: sees what is written. */
+  /** Iterates over a lease's keys in the engine. It doesn't see pending changes. */
   leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }> {
     return this.#leases.keysOf(id, this.#rangeRowsMax);
   }
@@ -312,9 +312,9 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * Until files are merged, a list steps over every point tombstone, but seeks past a range
-   * tombstone. Small deletes don't get one, because RocksDB steps over the covered rows of the same
-   * memtable without a pause, and with all their versions.
+   * Deletes a key of a range. Until files are merged, a scan steps over every point tombstone, but
+   * seeks past a range tombstone. Small deletes don't get one, because RocksDB steps over the
+   * covered rows of the same memtable without a pause, and with all their versions.
    */
   deleteInRange(key: Uint8Array, of: RangeDelete, previous: StoredRecord): void {
     const row = this.#noteDelete(key, of.revision, previous);
@@ -328,7 +328,7 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * Does all of a delete but remove the current record.
+   * Performs all of a delete except removing the current record.
    * @returns the key of that record's row, in the scratch buffer
    */
   #noteDelete(key: Uint8Array, revision: Revision, previous: StoredRecord): Uint8Array {
@@ -366,9 +366,9 @@ export class PendingEffects implements StateView, EffectSink {
     return isNext ? this.#ahead : this.#batch;
   }
 
-  /** Leaves the stored revision and applied index as they are. */
+  /** Writes a large delete's history early, without advancing the stored revision or index. */
   #writeAhead(): void {
-    // After a crash, the history must not continue in a segment before that of these rows.
+    // Store the segment sizes too, so that a restart doesn't resume an older history segment.
     const sizes = this.#segment.sizes.takeRow();
     if (sizes !== null) this.#ahead.put(HISTORY_SIZES_KEY, sizes);
     this.stats.batches += 1;
@@ -442,7 +442,7 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * Counts a change of the members into the hash. The first entry of the log begins the cluster,
+   * Adds a membership change to the state hash. The first entry of the log creates the cluster,
    * whose empty store is at revision 1.
    */
   changeMembers({ index, data }: Entry): void {
@@ -453,12 +453,12 @@ export class PendingEffects implements StateView, EffectSink {
   skipTo(revision: Revision, { keepsHistory }: { readonly keepsHistory: boolean }): void {
     if (!keepsHistory) {
       this.compact(revision);
-      // No grace period: the revisions in between never existed here.
+      // Compact without a grace period, because the skipped revisions never existed here.
       this.stats.retainedRevision = revision;
     }
     this.#advance(revision);
     this.#events.close(this.#batch);
-    // A block without events: the latest block always has the latest revision.
+    // Write an empty event block, because the last block must always have the latest revision.
     this.#batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
   }
 
@@ -470,7 +470,7 @@ export class PendingEffects implements StateView, EffectSink {
   load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void {
     this.#hashMarked(HASH_MARKS.loaded, key);
     if (previous !== undefined) {
-      // Not for readers: a compaction deletes the detached value with this row.
+      // Readers don't need this history row. It lets a compaction delete the detached value.
       this.#reserve(key, previous, previous);
       this.#superseded.add(0, { key, record: previous }, this.#batch);
     }
@@ -490,7 +490,7 @@ export class PendingEffects implements StateView, EffectSink {
     this.#leases.move(key, previous?.lease ?? NO_LEASE, record?.lease ?? NO_LEASE);
   }
 
-  /** Keeps a compaction from deleting a value that was superseded here, and is loaded again. */
+  /** Keeps a compaction from deleting a large value that was superseded and is loaded again. */
   #revive(location: Uint8Array): void {
     if (this.#engine.getMany([location])[0] === undefined) return;
     for (const segment of storedSegments(this.#engine)) {
@@ -510,17 +510,17 @@ export class PendingEffects implements StateView, EffectSink {
     this.#hash(bytes.subarray(0, 1 + data.length));
   }
 
-  /** Adds a row of meta data, to be written with the effects so far. */
+  /** Adds a metadata row, which is written together with the pending effects. */
   putMeta(key: Uint8Array, value: Uint8Array): void {
     this.#batch.put(key, value);
   }
 
-  /** The history segments that a compaction may remove; null when there is none. */
+  /** Returns the history segments that a compaction may remove, or null if there are none. */
   deadSegments(): KeyRange | null {
     return this.#segment.dead(this.#engine, this.#retained);
   }
 
-  /** Records that the dead segments were deleted. */
+  /** Records that the compacted history segments were deleted. */
   forgetCompacted(): void {
     this.#segment.forgetCompacted(this.#retained);
   }
@@ -533,7 +533,7 @@ export class PendingEffects implements StateView, EffectSink {
     return this.#segment.sizes.bytes;
   }
 
-  /** See `HistorySizes`. */
+  /** Returns the revision to compact at to leave at most `bytesMax` of history, or 0 if it fits. */
   historyBeyond(bytesMax: number): number {
     return this.#segment.sizes.revisionBeyond(bytesMax, this.stats.revision);
   }
@@ -556,13 +556,13 @@ export class PendingEffects implements StateView, EffectSink {
     this.#hasPendingTombstone = false;
   }
 
-  /** Frees what was kept for reading; call it with nothing pending. */
+  /** Frees the records that were cached for reads. Call it only when no writes are pending. */
   forget(): void {
     this.#overlay.settle();
     this.#leases.forget();
   }
 
-  /** Notes what the engine has of a key, in the row at `stored`. */
+  /** Decodes a key's stored row, and caches the record or its absence in the overlay. */
   #add(key: Uint8Array, stored: Uint8Array, row: Uint8Array | undefined): StoredRecord | undefined {
     const location = { path: this.#engine.path, key: stored };
     const record = row === undefined ? undefined : decodeRow(location, row, decodeRecord);
@@ -582,7 +582,7 @@ export class PendingEffects implements StateView, EffectSink {
     return { scratch: this.#scratch, bytes: this.#scratch.bytes };
   }
 
-  /** Encodes the event at the buffer's start, so that the record can follow for one hash. */
+  /** Adds an event. It's encoded at the buffer's start, so it's hashed together with its record. */
   #putEvent(revision: Revision, event: StoredEvent): number {
     this.#advance(revision);
     const position = { revision, sub: this.#sub };

@@ -3,8 +3,8 @@
  * the Raft thesis, §6.3). All members must agree on whether a write is a duplicate, so expiry
  * depends only on the commands and on their leaders' timestamps.
  *
- * Records form a queue. So that a flood doesn't push the records of other clients out of it, these
- * go to its end again, as in the second-chance algorithm for page replacement.
+ * Records form a queue. One client's flood doesn't evict the records of other clients: those are
+ * requeued at the end, as in the second-chance algorithm for page replacement.
  */
 import {
   type CommandResult,
@@ -29,16 +29,16 @@ import {
 } from "../meta.ts";
 import { IdempotencyIndex } from "./idempotency-index.ts";
 
-/** Must be the same on all members. */
+/** Limits on idempotency records. They must be the same on all members. */
 export interface IdempotencyLimits {
-  /** An older record expires when another one is added. */
+  /** Maximum age of a record. Older records expire when a new one is added. */
   readonly recordMsMax: number;
-  /** Beyond this number, the oldest record expires early. Each takes 32 bytes of memory. */
+  /** Maximum number of records, at 32 bytes of memory each. Above it, the oldest expire early. */
   readonly recordsMax: number;
   /**
-   * A client with up to this many records doesn't lose them early to clients that have more. It's
-   * also the number of slots that those leave free. `recordsMax` must exceed it by more than a
-   * batch holds. Left out: all clients are treated alike.
+   * Each client's fair share of records. A client within its share loses none to clients above it,
+   * which also leave this many slots free. `recordsMax` must exceed the share by more than a batch
+   * holds. If omitted, all clients are treated alike.
    */
   readonly shareRecords?: number;
 }
@@ -55,7 +55,7 @@ export const IDEMPOTENCY_LIMITS: IdempotencyLimits = {
  */
 export const EXPIRED_PER_WRITE_MAX = 16;
 
-/** Blocks that are read at a time. */
+/** Number of record blocks that are read from the engine at a time. */
 const BLOCKS_READ = 256;
 
 const NO_RECORDS: IdempotencyStats = { clockMs: 0, first: 0, next: 0 };
@@ -65,11 +65,11 @@ export class PendingIdempotency {
   readonly #batch: EngineBatch;
   readonly #limits: IdempotencyLimits;
   readonly #index: IdempotencyIndex;
-  /** The latest time of a leader at which a record was made. Never goes backwards. */
+  /** The latest leader timestamp at which a record was added. It never goes backwards. */
   #clockMs: number;
   /** The encoded records of the latest block, which may not be full. */
   #block: Uint8Array[];
-  #hasNews = false;
+  #isDirty = false;
 
   constructor(engine: Engine, batch: EngineBatch, limits: IdempotencyLimits) {
     this.#engine = engine;
@@ -84,12 +84,12 @@ export class PendingIdempotency {
     this.#block = block;
   }
 
-  /** The number of the record with this mark's id; null: there is none. */
+  /** Returns the sequence number of the record with this idempotency ID, or null. */
   find({ id }: IdempotencyMark): number | null {
     return this.#index.find(id);
   }
 
-  /** @param timestampMs of the command's leader. @returns the record, to be hashed */
+  /** Adds a record at the leader's timestamp. @returns the encoded record, for hashing */
   add(
     mark: IdempotencyMark & { readonly atMs?: number },
     result: CommandResult,
@@ -105,7 +105,7 @@ export class PendingIdempotency {
     this.#index.add(added.id, added.atMs);
     const record = encodeIdempotencyRecord(added);
     this.#block.push(record);
-    this.#hasNews = true;
+    this.#isDirty = true;
     if (this.#block.length === RECORDS_PER_BLOCK) {
       this.#putBlock();
       this.#block = [];
@@ -115,8 +115,8 @@ export class PendingIdempotency {
 
   /** Adds the latest records, and the stats, to the batch. */
   write(): void {
-    if (!this.#hasNews) return;
-    this.#hasNews = false;
+    if (!this.#isDirty) return;
+    this.#isDirty = false;
     const { first, next } = this.#index;
     if (this.#block.length > 0) this.#putBlock();
     this.#batch.put(
@@ -141,7 +141,7 @@ export class PendingIdempotency {
         !isExpired && index.size < recordsMax && index.sizeOfOldestClient <= shareRecords;
       const kept = isKept ? this.#readOldest() : null;
       index.drop();
-      // The block before has no other record any more.
+      // Delete the previous block once its last record has been dropped.
       if (index.first % RECORDS_PER_BLOCK === 0)
         this.#batch.delete(recordBlockKey(index.first - 1));
       if (kept !== null) this.#append(kept);

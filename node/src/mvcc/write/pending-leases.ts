@@ -25,16 +25,16 @@ import type { LeaseChange } from "../../replica/index.ts";
 import type { Engine, EngineBatch } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
 
-/** A placeholder: the row's key has all the information. */
+/** A dummy value for a lease's index row, whose key holds all the information. */
 const HAS_LEASE = Uint8Array.of(1);
 const NO_ROW = new Uint8Array(0);
-/** Rows that are read at a time to count leases. */
+/** Number of rows that are read at a time when counting leases. */
 const COUNTED_ROWS_MAX = 1024;
 
 export class PendingLeases {
   readonly #engine: Engine;
   readonly #batch: EngineBatch;
-  /** Leases that were read or changed since `forget`; undefined: there is none. */
+  /** Leases read or changed since the last `forget`. Undefined means that there's no such lease. */
   #known = new Map<bigint, StoredLease | undefined>();
   readonly #changed = new Set<bigint>();
   #size = 0;
@@ -52,7 +52,7 @@ export class PendingLeases {
     return this.#size;
   }
 
-  /** How many leases have this creator. */
+  /** Returns the number of leases that this client created. */
   sizeOf(creator: string): number {
     return this.#sizesByCreator.get(creator) ?? 0;
   }
@@ -67,7 +67,7 @@ export class PendingLeases {
     return lease;
   }
 
-  /** Keys that have the lease in the engine, with their records. @param rowsMax read at a time */
+  /** Yields the lease's stored keys and their records. @param rowsMax rows read at a time */
   *keysOf(
     id: bigint,
     rowsMax: number,
@@ -79,7 +79,7 @@ export class PendingLeases {
         const rowKeys = batch.map((row) => currentKey(keyWithLease(row.key)));
         const records = this.#engine.getMany(rowKeys);
         for (const [at, key] of rowKeys.entries()) {
-          // A row that is missing doesn't decode either.
+          // A missing row is reported as a decoding error too.
           const record = decodeRow({ path, key }, records[at] ?? NO_ROW, decodeRecord);
           yield { key: key.subarray(1), record };
         }
@@ -89,7 +89,7 @@ export class PendingLeases {
     }
   }
 
-  /** @returns what is hashed of it */
+  /** Creates or updates a lease. @returns the encoded row, for the state hash */
   grant(id: bigint, granted: Omit<StoredLease, "keyBytes">): Uint8Array {
     const existing = this.get(id);
     const lease = { keyBytes: 0, ...existing, ...granted };
@@ -101,7 +101,7 @@ export class PendingLeases {
     return Buffer.concat([leaseKey(id), encodeLease(lease)]);
   }
 
-  /** @returns what is hashed of it */
+  /** Updates fields of an existing lease. @returns the encoded row, for the state hash */
   mark(id: bigint, marks: LeaseMarks): Uint8Array {
     const lease = { ...this.#existing(id), ...marks };
     this.#set(id, lease);
@@ -117,7 +117,7 @@ export class PendingLeases {
     this.#changes.push({ type: why, lease: id });
   }
 
-  /** A key had one lease and has the other one now. */
+  /** Moves a key from one lease to another. */
   move(key: Uint8Array, from: bigint, to: bigint): void {
     if (from === to) return;
     if (from !== NO_LEASE) {
@@ -140,19 +140,19 @@ export class PendingLeases {
     this.#changed.clear();
   }
 
-  /** Everything is written. */
+  /** Clears the cached leases after the batch has been written. */
   forget(): void {
     if (this.#known.size > 0) this.#known = new Map();
   }
 
-  /** Leases that were granted or have ended since the last call, in order. */
+  /** Returns the lease grants, revocations and expiries since the last call, in order. */
   takeChanges(): readonly LeaseChange[] {
     const changes = this.#changes;
     if (changes.length > 0) this.#changes = [];
     return changes;
   }
 
-  /** The counts aren't stored, because the number of leases is limited. */
+  /** Counts the stored leases. There are few enough that the counts needn't be stored. */
   #countStored(): void {
     const { path } = this.#engine;
     const rows = this.#engine.iterate(tagRange(TAG_LEASE));

@@ -5,7 +5,7 @@ import { type KvRecord, type StoredRecord, toRevision } from "../../kv/index.ts"
 import { keyedHash } from "./keyed-hash.ts";
 import { CACHED_ENTRY_BYTES_MAX, type HashedKey, RecordCache } from "./record-overlay.ts";
 
-/** The least there may be. */
+/** The smallest ring buffer that the cache accepts. */
 const RING_BYTES = 4 * CACHED_ENTRY_BYTES_MAX;
 const SECRET = [1, 2] as const;
 
@@ -24,12 +24,12 @@ function recordOf(revision: number, valueBytes: number): KvRecord {
   };
 }
 
-/** As an object of its own: what the cache gives is a view on its ring. */
+/** Copies a record, because the cache returns a view of its ring buffer. */
 function copyOf(record: StoredRecord | undefined): StoredRecord | undefined {
   return record?.value == null ? record : { ...record, value: Uint8Array.from(record.value) };
 }
 
-test("a record is known from its first set to its deletion", () => {
+test("the cache returns a record from when it is set until it is deleted", () => {
   const cache = new RecordCache(RING_BYTES);
   const key = keyOf("a");
   assert.equal(cache.get(key), undefined);
@@ -54,7 +54,7 @@ test("keys with the same hash are distinguished", () => {
   );
 });
 
-test("a full bucket gives up its oldest entry", () => {
+test("a full bucket evicts its oldest entry", () => {
   const cache = new RecordCache(RING_BYTES);
   const keys = ["a", "b", "c", "d", "e"].map((name) => ({ ...keyOf(name), hash: 7 }));
   for (const [at, key] of keys.entries()) cache.set(key, recordOf(at + 1, 10));
@@ -64,7 +64,7 @@ test("a full bucket gives up its oldest entry", () => {
   );
 });
 
-test("a record too large for it is not kept, nor what it supersedes", () => {
+test("an oversized record isn't cached, and evicts the key's previous record", () => {
   const cache = new RecordCache(RING_BYTES);
   const key = keyOf("a");
   cache.set(key, recordOf(1, 10));
@@ -72,17 +72,17 @@ test("a record too large for it is not kept, nor what it supersedes", () => {
   assert.equal(cache.get(key), undefined);
 });
 
-test("it must hold a few of the largest entries", () => {
+test("the cache rejects a size too small for a few of the largest entries", () => {
   for (const bytes of [0, 1024, RING_BYTES - 1, Number.NaN]) {
     assert.throws(() => new RecordCache(bytes), RangeError, String(bytes));
   }
 });
 
-test("bytes of a client cannot pass for an entry that was there before", () => {
+test("client-chosen bytes that overwrite a cache entry can't forge that entry", () => {
   const cache = new RecordCache(RING_BYTES);
   const victim = keyOf("victim");
   cache.set(keyOf("first"), recordOf(1, 100));
-  // Where the next entry goes: behind the byte that is never used, and the first entry.
+  // The second entry's position: after the unused first byte and the first entry.
   const location = 1 + 8 + "first".length + 34 + 100;
   cache.set(victim, recordOf(2, 100));
   const forged = new Uint8Array(4096);
@@ -91,15 +91,15 @@ test("bytes of a client cannot pass for an entry that was there before", () => {
   view.setUint32(location - 4, 134);
   forged.set(victim.key, location);
   forged.set([1, 1, 0, 0, 0, 0, 0, 0, 0, 9], location + victim.key.length);
-  // Nothing else fits into what is left of this round, so the forged key begins the next one.
+  // Fill the ring buffer, so that the forged key wraps around to its start.
   for (let n = 0; n < 4; n += 1) cache.set(keyOf(`filler-${n}`), recordOf(3, 15_900));
   cache.set({ key: forged, hash: keyedHash(SECRET, forged) }, recordOf(4, 10));
   assert.equal(cache.get(victim), undefined);
 });
 
-test("over many rounds of the ring it never gives anything but the last record", () => {
+test("the cache never returns an outdated record, however often its ring wraps around", () => {
   const random = seededRandom(1);
-  // No power of two: entries and rounds of the ring end anywhere.
+  // The size isn't a power of two, so the ring wraps around at varying offsets.
   const cache = new RecordCache(RING_BYTES + 4321);
   const last = new Map<string, KvRecord>();
   let hits = 0;
@@ -120,6 +120,6 @@ test("over many rounds of the ring it never gives anything but the last record",
       last.set(name, record);
     }
   }
-  // The ring holds some 110 of 300 keys of 590 bytes on average.
+  // The ring holds about 110 of the 300 keys, which average 590 bytes.
   assert.ok(hits > 5_000 && hits < 25_000, `${hits} hits`);
 });

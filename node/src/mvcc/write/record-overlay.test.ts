@@ -23,7 +23,7 @@ function recordOf(revision: number): KvRecord {
   };
 }
 
-/** Two keys with one hash; among a few hundred thousand random ones there are some. */
+/** Finds two keys with the same hash. A few hundred thousand random keys contain such a pair. */
 function collidingKeys(): readonly [Uint8Array, Uint8Array] {
   const random = seededRandom(1);
   const seen = new Map<number, Uint8Array>();
@@ -36,10 +36,10 @@ function collidingKeys(): readonly [Uint8Array, Uint8Array] {
   }
 }
 
-/** Changes to a key that leave its CRC-32 as it is are the multiples of this polynomial. */
+/** XORing a key with a multiple of this polynomial leaves its CRC-32 unchanged. */
 const CRC_POLYNOMIAL = 0x1_db71_0641n;
 
-/** The n-th of 65,536 keys with one CRC-32. */
+/** Returns the n-th of 65,536 keys that have the same CRC-32. */
 function keyOfOneCrc(n: number): Uint8Array {
   let bits = 0n;
   for (let at = 0; at < 16; at += 1) {
@@ -48,7 +48,7 @@ function keyOfOneCrc(n: number): Uint8Array {
   return new Uint8Array(BigUint64Array.of(bits).buffer);
 }
 
-test("a key is unknown until it was read, and known as absent after", () => {
+test("the overlay remembers that a key is absent once the key has been read", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   const key = keyOf("a");
   assert.equal(overlay.find(key), undefined);
@@ -57,7 +57,7 @@ test("a key is unknown until it was read, and known as absent after", () => {
   assert.equal(overlay.find(keyOf("a"))?.record, undefined);
 });
 
-test("a batch sees its own changes, and the next one what it left", () => {
+test("a batch sees its own changes, and the next batch sees the final ones", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   overlay.add(keyOf("a"), recordOf(1));
   overlay.change(keyOf("a"), recordOf(2));
@@ -80,7 +80,7 @@ test("a key that was written and then deleted in one batch does not come back", 
   assert.equal(overlay.find(keyOf("a")), undefined);
 });
 
-test("what was only read is not kept", () => {
+test("records that a batch only read aren't cached", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   overlay.add(keyOf("a"), recordOf(1));
   overlay.settle();
@@ -99,7 +99,7 @@ test("colliding keys are distinguished, in the batch and after it", () => {
   assert.deepEqual(overlay.find(one)?.record, recordOf(1));
 });
 
-test("keys that a client chose for their CRC-32 are not searched one by one", () => {
+test("keys crafted to share a CRC-32 don't degrade lookups to a linear search", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   const first = keyOfOneCrc(0);
   let comparisons = 0;
@@ -119,7 +119,7 @@ test("keys that a client chose for their CRC-32 are not searched one by one", ()
   assert.equal(comparisons, 0);
 });
 
-test("records that a batch has read stay as they were while it changes others", () => {
+test("records that a batch has read stay intact while it changes other records", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   const keys = Array.from({ length: 400 }, (_, n) => keyOf(`key-${n}`));
   const large = (revision: number): KvRecord => ({

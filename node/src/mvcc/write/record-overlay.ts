@@ -14,17 +14,17 @@ import { type HashSecret, keyedHash } from "./keyed-hash.ts";
 
 const HEADER_BYTES = 8;
 const WAYS = 4;
-/** One position for so many bytes of the ring at most: entries are seldom smaller. */
+/** The cache has at most one slot per this many bytes of its ring. Few entries are smaller. */
 const BYTES_PER_SLOT = 128;
-/** A larger entry would push out hundreds of others. */
+/** Maximum size of a cached entry. A larger one would evict hundreds of others. */
 export const CACHED_ENTRY_BYTES_MAX: number = 16 * 1024;
-/** The ring's first byte is never used, so it can stand for no position. */
+/** Position 0 means "no entry", because the ring buffer's first byte is never used. */
 const NOWHERE = 0;
 
-/** A key with its hash, which is worked out once. */
+/** A key with its hash, so that the hash is computed only once. */
 export interface HashedKey {
   readonly key: Uint8Array;
-  /** See `keyedHash`. */
+  /** The key's hash, computed by `keyedHash`. */
   readonly hash: number;
 }
 
@@ -39,18 +39,18 @@ export interface HashedKey {
 export class RecordCache {
   readonly #ring: Scratch;
   readonly #ringBytes: number;
-  /** Buckets of `WAYS` positions. A position counts bytes over all rounds of the ring. */
+  /** Hash buckets of `WAYS` positions. A position is a byte count that ignores wraparound. */
   readonly #slots: Float64Array;
-  /** The offset of each position in the ring. Computing it would cost as much as the lookup. */
+  /** Each position's offset in the ring, stored because computing it costs as much as a lookup. */
   readonly #offsets: Int32Array;
   /** The hash of each slot's key, which avoids most key comparisons. */
   readonly #hashes: Int32Array;
   readonly #bucketMask: number;
-  /** Where the next entry begins. */
+  /** The position in the ring buffer at which the next entry begins. */
   #head = 1;
 
   /**
-   * @param bytesMax of the ring, which is taken as it is filled
+   * @param bytesMax the size of the ring buffer, whose memory is committed as it fills
    * @throws RangeError when not even a few of the largest entries fit
    */
   constructor(bytesMax: number) {
@@ -67,7 +67,7 @@ export class RecordCache {
     this.#bucketMask = buckets - 1;
   }
 
-  /** @returns the record, whose value is a view that holds until the next `set` */
+  /** @returns the cached record. Its value is a view that is valid until the next `set`. */
   get(hashed: HashedKey): StoredRecord | undefined {
     const slot = this.#find(hashed);
     if (slot < 0) return undefined;
@@ -76,7 +76,7 @@ export class RecordCache {
     return readRecord(this.#ring, recordAt, recordAt + this.#ring.view.getUint32(at + 4));
   }
 
-  /** Takes a record in; its value must not be a view that `get` gave. */
+  /** Caches a record. Its value must not be a view that `get` returned. */
   set(hashed: HashedKey, record: StoredRecord): void {
     const { key } = hashed;
     const bytes = recordBytes(record);
@@ -96,7 +96,7 @@ export class RecordCache {
     if (slot >= 0) this.#slots[slot] = NOWHERE;
   }
 
-  /** Slot of the entry with this key, if the ring still holds it; else -1. */
+  /** Returns the slot of this key's entry, or -1 if the ring buffer doesn't hold it. */
   #find({ key, hash }: HashedKey): number {
     const first = (hash & this.#bucketMask) * WAYS;
     for (let slot = first; slot < first + WAYS; slot += 1) {
@@ -116,12 +116,12 @@ export class RecordCache {
     return oldest;
   }
 
-  /** Writes an entry over the oldest ones. */
+  /** Appends an entry to the ring buffer, overwriting the oldest entries. */
   #append(slot: number, { key, hash }: HashedKey, record: StoredRecord): void {
     const bytes = recordBytes(record);
     const size = HEADER_BYTES + key.length + bytes;
     const left = this.#ringBytes - (this.#head % this.#ringBytes);
-    // An entry lies in one piece.
+    // An entry is contiguous, so wrap around early if it doesn't fit before the ring's end.
     if (left < size) this.#head += left;
     const at = this.#head % this.#ringBytes;
     this.#ring.view.setUint32(at, key.length);
@@ -138,7 +138,7 @@ export class RecordCache {
     return this.#offsets[slot] ?? NOWHERE;
   }
 
-  /** Nothing was written over it. */
+  /** Reports whether the entry at this position hasn't been overwritten yet. */
   #isHeld(position: number): boolean {
     return position !== NOWHERE && position >= this.#head - this.#ringBytes;
   }
@@ -158,7 +158,7 @@ export class RecordCache {
 export interface KnownRecord extends HashedKey {
   record: StoredRecord | undefined;
   isChanged: boolean;
-  /** Another key of the same hash. */
+  /** The next key with the same hash, in a collision chain. */
   readonly next: KnownRecord | null;
 }
 
@@ -167,10 +167,10 @@ export class RecordOverlay {
   readonly #secret: HashSecret;
   #known = new Map<number, KnownRecord>();
   readonly #changed: KnownRecord[] = [];
-  /** What was looked up last, which most often is what is changed next. */
+  /** The last key that was looked up. It's usually the next one to be changed. */
   #last: KnownRecord | null = null;
 
-  /** @param cacheBytes for records that were written last */
+  /** @param cacheBytes the size of the cache of recently written records */
   constructor(cacheBytes: number, secret: HashSecret) {
     this.#cache = new RecordCache(cacheBytes);
     this.#secret = secret;
@@ -186,12 +186,12 @@ export class RecordOverlay {
     return record === undefined ? undefined : this.#insert({ key, hash }, record);
   }
 
-  /** What the engine has of a key that `find` did not know. The key must not change. */
+  /** Adds the engine's record for a key that `find` missed. Don't modify `key` afterwards. */
   add(key: Uint8Array, record: StoredRecord | undefined): KnownRecord {
     return this.#insert({ key, hash: keyedHash(this.#secret, key) }, record);
   }
 
-  /** A command wrote it. */
+  /** Records that a command wrote the key. */
   change(key: Uint8Array, record: StoredRecord): void {
     const known = this.find(key) ?? this.add(key, record);
     known.record = record;
@@ -200,8 +200,8 @@ export class RecordOverlay {
   }
 
   /**
-   * A command deleted it. Nothing is kept of a key that no command has looked up: it was in a range
-   * delete, which may have hundreds of thousands, and after which `settle` comes first.
+   * Records that a command deleted the key. Keys that no command has looked up aren't tracked: they
+   * come from a range delete, which may be huge and is always followed by `settle`.
    */
   delete(key: Uint8Array): void {
     const hashed = { key, hash: keyedHash(this.#secret, key) };
@@ -211,16 +211,16 @@ export class RecordOverlay {
   }
 
   /**
-   * Everything is written: forgets the batch. Only now may the cache take records in, because those
-   * that were read are views on it.
+   * Moves the batch's changes into the cache, after the batch has been written. This can't happen
+   * earlier, because records that the batch read are views of the cache's buffer.
    */
   settle(): void {
     for (const known of this.#changed) {
       if (known.record !== undefined) this.#cache.set(known, known.record);
     }
     this.#changed.length = 0;
-    // Not `clear`: V8 links the table that it empties to the next one, so that once one is old, all
-    // later ones are kept with the entries that they held.
+    // Avoid `Map.clear`: V8 links the emptied table to its successor, so once one table reaches the
+    // old generation, all later ones are retained with their entries.
     this.#known = new Map();
     this.#last = null;
   }

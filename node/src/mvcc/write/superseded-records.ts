@@ -17,10 +17,10 @@ import type { CurrentSegment } from "../history/segments.ts";
 import type { ScratchBuffer } from "./buffers.ts";
 import { BatchRow } from "./buffers.ts";
 
-/** A placeholder: the row's key has all the information. */
+/** A dummy value for a marker row, whose key holds all the information. */
 const SUPERSEDED = Uint8Array.of(1);
 
-/** Uses of the scratch buffer, beside those of `PendingEffects`. */
+/** Slice IDs in the scratch buffer. They don't overlap with those of `PendingEffects`. */
 const SLICES = { historyKey: 4, history: 5, packed: 6 } as const;
 
 /**
@@ -50,28 +50,28 @@ export class SupersededRecords {
     this.#packedChangesMax = options.packedChangesMax;
   }
 
-  /** Bytes that wait for their row. */
+  /** Size of the buffered records that haven't been written as a row yet. */
   get bytes(): number {
     return this.#packed.bytes;
   }
 
   /**
-   * Keeps what a put replaced.
-   * @param at from where on the scratch buffer is free
-   * @param sub of the put, see `EventPosition`
+   * Adds the record that a put replaced to the history.
+   * @param at the first free offset in the scratch buffer
+   * @param sub the put's position within its revision, see `EventPosition`
    */
   replace(at: number, old: PackedRecord, sub: number): void {
     const { record } = old;
-    // A detached value goes with the segment of its record's own row.
+    // A record with a separately stored value needs its own row, whose segment frees the value.
     const isPacked = sub < this.#packedChangesMax && record.value !== null;
     if (isPacked) this.#pack(at, old, sub);
     if (!isPacked || record.version % VERSIONS_PER_ROW === 0) this.add(at, old, this.#batch);
   }
 
   /**
-   * Gives a record a row of its own.
-   * @param at as for `replace`
-   * @param history takes the row. The note that frees a detached value is always in the main batch.
+   * Writes a superseded record as its own history row.
+   * @param at the first free offset in the scratch buffer
+   * @param history the batch for the row. Markers that free detached values use the main batch.
    */
   add(at: number, old: Pick<PackedRecord, "key" | "record">, history: EngineBatch): void {
     const { key, record: previous } = old;
@@ -89,7 +89,7 @@ export class SupersededRecords {
     this.#segment.add(previous.valueBytes);
   }
 
-  /** Puts what waits into the batch. */
+  /** Adds the buffered records to the batch as one row. */
   close(): void {
     this.#packed.close(this.#batch);
   }

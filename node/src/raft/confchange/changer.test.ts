@@ -68,7 +68,7 @@ test("the last voter can be neither removed nor demoted", () => {
   assert.match(plan(on("demote", 1), one), /last voter/);
 });
 
-test("names are unique and 1 to 63 long, addresses are not empty, members are bounded", () => {
+test("a change is rejected for a duplicate or invalid name, an empty address or too many members", () => {
   assert.match(plan(addition("n2")), /node 2 has the name/);
   assert.match(plan(addition("")), /1 to 63/);
   assert.match(plan(addition("x".repeat(MEMBER_NAME_LENGTH_MAX + 1))), /1 to 63/);

@@ -18,7 +18,7 @@ function invalid(detail: string): ConfigurationPlan {
   return { type: "invalid", detail };
 }
 
-/** @param index of the entry that will carry the result; the id of a member that it admits. */
+/** @param index the index of the configuration entry, which also becomes a new member's ID */
 export function planConfiguration(
   current: Configuration,
   change: MembershipChange,

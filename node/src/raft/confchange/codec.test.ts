@@ -13,7 +13,7 @@ const configuration: Configuration = {
   ],
 };
 
-test("a configuration survives its bytes, learners and demotions included", () => {
+test("a configuration round-trips through its encoding, with learners and demotions", () => {
   assert.deepEqual(decodeConfiguration(encodeConfiguration(configuration)), configuration);
   assert.deepEqual(decodeConfiguration(encodeConfiguration({ members: [] })), { members: [] });
 });
@@ -28,7 +28,7 @@ test("an unknown version or role, members out of order and left-over bytes are r
   assert.throws(() => decodeConfiguration(new Uint8Array([...bytes, 0])), DecodeError);
 });
 
-test("damaged bytes give a DecodeError or a configuration, nothing else", () => {
+test("decoding damaged bytes either returns a configuration or throws DecodeError", () => {
   const random = seededRandom(7);
   const bytes = encodeConfiguration(configuration);
   for (let n = 0; n < 5_000; n += 1) {

@@ -19,7 +19,7 @@ const ROLE_VOTER = 0;
 const ROLE_LEARNER = 1;
 const ROLE_DEMOTED = 2;
 
-/** The bytes of a configuration; equal configurations give equal bytes. */
+/** Encodes a configuration. Equal configurations produce equal bytes. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   const writer = new ByteWriter(16 + configuration.members.length * 160);
   writer.u8(VERSION).u16(configuration.members.length);

@@ -55,7 +55,7 @@ export function changeMembership(node: NodeState, id: number, change: Membership
   outbox.accept({ id, index: entry.index, term: entry.term });
 }
 
-/** A learner or a new address moves no majority, and may be what brings a silent member back. */
+/** Reports whether a change alters the voters. Adding a learner or changing an address doesn't. */
 function changesVoters(change: MembershipChange): boolean {
   return change.type !== "addLearner" && change.type !== "updateAddresses";
 }
@@ -88,7 +88,7 @@ function keepsUp(node: NodeState, peer: PeerProgress): boolean {
   return gap <= promotionGapMax || catchUpTicks(peer, node.ticks) <= electionTimeoutTicks;
 }
 
-/** Why no change at all is possible now. */
+/** Returns the reason why no membership change is possible now, or null. */
 function changeObstacle(node: NodeState, leadership: Leadership): Rejection | null {
   if (node.transfer !== null) {
     return {
@@ -106,7 +106,7 @@ function changeObstacle(node: NodeState, leadership: Leadership): Rejection | nu
   return null;
 }
 
-/** Promotes one learner that has kept up for long enough; the others wait for the commit. */
+/** Promotes one learner that has kept up for long enough. Others wait until that commits. */
 export function tickPromotion(node: NodeState, leadership: Leadership): void {
   const { promotionTicks } = node.options;
   for (const peer of leadership.peers.values()) noteRound(peer, node.log.lastIndex, node.ticks);

@@ -11,7 +11,7 @@ function voters(...ids: number[]): { members: ReturnType<typeof testMember>[] } 
   };
 }
 
-test("the newest configuration is in force, and truncation brings the one before back", () => {
+test("the newest configuration is in force, and truncating it restores the previous one", () => {
   const history = new ConfigurationHistory(at(1), voters(1, 2, 3));
   history.append(at(5), voters(1, 2));
   history.append(at(9), voters(1));
@@ -23,7 +23,7 @@ test("the newest configuration is in force, and truncation brings the one before
   assert.deepEqual(history.voters, [1, 2, 3]);
 });
 
-test("what was applied is never rolled back", () => {
+test("an applied configuration is never rolled back", () => {
   const history = new ConfigurationHistory(at(1), voters(1, 2, 3));
   history.append(at(5), voters(1, 2));
   history.forgetBefore(at(7));
@@ -31,7 +31,7 @@ test("what was applied is never rolled back", () => {
   assert.deepEqual(history.voters, [1, 2]);
 });
 
-test("changes between two indexes, members removed since", () => {
+test("the history reports changes in an index range, and members removed after an index", () => {
   const history = new ConfigurationHistory(at(1), voters(1, 2, 3));
   history.append(at(5), voters(1, 2));
   assert.ok(history.hasChangeIn(at(4), at(5)));
@@ -40,7 +40,7 @@ test("changes between two indexes, members removed since", () => {
   assert.deepEqual(history.membersRemovedAfter(at(5)), []);
 });
 
-test("a voter loses its vote with a change until that change is committed", () => {
+test("a removed voter counts as losing its vote until the removal is committed", () => {
   const history = new ConfigurationHistory(at(1), voters(1, 2, 3));
   history.append(at(5), voters(1, 2));
   assert.ok(history.losesVote(toNodeId(3), at(4)));
@@ -49,7 +49,7 @@ test("a voter loses its vote with a change until that change is committed", () =
   assert.ok(!history.losesVote(toNodeId(4), at(4)));
 });
 
-test("a snapshot inside the log replaces what is before it and keeps later changes", () => {
+test("a snapshot inside the log replaces earlier configurations and keeps later ones", () => {
   const history = new ConfigurationHistory(at(1), voters(1));
   history.append(at(5), voters(1, 2));
   history.append(at(9), voters(1, 2, 3));
@@ -59,7 +59,7 @@ test("a snapshot inside the log replaces what is before it and keeps later chang
   assert.deepEqual(history.voters, [1, 2]);
 });
 
-test("configurations come in the order of the log", () => {
+test("appending a configuration out of log order fails an assertion", () => {
   const history = new ConfigurationHistory(at(4), voters(1));
   assert.throws(() => history.append(at(4), voters(1, 2)), InvariantViolation);
 });

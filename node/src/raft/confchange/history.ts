@@ -1,7 +1,7 @@
 /**
- * The configuration in force and those it may have to roll back to. A configuration is in force
- * from the moment its entry is appended (thesis §4.1), so when that entry is truncated the one
- * before it is in force again.
+ * Tracks the current membership configuration and the earlier ones that it may roll back to. A
+ * configuration is in force as soon as its entry is appended (thesis §4.1), so truncating that
+ * entry restores the previous configuration.
  */
 import { assertInvariant } from "../assertion.ts";
 import type { Configuration, LogIndex, Member, NodeId } from "../types.ts";
@@ -21,7 +21,7 @@ function generation(index: LogIndex, configuration: Configuration): Generation {
 }
 
 export class ConfigurationHistory {
-  /** Ascending in index and never empty; the first is applied. */
+  /** The configurations by ascending index. There's at least one, and the first is applied. */
   #generations: [Generation, ...Generation[]];
 
   constructor(index: LogIndex, configuration: Configuration) {
@@ -33,7 +33,7 @@ export class ConfigurationHistory {
     return this.#last.configuration;
   }
 
-  /** Index of the entry that made the configuration in force. */
+  /** The index of the log entry that holds the current configuration. */
   get index(): LogIndex {
     return this.#last.index;
   }
@@ -43,7 +43,7 @@ export class ConfigurationHistory {
     return this.#last.voters;
   }
 
-  /** Index of the change since which `id` has no vote; null if it has one. */
+  /** Returns the index since which the member `id` has had no vote, or null if it's a voter. */
   withoutVoteSince(id: NodeId): LogIndex | null {
     const at = this.#generations.findLastIndex(({ voters }) => voters.includes(id));
     return this.#generations[at + 1]?.index ?? null;
@@ -70,7 +70,7 @@ export class ConfigurationHistory {
     return this.index > committed && !this.isVoter(id) && this.formerVoters.includes(id);
   }
 
-  /** Members whom the configuration in force removed with an entry after `committed`. */
+  /** Returns the members that the current configuration removed, if it's not yet `committed`. */
   membersRemovedAfter(committed: LogIndex): readonly NodeId[] {
     const before = this.#generations.findLast((one) => one.index <= committed);
     const former = before?.configuration.members ?? [];
@@ -96,19 +96,19 @@ export class ConfigurationHistory {
     this.#generations = [first, ...rest.filter((one) => one.index < index)];
   }
 
-  /** Nothing at or before `index` can be truncated any more. */
+  /** Drops configurations that were superseded by `index`, since no rollback can reach them. */
   forgetBefore(index: LogIndex): void {
     const at = this.#generations.findLastIndex((one) => one.index <= index);
     const [first, ...rest] = this.#generations.slice(at);
     if (at > 0 && first !== undefined) this.#generations = [first, ...rest];
   }
 
-  /** A snapshot replaced the log. */
+  /** Resets the history to the configuration of a snapshot that replaced the whole log. */
   reset(index: LogIndex, configuration: Configuration): void {
     this.#generations = [generation(index, configuration)];
   }
 
-  /** A snapshot replaced everything up to `through`. Later changes stay. */
+  /** Replaces the history up to `through` with a snapshot's configuration. Later changes stay. */
   rebase(through: LogIndex, index: LogIndex, configuration: Configuration): void {
     const later = this.#generations.filter((one) => one.index > through);
     this.#generations = [generation(index, configuration), ...later];

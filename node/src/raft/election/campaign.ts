@@ -12,16 +12,15 @@ import { mostCaughtUpVoter, sendTimeoutNow } from "./transfer.ts";
 import { electionViewOf } from "./vote.ts";
 
 /**
- * After the last term there can be no election. A node that got there stays up without a leader, so
- * that its data can still be read and saved.
+ * The highest possible term. A node that reaches it can't hold another election, but keeps running
+ * without a leader, so that its data can still be read and backed up.
  */
 const TERM_MAX = Number.MAX_SAFE_INTEGER;
 
 /**
- * Whether this node may campaign. A voter may, and so may a node that loses its vote by a change
- * that isn't known to be committed: its log may be the only one that can win.
- * No node campaigns before its state machine has applied every committed change of the members
- * (etcd #7280).
+ * Reports whether this node may campaign. Voters may, and so may a node whose removal or demotion
+ * isn't known to be committed, because its log may be the only one that can win. No node campaigns
+ * before it has applied every committed membership change (etcd #7280).
  */
 export function mayCampaign(node: NodeState): boolean {
   const { configurations, commitIndex, lastApplied } = node;
@@ -42,7 +41,7 @@ export function barFromLeading(node: NodeState): void {
   if (node.role !== "follower") becomeFollower(node, node.currentTerm, null);
 }
 
-/** The election timeout passed. */
+/** Starts a pre-vote round after the election timeout has passed. */
 export function startPreVote(node: NodeState): void {
   becomePreCandidate(node);
   const { voters, lastLogIndex, lastLogTerm } = electionViewOf(node);
@@ -105,15 +104,15 @@ export function handleRequestVoteResponse(node: NodeState, message: RequestVoteR
   else if (outcome === "lost") becomeFollower(node, node.currentTerm, null);
 }
 
-/** The leader wants this node to take over now: no pre-vote, and live leaders are no obstacle. */
+/** Handles the leader's request to take over: campaigns at once, without a pre-vote. */
 export function handleTimeoutNow(node: NodeState, message: TimeoutNow): void {
   if (node.role !== "follower" || node.leader !== message.from) return;
   if (mayCampaign(node)) startElection(node, true);
-  // A leader that leaves says so together with the commit of its removal.
+  // Defer the campaign: a leaving leader's TimeoutNow arrives before its removal is applied here.
   else node.deferredTimeoutNow = { term: message.term, atTick: node.ticks };
 }
 
-/** The state machine moved on: what a TimeoutNow waited for may have been applied. */
+/** Retries a deferred TimeoutNow after the state machine has applied more entries. */
 export function resumeTimeoutNow(node: NodeState): void {
   const deferred = node.deferredTimeoutNow;
   if (deferred === null) return;

@@ -48,7 +48,7 @@ export function sendTimeoutNow(node: NodeState, to: NodeId): void {
   sendAsLeader(node, { type: "timeoutNow", from: node.id, to, term: node.currentTerm });
 }
 
-/** The live voter, other than this node, that holds most of the log; null without one. */
+/** Returns the live voter, other than this node, with the most of the log. Null if there's none. */
 export function mostCaughtUpVoter(node: NodeState, leadership: Leadership): NodeId | null {
   let best: NodeId | null = null;
   let bestMatch = -1;
@@ -62,7 +62,7 @@ export function mostCaughtUpVoter(node: NodeState, leadership: Leadership): Node
   return best;
 }
 
-/** Gives up after an election timeout; the leader then takes proposals again. */
+/** Aborts a transfer after an election timeout. The leader then accepts proposals again. */
 export function tickTransfer(node: NodeState): void {
   const { transfer } = node;
   if (transfer === null) return;

@@ -42,16 +42,16 @@ function removalAt(index: number): Partial<RaftRestore> {
   return { configurationEntries: [entry] };
 }
 
-test("a voter defends its whole log", () => {
+test("a voter rejects a candidate whose log is behind its own", () => {
   assert.equal(votes({}), false);
 });
 
-test("a voter that a pending change removes defends only the log before the change", () => {
+test("a voter whose removal is pending compares candidates only with its log before the removal", () => {
   assert.equal(votes(removalAt(5)), true);
   assert.equal(votes(removalAt(6)), false);
 });
 
-test("a learner defends only what it knows to be committed", () => {
+test("a learner compares candidates only with the entries it knows to be committed", () => {
   const configuration = { members: [testMember(1, "learner"), ...others] };
   assert.equal(votes({ configuration }), true);
   assert.equal(votes({ configuration, appliedIndex: at(5) }), false);

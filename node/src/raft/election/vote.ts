@@ -9,21 +9,21 @@ import { indexBefore, type LogIndex, type NodeId, type Term, toTerm } from "../t
 /**
  * The last log entry and the voters that a node uses in elections.
  *
- * A node that loses its vote by a change that isn't known to be committed takes part as though its
- * log ended before the change. With its whole log it could block a healthy majority: the log would
- * be the longest, and the node itself might need the votes of nodes that are lost. For the same
- * reason, a learner judges candidates only by what it knows to be committed: one that was promoted
- * by a change it hasn't got may be asked for its vote, but can't win itself.
+ * A node whose removal or demotion isn't known to be committed acts as if its log ended before that
+ * change. With its whole log it could block a healthy majority: its log would be the longest, yet
+ * it might need the votes of lost nodes to win. For the same reason, a learner compares candidates
+ * only with the entries that it knows to be committed. It may be asked for a vote before it has
+ * received its own promotion, but it can't win.
  *
- * That is safe. From its removal on, a node doesn't count for entries, so if they are committed, a
- * majority of the others has them. Every majority before or after one change includes one of those
- * (thesis §4.1), and that one doesn't vote for a log without the entries.
+ * This is safe for a removed node. It doesn't count toward committing entries after its removal, so
+ * a majority of the other voters has every committed one. Every majority before or after a single
+ * change includes such a voter (thesis §4.1), which rejects a log without those entries.
  *
- * A learner may count for entries that it got before it learned of its promotion. A candidate that
- * asks for its vote has an entry that promotes it. If that's the same one, the candidate's log has
- * the entries too. If another leader made it, that leader is either later and has them, or earlier:
- * a leader changes the members only after a majority without the learner has an entry of its own
- * term, and every majority includes a voter that defends this entry.
+ * It's also safe for a learner, which may count toward entries that it got before it learned of its
+ * promotion. A candidate that requests its vote has an entry that promotes it. If that's the same
+ * promotion, the candidate has those entries too. A promotion by a later leader also implies them.
+ * An earlier leader's promotion can't win: the later leader changed the membership only after a
+ * majority without the learner had an entry of its term, and that majority rejects the candidate.
  */
 export interface ElectionView {
   readonly voters: readonly NodeId[];
@@ -44,7 +44,7 @@ export function electionViewOf({ id, commitIndex, configurations, log }: NodeSta
   return { voters: isLeaving ? formerVoters : voters, lastLogIndex, lastLogTerm };
 }
 
-/** A log at least as up to date as this node's has all that may be committed (§5.4.1). */
+/** Reports whether a candidate's log is at least as up to date as this node's (§5.4.1). */
 export function isUpToDate(
   node: NodeState,
   candidate: Pick<ElectionView, "lastLogIndex" | "lastLogTerm">,
@@ -54,7 +54,7 @@ export function isUpToDate(
   return candidate.lastLogIndex >= own.lastLogIndex;
 }
 
-/** A new leader has only the log that it was elected with. */
+/** Truncates a new leader's own uncommitted removal, which its election ignored. */
 export function dropOwnRemoval({ id, commitIndex, configurations, log }: NodeState): void {
   if (!configurations.losesVote(id, commitIndex)) return;
   log.truncateFrom(configurations.index);
@@ -62,8 +62,8 @@ export function dropOwnRemoval({ id, commitIndex, configurations, log }: NodeSta
 }
 
 /**
- * Whether a live leader is known: then no vote is given, so that a server which lost contact, or
- * was removed, cannot depose a leader that the others are content with (thesis §4.2.3).
+ * Reports whether this node knows a live leader. If so, it grants no votes, so that a server that
+ * was cut off or removed can't depose a working leader (thesis §4.2.3).
  */
 export function isLeaderAlive(node: NodeState): boolean {
   if (node.role === "leader") return true;
@@ -84,13 +84,13 @@ export function handleRequestPreVote(node: NodeState, message: RequestPreVote): 
     type: "requestPreVoteResponse",
     from: node.id,
     to: message.from,
-    // Granted: the term asked about. Rejected: ours, from which a stale candidate learns.
+    // A grant echoes the proposed term. A rejection carries our term, to update a stale candidate.
     term: voteGranted ? message.term : node.currentTerm,
     voteGranted,
   });
 }
 
-/** One vote per term, first come, first served, for a log at least as up to date as ours. */
+/** Grants one vote per term, to the first candidate whose log is at least as up to date as ours. */
 export function handleRequestVote(node: NodeState, message: RequestVote): void {
   const voteGranted = isVoteFree(node, message) && isUpToDate(node, message);
   if (voteGranted) {

@@ -10,7 +10,7 @@ function cacheOf(first: number, last: number, bytes: number = 10): EntryCache {
   return cache;
 }
 
-test("a slice holds as much as its bytes allow and at least one entry", () => {
+test("a slice holds as many entries as fit in its byte limit, and at least one", () => {
   const cache = cacheOf(5, 9);
   assert.deepEqual(
     cache.slice(at(6), 25).map((one) => one.index),
@@ -40,7 +40,7 @@ test("eviction drops the oldest entries and keeps the newest however large it is
   );
 });
 
-test("truncation and compaction keep count of the bytes", () => {
+test("truncation and compaction update the cache's byte count", () => {
   const cache = cacheOf(1, 10);
   cache.truncateFrom(at(8));
   cache.dropThrough(at(3));
@@ -53,6 +53,6 @@ test("truncation and compaction keep count of the bytes", () => {
   assert.ok(cache.holds(at(50)));
 });
 
-test("a gap is impossible", () => {
+test("pushing an entry that leaves a gap fails an assertion", () => {
   assert.throws(() => cacheOf(1, 3).push(entry(5, 1)), InvariantViolation);
 });

@@ -7,11 +7,11 @@ import type { Entry, LogIndex } from "../types.ts";
 
 export class EntryCache {
   #entries: Entry[] = [];
-  /** Position of the oldest entry kept; what is before it waits to be given back. */
+  /** Array position of the oldest cached entry. The slots before it are reclaimed later. */
   #head = 0;
   #bytes = 0;
 
-  /** Bytes of the data of the entries kept. */
+  /** Total size of the cached entries' data, in bytes. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -21,7 +21,7 @@ export class EntryCache {
     return this.#entries[this.#head]?.index ?? null;
   }
 
-  /** @throws InvariantViolation on a gap. */
+  /** Appends an entry to the cache. @throws InvariantViolation if that would leave a gap */
   push(entry: Entry): void {
     const last = this.#entries.length > this.#head ? this.#entries.at(-1) : undefined;
     assertInvariant(
@@ -44,13 +44,13 @@ export class EntryCache {
   /** Drops the oldest entries until at most `bytesMax` are kept. */
   evict(bytesMax: number): void {
     while (this.#bytes > bytesMax && this.#entries.length - this.#head > 1) this.#dropOldest();
-    this.#giveBack();
+    this.#reclaimSlots();
   }
 
   /** Drops everything up to and including `index`. */
   dropThrough(index: LogIndex): void {
     while ((this.firstIndex ?? Number.POSITIVE_INFINITY) <= index) this.#dropOldest();
-    this.#giveBack();
+    this.#reclaimSlots();
   }
 
   clear(): void {
@@ -64,7 +64,7 @@ export class EntryCache {
     return first !== null && index >= first;
   }
 
-  /** Entries from `from`, which is held, as many as `bytesMax` allows and at least one. */
+  /** Returns cached entries starting at `from`: as many as fit in `bytesMax`, and at least one. */
   slice(from: LogIndex, bytesMax: number): readonly Entry[] {
     const start = this.#head + from - (this.firstIndex ?? from);
     let end = start;
@@ -81,8 +81,8 @@ export class EntryCache {
     this.#head += 1;
   }
 
-  /** Copies what is kept once half of the array is waste, so that a drop costs O(1) on average. */
-  #giveBack(): void {
+  /** Shrinks the array once half of it is unused, so that dropping an entry is amortized O(1). */
+  #reclaimSlots(): void {
     if (this.#head * 2 <= this.#entries.length) return;
     this.#entries = this.#entries.slice(this.#head);
     this.#head = 0;

@@ -4,7 +4,7 @@ import { at, entry, inTerm } from "../../../testing/raft/test-entries.ts";
 import { InvariantViolation } from "../index.ts";
 import { PendingWrites, RaftLog } from "./log.ts";
 
-test("a write proves everything up to its last entry, and earlier writes with it", () => {
+test("a completed write marks its last entry and all earlier writes as durable", () => {
   const writes = new PendingWrites();
   writes.add(at(5), inTerm(1));
   writes.add(at(7), inTerm(1));
@@ -12,14 +12,14 @@ test("a write proves everything up to its last entry, and earlier writes with it
   assert.equal(writes.length, 0);
 });
 
-test("a write whose entries were cut off proves only what is left of them", () => {
+test("a completed write marks only its entries that weren't truncated as durable", () => {
   const writes = new PendingWrites();
   writes.add(at(9), inTerm(2));
   writes.truncateTo(at(6));
   assert.equal(writes.complete(at(9), inTerm(2)), 6);
 });
 
-test("an entry written twice: the end of the first write proves nothing of the second", () => {
+test("if an entry is written twice, completing the first write doesn't make it durable", () => {
   const writes = new PendingWrites();
   writes.add(at(9), inTerm(2));
   writes.truncateTo(at(8));
@@ -31,7 +31,7 @@ test("an entry written twice: the end of the first write proves nothing of the s
   assert.equal(writes.complete(at(9), inTerm(2)), 9);
 });
 
-test("a write that is not under way proves nothing", () => {
+test("completing a write that isn't in flight marks nothing as durable", () => {
   const writes = new PendingWrites();
   writes.add(at(9), inTerm(2));
   assert.equal(writes.complete(at(9), inTerm(3)), null);
@@ -39,7 +39,7 @@ test("a write that is not under way proves nothing", () => {
   assert.equal(writes.length, 1);
 });
 
-test("many writes cost no more than those under way", () => {
+test("the cost of tracking writes depends only on those still in flight", () => {
   const writes = new PendingWrites();
   for (let index = 1; index <= 10_000; index += 1) {
     writes.add(at(index), inTerm(1));
@@ -59,7 +59,7 @@ function logOf(...terms: number[]): RaftLog {
   return log;
 }
 
-test("the term is known for every index after the compacted one, without the entry", () => {
+test("the log knows the term of every uncompacted index, even if the entry isn't cached", () => {
   const log = new RaftLog({
     compactedIndex: at(100),
     compactedTerm: inTerm(3),
@@ -78,7 +78,7 @@ test("the term is known for every index after the compacted one, without the ent
   assert.equal(log.persistedIndex, 200);
 });
 
-test("a restored log with a gap after what is compacted is rejected", () => {
+test("a restored log with a gap after its compacted prefix is rejected", () => {
   const termRuns = [{ index: at(12), term: inTerm(3) }];
   const restore = { compactedIndex: at(10), compactedTerm: inTerm(1), termRuns, lastIndex: at(20) };
   assert.throws(() => new RaftLog(restore), InvariantViolation);
@@ -96,11 +96,11 @@ test("compaction to the very end keeps the last term", () => {
   assert.equal(log.compactedIndex, 3);
 });
 
-test("compaction that names another term than the log has is impossible", () => {
+test("compacting with a term that doesn't match the log fails an assertion", () => {
   assert.throws(() => logOf(1, 1, 2).compact(at(3), inTerm(1)), InvariantViolation);
 });
 
-test("only a finished write makes entries durable, and truncation takes it back", () => {
+test("entries are durable only after their write completes, and truncation undoes that", () => {
   const log = logOf(1, 1);
   log.writeIssued();
   log.append(entry(3, 1));
@@ -113,7 +113,7 @@ test("only a finished write makes entries durable, and truncation takes it back"
   assert.equal(log.persistedIndex, 1);
 });
 
-test("a snapshot replaces the log, and writes under way prove nothing beyond it", () => {
+test("after a snapshot replaces the log, in-flight writes mark nothing beyond it as durable", () => {
   const log = logOf(1, 1, 1);
   log.writeIssued();
   log.reset(at(50), inTerm(7));
@@ -123,20 +123,20 @@ test("a snapshot replaces the log, and writes under way prove nothing beyond it"
   assert.equal(log.lastTerm, 7);
 });
 
-test("two followers at the same position share one slice", () => {
+test("two followers at the same log position share one array of entries", () => {
   const log = logOf(1, 1, 1);
   assert.equal(log.slice(at(2), 100), log.slice(at(2), 100));
   log.append(entry(4, 1));
   assert.equal(log.slice(at(2), 100).length, 3);
 });
 
-test("hints skip whole terms on both sides", () => {
+test("conflict hints skip whole terms, at both the leader and the follower", () => {
   const log = logOf(1, 1, 2, 2, 2, 5);
   assert.deepEqual(log.lastAtMost(at(6), inTerm(4)), { index: 5, term: 2 });
   assert.deepEqual(log.lastAtMost(at(6), inTerm(1)), { index: 2, term: 1 });
 });
 
-test("a log that has only later terms may agree at its compacted end", () => {
+test("the conflict hint is the compacted index if all remaining entries have later terms", () => {
   const log = logOf(1, 1, 4, 4);
   log.compact(at(2), inTerm(1));
   assert.deepEqual(log.lastAtMost(at(4), inTerm(3)), { index: 2, term: 1 });

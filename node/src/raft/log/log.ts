@@ -16,7 +16,7 @@ import {
 import { EntryCache } from "./entry-cache.ts";
 import { type TermRun, TermRuns } from "./term-runs.ts";
 
-/** The cache of a quiet cluster keeps its last entries, which saves a new leader a read. */
+/** A cache up to this size keeps even unneeded entries, which saves a new leader a disk read. */
 const UNNEEDED_BYTES_MAX = 64 * 1024;
 
 export class RaftLog {
@@ -74,7 +74,7 @@ export class RaftLog {
     return this.#runs.all;
   }
 
-  /** The term at `index`; null when it is compacted away or after the end. */
+  /** Returns the term at `index`, or null if that's compacted or beyond the end of the log. */
   term(index: LogIndex): Term | null {
     if (index > this.#lastIndex || index < this.#compactedIndex) return null;
     if (index === this.#compactedIndex) return this.#compactedTerm;
@@ -93,7 +93,7 @@ export class RaftLog {
     this.#lastSlice = null;
   }
 
-  /** Forgets every entry from `index` on, because the leader has others there (§5.3). */
+  /** Removes the entries from `index` on, because they conflict with the leader's (§5.3). */
   truncateFrom(index: LogIndex): void {
     const last = indexBefore(index);
     assertInvariant(
@@ -108,12 +108,12 @@ export class RaftLog {
     this.#lastSlice = null;
   }
 
-  /** A write that ends with the last entry was handed to the driver. */
+  /** Records that the driver was given a write that ends at the log's last entry. */
   writeIssued(): void {
     this.#pendingWrites.add(this.#lastIndex, this.lastTerm);
   }
 
-  /** The write that ended with (`index`, `term`) is durable. An unknown one proves nothing. */
+  /** Marks the write that ends at (`index`, `term`) as durable. An unknown write is ignored. */
   writePersisted(index: LogIndex, term: Term): void {
     const proven = this.#pendingWrites.complete(index, term);
     if (proven !== null && proven > this.#persistedIndex) this.#persistedIndex = proven;
@@ -124,7 +124,7 @@ export class RaftLog {
     return this.#cache.holds(from);
   }
 
-  /** Entries from `from`, which are in memory, as many as `bytesMax` allows and at least one. */
+  /** Returns cached entries starting at `from`: as many as fit in `bytesMax`, and at least one. */
   slice(from: LogIndex, bytesMax: number): readonly Entry[] {
     const last = this.#lastSlice;
     if (last !== null && last.from === from && last.bytesMax === bytesMax) return last.entries;
@@ -135,7 +135,7 @@ export class RaftLog {
 
   /**
    * Keeps at most `bytesMax` of the recent entries in memory.
-   * @param unneeded entries up to here go sooner, before the garbage collector has to move them
+   * @param unneeded entries up to this index are evicted early, which saves garbage collection work
    */
   evict(bytesMax: number, unneeded: LogIndex = this.#compactedIndex): void {
     if (this.#cache.bytes > UNNEEDED_BYTES_MAX) this.#cache.dropThrough(unneeded);
@@ -194,23 +194,23 @@ export class RaftLog {
 }
 
 interface PendingWrite {
-  /** Its last entry, by which the driver reports it. */
+  /** The index of the write's last entry, by which the driver reports its completion. */
   readonly index: LogIndex;
   readonly term: Term;
-  /** Every entry up to here is in the log now and durable once the write is. */
+  /** The highest index that becomes durable when this write completes. */
   proves: LogIndex;
 }
 
 /**
  * The writes in flight, and the index that each makes durable. An entry may be overwritten during
  * its write, and then be restored by another leader (the ABA problem that etcd-io/raft describes in
- * `newStorageAppendRespMsg`). So each truncation lowers what earlier writes prove.
+ * `newStorageAppendRespMsg`). So each truncation lowers that index for earlier writes.
  */
 export class PendingWrites {
   #writes: PendingWrite[] = [];
   #head = 0;
 
-  /** Writes not yet reported. */
+  /** The number of writes that the driver hasn't reported as complete. */
   get length(): number {
     return this.#writes.length - this.#head;
   }
@@ -220,7 +220,7 @@ export class PendingWrites {
     this.#writes.push({ index, term, proves: index });
   }
 
-  /** The log was cut: no write under way proves an entry from `index` on any more. */
+  /** Records a log truncation, so that in-flight writes mark nothing after `last` as durable. */
   truncateTo(last: LogIndex): void {
     for (let at = this.#head; at < this.#writes.length; at += 1) {
       const write = this.#writes[at];
@@ -229,21 +229,21 @@ export class PendingWrites {
   }
 
   /**
-   * The write that ended with (`index`, `term`) is durable, and so is every write before it.
-   * @returns the highest index that this proves; null when no such write is under way.
+   * Completes the write that ends at (`index`, `term`), and every write before it.
+   * @returns the highest index that is now durable, or null if no such write is in flight
    */
   complete(index: LogIndex, term: Term): LogIndex | null {
     for (let at = this.#head; at < this.#writes.length; at += 1) {
       const write = this.#writes[at];
       if (write === undefined || write.index !== index || write.term !== term) continue;
       this.#head = at + 1;
-      this.#giveBack();
+      this.#reclaimSlots();
       return write.proves;
     }
     return null;
   }
 
-  #giveBack(): void {
+  #reclaimSlots(): void {
     if (this.#head * 2 <= this.#writes.length) return;
     this.#writes = this.#writes.slice(this.#head);
     this.#head = 0;

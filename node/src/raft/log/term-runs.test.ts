@@ -4,7 +4,7 @@ import { at, inTerm } from "../../../testing/raft/test-entries.ts";
 import { InvariantViolation } from "../index.ts";
 import { TermRuns } from "./term-runs.ts";
 
-/** Terms 1 1 1 4 4 5 5 6 6 6 at indexes 1 to 10. */
+/** Builds a log with the terms 1 1 1 4 4 5 5 6 6 6 at the indexes 1 to 10. */
 function figure7(): TermRuns {
   const runs = new TermRuns([]);
   for (const [n, term] of [1, 1, 1, 4, 4, 5, 5, 6, 6, 6].entries())
@@ -12,7 +12,7 @@ function figure7(): TermRuns {
   return runs;
 }
 
-test("every index has the term of its run", () => {
+test("the term of every log index is found from the runs of equal terms", () => {
   const runs = figure7();
   const terms = Array.from({ length: 10 }, (_, n) => runs.termAt(at(n + 1)));
   assert.deepEqual(terms, [1, 1, 1, 4, 4, 5, 5, 6, 6, 6]);
@@ -20,7 +20,7 @@ test("every index has the term of its run", () => {
   assert.equal(runs.all.length, 4);
 });
 
-test("truncation inside a run keeps its beginning", () => {
+test("truncating inside a run of equal terms keeps the start of the run", () => {
   const runs = figure7();
   runs.truncateFrom(at(5));
   assert.deepEqual(runs.all, [
@@ -29,7 +29,7 @@ test("truncation inside a run keeps its beginning", () => {
   ]);
 });
 
-test("dropping a prefix inside a run keeps its end", () => {
+test("dropping a prefix inside a run of equal terms keeps the end of the run", () => {
   const runs = figure7();
   runs.dropBefore(at(5));
   assert.equal(runs.termAt(at(4)), null);
@@ -37,7 +37,7 @@ test("dropping a prefix inside a run keeps its end", () => {
   assert.equal(runs.termAt(at(10)), 6);
 });
 
-test("the last index with at most a term skips whole later terms", () => {
+test("lastAtMost skips all entries of later terms", () => {
   const runs = figure7();
   assert.deepEqual(runs.lastAtMost(at(10), inTerm(5)), { index: 7, term: 5 });
   assert.deepEqual(runs.lastAtMost(at(9), inTerm(3)), { index: 3, term: 1 });
@@ -45,6 +45,6 @@ test("the last index with at most a term skips whole later terms", () => {
   assert.equal(runs.lastAtMost(at(5), inTerm(0)), null);
 });
 
-test("a term that falls along the log is impossible", () => {
+test("appending a lower term than the previous one fails an assertion", () => {
   assert.throws(() => figure7().append(at(11), inTerm(5)), InvariantViolation);
 });

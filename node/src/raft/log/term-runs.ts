@@ -15,18 +15,18 @@ export interface TermRun {
 export class TermRuns {
   #runs: TermRun[];
 
-  /** @param runs ascending in index and term. */
+  /** @param runs the runs of equal terms, ascending in index and term */
   constructor(runs: readonly TermRun[]) {
     this.#runs = [];
     for (const run of runs) this.append(run.index, run.term);
   }
 
-  /** The runs, oldest first. */
+  /** The runs of entries with equal terms, oldest first. */
   get all(): readonly TermRun[] {
     return this.#runs;
   }
 
-  /** Notes the term of the entry that is appended at `index`. Terms never fall along a log. */
+  /** Records the term of the entry appended at `index`. Terms never decrease along a log. */
   append(index: LogIndex, term: Term): void {
     const last = this.#runs.at(-1);
     if (last !== undefined && last.term === term) return;
@@ -58,7 +58,7 @@ export class TermRuns {
     this.#runs = [{ index: first, term: run.term }, ...this.#runs.slice(at + 1)];
   }
 
-  /** The highest index at or below `index` whose term is at most `term`; null: none is held. */
+  /** Returns the highest index at or below `index` whose term is at most `term`, or null. */
   lastAtMost(index: LogIndex, term: Term): TermRun | null {
     let end = index;
     for (let at = this.#runAt(index); at >= 0; at -= 1) {
@@ -71,7 +71,7 @@ export class TermRuns {
     return null;
   }
 
-  /** Position of the run that holds `index`, -1 before the first. */
+  /** Returns the array position of the run that contains `index`, or -1 if it precedes all runs. */
   #runAt(index: LogIndex): number {
     let low = 0;
     let high = this.#runs.length - 1;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { at } from "../../../testing/raft/test-entries.ts";
 import { UncommittedBytes } from "./uncommitted-bytes.ts";
 
-test("a batch is freed once its last entry is committed", () => {
+test("a batch stops counting as uncommitted bytes once its last entry is committed", () => {
   const uncommitted = new UncommittedBytes();
   uncommitted.add(at(1), 10, true);
   uncommitted.add(at(2), 10, false);
@@ -16,7 +16,7 @@ test("a batch is freed once its last entry is committed", () => {
   assert.equal(uncommitted.total, 0);
 });
 
-test("a batch goes on after everything before it was freed", () => {
+test("bytes added to a batch after its earlier entries committed are still counted", () => {
   const uncommitted = new UncommittedBytes();
   uncommitted.add(at(1), 10, true);
   uncommitted.commit(at(1));

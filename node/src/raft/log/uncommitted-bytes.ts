@@ -15,7 +15,7 @@ export class UncommittedBytes {
     return this.#total;
   }
 
-  /** `bytes` were appended at `index`; a batch ends with the step that made it. */
+  /** Records that `bytes` were appended at `index`. The appends of one step form one batch. */
   add(index: LogIndex, bytes: number, isNewBatch: boolean): void {
     const last = this.#batches.length > this.#head ? this.#batches.at(-1) : undefined;
     this.#total += bytes;

@@ -21,7 +21,7 @@ export function handleAppendEntries(node: NodeState, message: AppendEntries): vo
   followLeader(node, message.from);
   const { prevLogIndex, prevLogTerm, entries } = message;
   if (prevLogIndex < node.commitIndex) {
-    // What is committed is known to agree, so the leader may go on from there.
+    // Committed entries are known to match, so the leader can continue from the commit index.
     acknowledgeAppend(node, message.from, node.commitIndex);
     return;
   }
@@ -32,14 +32,14 @@ export function handleAppendEntries(node: NodeState, message: AppendEntries): vo
   storeEntries(node, prevLogIndex, entries);
   const lastNew = toLogIndex(prevLogIndex + entries.length);
   const commitBefore = node.commitIndex;
-  // min(leaderCommit, index of last new entry): what follows it may be another leader's (Figure 2).
+  // Commit only up to the last new entry. Later entries may be another leader's (Figure 2).
   commitTo(node, lowerIndex(message.leaderCommit, lastNew));
-  // A notice of a commit: the entries that it speaks of were acknowledged when they came.
+  // A commit notification needs no response: its entries were acknowledged when they arrived.
   if (entries.length === 0 && node.commitIndex > commitBefore) return;
   acknowledgeAppend(node, message.from, lastNew);
 }
 
-/** Carries the commit index to idle followers; the response waits for no write. */
+/** Takes the commit index from a heartbeat, and responds without waiting for a disk write. */
 export function handleHeartbeat(node: NodeState, message: Heartbeat): void {
   followLeader(node, message.from);
   commitTo(node, message.leaderCommit);
@@ -52,7 +52,7 @@ export function handleHeartbeat(node: NodeState, message: Heartbeat): void {
   });
 }
 
-/** Appends an entry that came from a leader, and puts a configuration in force (thesis §4.1). */
+/** Appends an entry from the leader. A configuration entry takes effect at once (thesis §4.1). */
 function appendEntry(node: NodeState, entry: Entry): void {
   node.log.append(entry);
   node.outbox.write(entry);
@@ -70,7 +70,7 @@ function storeEntries(node: NodeState, prevLogIndex: LogIndex, entries: readonly
     );
     expected += 1;
     if (entry.index <= node.log.lastIndex) {
-      // A late or repeated message: what agrees stays, and so does all that follows it.
+      // Skip entries that already match, so that a late or repeated message truncates nothing.
       if (node.log.term(entry.index) === entry.term) continue;
       removeConflict(node, entry);
     }
@@ -78,7 +78,7 @@ function storeEntries(node: NodeState, prevLogIndex: LogIndex, entries: readonly
   }
 }
 
-/** Only a real conflict cuts the log, and with it the configurations that were not committed. */
+/** Truncates the log at a conflicting entry, and rolls back uncommitted configurations with it. */
 function removeConflict(node: NodeState, entry: Entry): void {
   assertInvariant(
     entry.index > node.commitIndex,
@@ -99,7 +99,7 @@ export function commitTo(node: NodeState, index: LogIndex): void {
   node.commitIndex = higherIndex(node.commitIndex, index);
 }
 
-/** All up to `matchIndex` is durable once this step's write, or the last before it, is. */
+/** Acknowledges the entries up to `matchIndex` once all writes so far are durable. */
 export function acknowledgeAppend(node: NodeState, leader: NodeId, matchIndex: LogIndex): void {
   node.outbox.acknowledge({
     type: "appendEntriesResponse",
@@ -115,8 +115,8 @@ export function acknowledgeAppend(node: NodeState, leader: NodeId, matchIndex: L
 }
 
 /**
- * Says where the logs may agree, so that the leader skips whole terms (end of §5.3). A rejection
- * promises nothing, so it waits for no write.
+ * Rejects an append with a hint of where the logs may match, so that the leader skips whole terms
+ * (end of §5.3). A rejection promises nothing, so it doesn't wait for a write.
  */
 function rejectAppend(node: NodeState, message: AppendEntries): void {
   const { prevLogIndex, prevLogTerm } = message;
@@ -134,7 +134,7 @@ function rejectAppend(node: NodeState, message: AppendEntries): void {
   });
 }
 
-/** To a leader of an older term: from the term of this response it learns that it is deposed. */
+/** Responds to a leader of an older term with the current term, which makes it step down. */
 export function respondToStaleLeader(node: NodeState, leader: NodeId): void {
   node.outbox.send({
     type: "appendEntriesResponse",

@@ -1,6 +1,6 @@
 /**
- * Heartbeats: they keep the leader known, carry the commit index to idle followers and confirm
- * ReadIndex rounds (§6.4). Their responses wait for no disk.
+ * The leader's heartbeats. They prevent elections, carry the commit index to idle followers and
+ * confirm ReadIndex rounds (§6.4). Followers respond without waiting for their disks.
  */
 
 import type { Message } from "../messages.ts";
@@ -9,19 +9,19 @@ import type { PeerProgress } from "../tracker.ts";
 import type { NodeId } from "../types.ts";
 import { lowerIndex } from "../types.ts";
 
-/** Sends what only the leader of this term may say. */
+/** Sends a leader's message, delaying it if the leader's own vote isn't durable yet. */
 export function sendAsLeader(node: NodeState, message: Message): void {
   if (leadershipOf(node).isVoteDurable) node.outbox.send(message);
   else node.outbox.sendAfterWrite(message);
 }
 
-/** One heartbeat to every follower. */
+/** Sends a heartbeat to every follower. */
 export function broadcastHeartbeat(node: NodeState, leadership: Leadership): void {
   leadership.heartbeatElapsedTicks = 0;
   for (const peer of leadership.peers.values()) sendHeartbeat(node, leadership, peer);
 }
 
-/** One heartbeat to every voter, for a round of reads; learners confirm nothing. */
+/** Sends a heartbeat to every voter to confirm a round of reads. Learners don't count. */
 export function broadcastReadRound(node: NodeState, leadership: Leadership): void {
   for (const id of node.configurations.voters) {
     const peer = leadership.peers.get(id);
@@ -30,8 +30,8 @@ export function broadcastReadRound(node: NodeState, leadership: Leadership): voi
 }
 
 /**
- * A heartbeat to a follower whose reads would wait for one: a commit is held back while entries
- * gather for it, and it's paused until it responds.
+ * Sends a heartbeat early if a follower's reads would otherwise wait for one: when its commit index
+ * is held back by batching, or when replication to it is paused.
  */
 export function hurryFollower(node: NodeState, leadership: Leadership, id: NodeId): void {
   const peer = leadership.peers.get(id);
@@ -41,7 +41,7 @@ export function hurryFollower(node: NodeState, leadership: Leadership, id: NodeI
 }
 
 function sendHeartbeat(node: NodeState, leadership: Leadership, peer: PeerProgress): void {
-  // Never beyond what the follower is known to hold: it may have other entries after that.
+  // Cap the commit index at the follower's match index. Its later entries may differ from ours.
   const leaderCommit = lowerIndex(peer.matchIndex, node.commitIndex);
   if (leaderCommit > peer.commitSent) peer.commitSent = leaderCommit;
   sendAsLeader(node, {

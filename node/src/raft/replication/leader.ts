@@ -40,7 +40,7 @@ const AHEAD_BYTES = 8192;
  */
 const PROBE_BYTES_MAX = 8192;
 
-/** Sends every follower what its window allows. Called once, at the end of a step. */
+/** Sends each follower as much as its in-flight window allows. Runs at the end of each step. */
 export function replicate(node: NodeState, leadership: Leadership): void {
   for (const peer of leadership.peers.values()) {
     while (sendNext(node, peer)) {
@@ -50,8 +50,8 @@ export function replicate(node: NodeState, leadership: Leadership): void {
 }
 
 /**
- * Commits what a majority of voters holds, this node by what is durable here. Only an entry of the
- * current term is committed by counting; older ones are with it (§5.4.2, Figure 8).
+ * Commits the entries that a majority of voters has stored durably. Only entries of the current
+ * term are committed by counting replicas. Older ones are committed with them (§5.4.2, Figure 8).
  */
 export function advanceCommit(node: NodeState, leadership: Leadership): void {
   leadership.isCommitDue = false;
@@ -107,7 +107,7 @@ export function handleHeartbeatResponse(
   noteReadConfirmation(node, leadership, message);
 }
 
-/** The connection to a peer broke: what was on its way is lost. */
+/** Handles a broken connection to a peer, assuming that the messages in flight are lost. */
 export function peerUnreachable(node: NodeState, id: NodeId): void {
   if (node.leader === id) doubtLeader(node);
   const peer = node.leadership?.peers.get(id);
@@ -118,7 +118,7 @@ export function peerUnreachable(node: NodeState, id: NodeId): void {
   peer.isPaused = true;
 }
 
-/** Old entries that the store read for a follower; a late response may no longer fit. */
+/** Sends a follower the old entries that were read from storage, if it still needs them. */
 export function entriesRead(node: NodeState, to: NodeId, entries: readonly Entry[]): void {
   const peer = node.leadership?.peers.get(to);
   if (peer === undefined || peer.reading !== "asked") return;
@@ -133,17 +133,17 @@ export function entriesRead(node: NodeState, to: NodeId, entries: readonly Entry
   if (prevLogTerm !== null) sendAppend(node, peer, { prevLogTerm, entries });
 }
 
-/** @returns whether another message may follow at once. */
+/** Sends a follower its next message. @returns whether another may follow at once */
 function sendNext(node: NodeState, peer: PeerProgress): boolean {
   if (peer.state === "snapshot" || peer.isPaused) return false;
   const prevLogTerm = node.log.term(indexBefore(peer.nextIndex));
   if (prevLogTerm === null) {
-    askForSnapshot(node, peer);
+    requestSnapshot(node, peer);
     return false;
   }
   const endIndex = endFor(node, peer);
   const entries = entriesFor(node, peer, endIndex);
-  // A batch that is being collected leaves soon, and carries the commit index.
+  // If a batch of entries will be sent soon, let it carry the commit index.
   const isCommitPiggybacked = isBatching(node, peer) && peer.nextIndex <= endIndex;
   const isCommitDue = node.commitIndex > peer.commitSent && !isCommitPiggybacked;
   const hasUpdate = peer.state === "probe" || isCommitDue;
@@ -153,8 +153,8 @@ function sendNext(node: NodeState, peer: PeerProgress): boolean {
 }
 
 /**
- * The last entry that a follower may have. One that loses its vote gets the change only once it's
- * committed: until then it is a voter, whose vote may be needed (election/vote.ts).
+ * Returns the last index to send to a follower. A voter gets its own removal or demotion only once
+ * that's committed, because its vote may be needed until then (election/vote.ts).
  */
 function endFor({ log, configurations, commitIndex }: NodeState, peer: PeerProgress): LogIndex {
   const isHeldBack = configurations.losesVote(peer.id, commitIndex);
@@ -163,14 +163,14 @@ function endFor({ log, configurations, commitIndex }: NodeState, peer: PeerProgr
 
 function entriesFor(node: NodeState, peer: PeerProgress, endIndex: LogIndex): readonly Entry[] {
   const { log, options, outbox } = node;
-  // A full window lets only empty appends through; their responses show whether one was lost.
+  // With a full window, send only empty appends. Their responses reveal lost messages.
   if (peer.nextIndex > endIndex || peer.inflight.isFull) return NO_ENTRIES;
   if (log.holds(peer.nextIndex)) {
     const isProbe = peer.state === "probe";
     const { appendBytesMax } = options;
     const bytesMax = isProbe ? Math.min(PROBE_BYTES_MAX, appendBytesMax) : appendBytesMax;
     const entries = log.slice(peer.nextIndex, bytesMax);
-    // A slice has one entry at least, however large it is.
+    // A slice has at least one entry, so it can exceed the size limit for probes.
     if (isProbe && dataBytes(entries) > PROBE_BYTES_MAX) return NO_ENTRIES;
     if (endIndex < log.lastIndex) return entries.filter(({ index }) => index <= endIndex);
     return isBatching(node, peer) && mayGrow(node, entries) ? NO_ENTRIES : entries;
@@ -198,7 +198,7 @@ function isBatching({ log, options }: NodeState, { inflight, nextIndex }: PeerPr
   return isAhead && nextIndex > log.persistedIndex;
 }
 
-/** More entries would fit into this message. */
+/** Reports whether more entries would fit into the message. */
 function mayGrow({ log, options }: NodeState, entries: readonly Entry[]): boolean {
   return entries.at(-1)?.index === log.lastIndex && dataBytes(entries) < options.appendBytesMax;
 }
@@ -233,7 +233,7 @@ function sendAppend(
   else noteSent(peer, append.entries);
 }
 
-/** In replicate the response is not waited for: the next message continues where this one ended. */
+/** Records a sent append. In the `replicate` state, the next one doesn't wait for its response. */
 function noteSent(peer: PeerProgress, entries: readonly Entry[]): void {
   const last = entries.at(-1);
   if (last === undefined) return;
@@ -241,8 +241,8 @@ function noteSent(peer: PeerProgress, entries: readonly Entry[]): void {
   peer.inflight.add(last.index, dataBytes(entries));
 }
 
-/** The entries are compacted away. A follower that does not respond is not worth a snapshot. */
-function askForSnapshot(node: NodeState, peer: PeerProgress): void {
+/** Requests a snapshot for a follower that needs compacted entries, unless it's unresponsive. */
+function requestSnapshot(node: NodeState, peer: PeerProgress): void {
   if (!isRecentlyActive(node, peer) || node.ticks < peer.snapshotDueTick) return;
   becomeSnapshot(peer);
   node.outbox.sendSnapshot(peer.id);

@@ -1,6 +1,6 @@
 /**
- * Snapshots (§7, thesis §5): the core decides who needs one and what an installed one means for
- * the log, the commit index and the configuration. The bytes are the store's.
+ * Snapshots (§7, thesis §5). The core decides who needs one, and updates the log, the commit index
+ * and the configuration after an install. The storage layer handles the data.
  */
 
 import { assertInvariant } from "../assertion.ts";
@@ -12,11 +12,11 @@ import type { LogIndex, NodeId, SnapshotMetadata } from "../types.ts";
 import { higherIndex, indexAfter } from "../types.ts";
 import { acknowledgeAppend, commitTo } from "./follower.ts";
 
-/** A leader starts to send a snapshot. If this node doesn't need it, it responds immediately. */
+/** Handles a leader's snapshot announcement, responding at once if this node doesn't need it. */
 export function handleInstallSnapshot(node: NodeState, message: InstallSnapshot): void {
   followLeader(node, message.from);
   const { index, term } = message.snapshot;
-  // A log that holds the snapshot's last entry holds all of it, and it is committed.
+  // If the log has the snapshot's last entry, it has all earlier ones too, so just commit them.
   if (node.log.term(index) === term) commitTo(node, index);
   if (index <= node.commitIndex) acknowledgeAppend(node, message.from, node.commitIndex);
 }
@@ -32,7 +32,7 @@ export function snapshotInstalled(node: NodeState, snapshot: SnapshotMetadata): 
 function restore(node: NodeState, snapshot: SnapshotMetadata): void {
   const { index, term, configuration, configurationIndex } = snapshot;
   if (node.log.term(index) === term) {
-    // What follows the snapshot may be acknowledged already: it stays (§7).
+    // Keep the entries after the snapshot, because they may already be acknowledged (§7).
     node.log.persistedBySnapshot(index);
     node.log.compact(index, term);
     node.configurations.rebase(index, configurationIndex, configuration);
@@ -56,7 +56,7 @@ export function snapshotSent(
 ): void {
   const peer = node.leadership?.peers.get(report.to);
   if (peer?.state !== "snapshot") return;
-  // Delivered means installed and durable, so an older rejection that comes late is recognised.
+  // A delivered snapshot is durable. Raise the match index, so that late rejections are ignored.
   if (report.delivered) {
     acknowledge(peer, report.index);
     forgetSnapshotFailures(peer);
@@ -64,6 +64,6 @@ export function snapshotSent(
     delaySnapshot(peer, node.ticks, node.options);
   }
   becomeProbe(peer, indexAfter(peer.matchIndex));
-  // Not before it is heard from: else a snapshot that fails at once would be sent again at once.
+  // Pause until the follower responds, so that a failing snapshot isn't resent in a tight loop.
   peer.isPaused = true;
 }

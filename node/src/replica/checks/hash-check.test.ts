@@ -61,7 +61,7 @@ test("the leader proposes the majority's hash, not its own", async () => {
   assert.notEqual(await endOf(ended), "pending");
 });
 
-test("a majority waits a second for the others, and asks them again meanwhile", async () => {
+test("once a majority agrees, a hash check waits a second for the others and asks them again", async () => {
   const { world, check, report } = createBench();
   const ended = check.begin(CHECKPOINT);
   report(2, 9);
@@ -75,7 +75,7 @@ test("a majority waits a second for the others, and asks them again meanwhile", 
   assert.notEqual(await endOf(ended), "pending");
 });
 
-test("without a majority a check waits longer, and silence alone raises no alarm", async () => {
+test("without a majority, a hash check waits longer, and missing reports raise no alarm", async () => {
   const { world, check } = createBench();
   const ended = check.begin(CHECKPOINT);
   world.nowMs = 4999;
@@ -88,7 +88,7 @@ test("without a majority a check waits longer, and silence alone raises no alarm
   assert.equal(check.decidedIndex, 0, "the checkpoint is checked again");
 });
 
-test("without a majority there is no verdict, but a warning that is counted", async () => {
+test("if hashes differ and none has a majority, the check warns and counts as undecided", async () => {
   const { world, check, report } = createBench();
   const ended = check.begin(CHECKPOINT);
   report(2, 7);
@@ -97,7 +97,7 @@ test("without a majority there is no verdict, but a warning that is counted", as
   assert.notEqual(await endOf(ended), "pending");
 });
 
-test("a check ends with the leadership", async () => {
+test("a hash check ends when the node loses its leadership", async () => {
   const { world, check, report } = createBench();
   const ended = check.begin(CHECKPOINT);
   world.role = "follower";
@@ -106,7 +106,7 @@ test("a check ends with the leadership", async () => {
   assert.deepEqual([world.proposed, check.undecided], [[], 0]);
 });
 
-test("a replica reports what it remembers, and nothing else", () => {
+test("a replica responds to a hash request only if it still has that checkpoint's hash", () => {
   const { world, check } = createBench();
   check.receive(node(2), { type: "hashRequest", index: at(1024) });
   check.receive(node(3), { type: "hashRequest", index: at(2048) });

@@ -14,9 +14,9 @@ import {
 import type { HashComparison, HashReport, PeerMessage, Storage } from "../ports.ts";
 
 /**
- * The right hash is the one that a majority of all voters reports. A copy that no check has
- * confirmed proves nothing, because a corrupt leader may have sent it. It only counts if all voters
- * report the same hash.
+ * Finds the correct hash: the one that a majority of all voters reports. A state copied from a
+ * snapshot, and not yet checked, may come from a corrupt leader. Its hash only counts if all voters
+ * report the same one.
  */
 export function compareHashes(
   { members }: Configuration,
@@ -37,7 +37,7 @@ export function compareHashes(
   };
 }
 
-/** Two of those who reported differ. */
+/** Reports whether any two members have reported different hashes. */
 export function hasDifference({ members }: HashComparison): boolean {
   return countHashes(members.flatMap(({ report }) => report ?? [])) > 1;
 }
@@ -55,7 +55,7 @@ export interface HashCheckPorts {
   monotonicMs(): number;
   status(): RaftStatus;
   propose(command: Command): Promise<unknown>;
-  /** The reports of a check are not all the same. */
+  /** Called when the members report different hashes in a corruption check. */
   differ(comparison: HashComparison): void;
 }
 
@@ -68,13 +68,13 @@ interface Round {
 }
 
 /**
- * A check with a majority waits no longer for the others. Under full load a replica forgets a
- * checkpoint after a few seconds, and the entry must be applied before.
+ * How long a hash check with a majority waits for the other members. Under full load, a replica
+ * forgets a checkpoint after a few seconds, and the result must be applied before that.
  */
 const MAJORITY_WAIT_MS = 1000;
-/** A member that hasn't reported by then is down, or too far behind. */
+/** How long a hash check waits for reports. A slower member is down or too far behind. */
 const REPORTS_WAIT_MS = 5000;
-/** A request can be lost, or come before the member has applied the entry. */
+/** Retry interval for hash requests, which can be lost or arrive before the entry is applied. */
 const ASK_AGAIN_MS = 500;
 
 export class HashCheck {
@@ -87,7 +87,7 @@ export class HashCheck {
     this.#ports = ports;
   }
 
-  /** Checks in which hashes differed and none was proven right. */
+  /** Number of corruption checks in which hashes differed and none was proven right. */
   get undecided(): number {
     return this.#undecided;
   }

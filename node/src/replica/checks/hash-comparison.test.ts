@@ -4,7 +4,7 @@ import { at, node } from "../../../testing/replica/replica.ts";
 import type { Configuration } from "../../raft/index.ts";
 import { compareHashes, hasDifference } from "./hash-check.ts";
 
-/** Voters 1 to `voters`, then learners. */
+/** Builds a configuration with the voters 1 to `voters`, followed by learners. */
 function members(voters: number, learners = 0): Configuration {
   return {
     members: Array.from({ length: voters + learners }, (_, n) => ({
@@ -18,7 +18,7 @@ function members(voters: number, learners = 0): Configuration {
   };
 }
 
-/** Hashes of members 1, 2, …; null: not reported. Of `copies` no check has confirmed the state. */
+/** Compares the hashes of members 1, 2, … (null: no report). `copies` have unchecked snapshots. */
 function compare(
   configuration: Configuration,
   hashes: readonly (number | null)[],
@@ -53,12 +53,12 @@ const cases: readonly (readonly [
 ];
 
 for (const [what, voters, hashes, majority] of cases) {
-  test(`the majority of all voters is right: ${what}`, () => {
+  test(`the hash of a majority of all voters counts as correct: ${what}`, () => {
     assert.equal(compare(members(voters), hashes).majority, majority);
   });
 }
 
-test("learners and strangers have no vote, but a learner's copy is compared", () => {
+test("hashes of learners and non-members don't count toward the majority, but learners are checked", () => {
   const comparison = compare(members(1, 2), [7, 8, 8, 8]);
   assert.equal(comparison.majority, 7);
   assert.deepEqual(
@@ -73,14 +73,14 @@ test("learners and strangers have no vote, but a learner's copy is compared", ()
   assert.ok(!hasDifference(compare(members(3), [7, null, 7])));
 });
 
-test("a corrupt leader and the copy that it sent can't outvote a healthy replica", () => {
+test("a corrupt leader and a member restored from its snapshot can't outvote a healthy replica", () => {
   assert.equal(compare(members(3), [8, 7, 8], [3]).majority, null);
   assert.equal(compare(members(3), [8, null, 8], [3]).majority, null);
   assert.equal(compare(members(3), [7, 7, 8], [3]).majority, 7);
   assert.equal(compare(members(5), [8, 7, 7, 7, 8], [5]).majority, 7);
 });
 
-test("copies are confirmed when every voter has the same hash", () => {
+test("states copied from a snapshot are confirmed when every voter has the same hash", () => {
   assert.equal(compare(members(3), [7, 7, 7], [2, 3]).majority, 7);
   assert.equal(compare(members(3, 1), [7, 7, 7, 8], [2, 3]).majority, null);
 });

@@ -32,7 +32,7 @@ test("a node without a leader and a learner that lags are not ready", () => {
   assert.match(reason(health, 1, { role: "learner", appliedIndex: 4 }), /6 entries behind/);
 });
 
-test("probes come at their interval, and at once after a change of leader", () => {
+test("readiness checks run at their interval, and at once after a leader change", () => {
   const health = new Health(limits);
   assert.ok(health.due(0));
   assert.ok(!health.due(99));
@@ -41,7 +41,7 @@ test("probes come at their interval, and at once after a change of leader", () =
   assert.ok(health.due(101));
 });
 
-test("a change of leader is noted once", () => {
+test("each leader change is reported once", () => {
   const health = new Health(limits);
   assert.deepEqual(
     [null, node(1), node(1), node(2), null].map((leader) => health.noteLeader(leader)),
@@ -53,7 +53,7 @@ function members(...ids: number[]): RaftStatus["configuration"] {
   return { members: ids.map((id) => ({ id })) } as never as RaftStatus["configuration"];
 }
 
-test("a member is removed once a committed configuration of its time does without it", () => {
+test("a member is removed once a committed configuration after its admission omits it", () => {
   const memberState = new MemberState(node(7), new Health(limits));
   const note = (configurationIndex: number, commitIndex: number, ...ids: number[]): boolean =>
     memberState.noteConfiguration(
@@ -68,7 +68,7 @@ test("a member is removed once a committed configuration of its time does withou
   assert.ok(!note(9, 9, 1), "reported once");
 });
 
-test("what ends service is rejected by its own code, and draining ends readiness only", () => {
+test("corruption and shutdown reject requests with their own codes; a drain only fails readiness", () => {
   const health = new Health(limits);
   health.succeeded(0);
   const memberState = new MemberState(node(1), health);

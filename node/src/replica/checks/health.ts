@@ -7,7 +7,7 @@ import type { NodeId, RaftStatus } from "../../raft/index.ts";
 export interface HealthLimits {
   readonly healthCheckMs: number;
   readonly healthTimeoutMs: number;
-  /** A learner further behind than this is not ready. */
+  /** A learner that is more than this many entries behind isn't ready. */
   readonly learnerGapMax: number;
 }
 
@@ -27,19 +27,19 @@ export class Health {
     this.#limits = limits;
   }
 
-  /** True when the next probe is due; the caller then makes one and reports its end. */
+  /** Reports whether a readiness probe is due. The caller then runs it and reports the result. */
   due(nowMs: number): boolean {
     if (nowMs - this.#lastProbeMs < this.#limits.healthCheckMs) return false;
     this.#lastProbeMs = nowMs;
     return true;
   }
 
-  /** The next probe is due at once: leadership has just changed. */
+  /** Makes the next readiness probe due at once, for example after a leader change. */
   hasten(): void {
     this.#lastProbeMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Notes how a probe ends. One that fails makes the node not ready, and that is all. */
+  /** Records a readiness probe's outcome. After a failure, the next probe is due at once. */
   follow(probe: Promise<unknown>, monotonicMs: () => number): void {
     probe.then(
       () => this.succeeded(monotonicMs()),
@@ -51,14 +51,14 @@ export class Health {
     this.#lastSuccessMs = nowMs;
   }
 
-  /** Notes who leads; true when it changed. */
+  /** Records the current leader, and returns true if it has changed. */
   noteLeader(leader: NodeId | null): boolean {
     if (leader === this.#leader) return false;
     this.#leader = leader;
     return true;
   }
 
-  /** Empty when ready. */
+  /** Returns why the node isn't ready, or an empty string if it's ready. */
   notReadyReason(facts: HealthFacts): string {
     const { raft } = facts;
     if (raft.leader === null) return "no leader is known";

@@ -25,7 +25,7 @@ function withKey(activeKey: SealingKey): Announcement {
   };
 }
 
-/** Node 1 of three, and what it does. */
+/** A fake environment for node 1 of three, which records what the node sends and proposes. */
 class World {
   settings: ClusterSettings = { featureVersion: FEATURE_VERSION, sealingKey: k1 ?? null };
   leader = 1;
@@ -67,7 +67,7 @@ class World {
   }
 }
 
-test("a follower announces to its leader repeatedly, and to a new leader at once", async () => {
+test("a follower announces its capabilities repeatedly, and to a new leader at once", async () => {
   const world = new World();
   world.leader = 2;
   await world.tick();
@@ -82,7 +82,7 @@ test("a follower announces to its leader repeatedly, and to a new leader at once
   ]);
 });
 
-test("a new key is proposed when the last member has it, and reported until then", async () => {
+test("a new encryption key is proposed once every member has it, and is pending until then", async () => {
   const world = new World();
   world.active = k2;
   world.agreement.receive(node(2), withKey(k2));
@@ -100,7 +100,7 @@ test("a new key is proposed when the last member has it, and reported until then
   assert.deepEqual(world.reported.at(-1), []);
 });
 
-test("a member that lags behind still needs the key of its own state", async () => {
+test("a lagging member announces that it still needs the encryption key of its applied state", async () => {
   const world = new World();
   world.leader = 2;
   world.active = k2;
@@ -119,7 +119,7 @@ test("a command is rejected until the cluster has the feature version that it ne
   assert.equal(world.agreement.rejection(command), null);
 });
 
-test("a member that went away has to announce again", async () => {
+test("a member that was disconnected must announce its capabilities again", async () => {
   const world = new World();
   world.active = k2;
   for (const id of [2, 3]) world.agreement.receive(node(id), withKey(k2));
@@ -129,7 +129,7 @@ test("a member that went away has to announce again", async () => {
   assert.deepEqual(world.agreement.pending[0]?.awaited, ["n2"]);
 });
 
-test("the key of the cluster is used as soon as it is applied, and reported once", () => {
+test("a node switches to the cluster's encryption key once, as soon as the change is applied", () => {
   const world = new World();
   assert.deepEqual(world.used, ["k1"], "what was recovered");
   world.settings = { ...world.settings, sealingKey: k2 };

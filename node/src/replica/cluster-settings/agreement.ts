@@ -25,13 +25,13 @@ import { needsOfKeys, planSettings } from "./plan.ts";
 export interface AgreementPorts {
   readonly keys: SealingKeys;
   readonly otherShards?: OtherShards | undefined;
-  /** A node announces, and the leader plans, at most so often, ms. */
+  /** Minimum interval between a node's announcements, and between the leader's plans, in ms. */
   readonly intervalMs: number;
   status(): RaftStatus;
   state(): StateSummary;
   send(to: NodeId, message: PeerMessage): void;
   propose(command: Command): Promise<unknown>;
-  /** The leader waits for other members than before. */
+  /** Called when the set of members that block a settings change has changed. */
   pendingChanged(pending: readonly PendingChange[]): void;
 }
 
@@ -39,8 +39,8 @@ const NOTHING_PENDING: readonly PendingChange[] = [];
 const NO_NEEDS: readonly KeyNeed[] = [];
 
 /**
- * What this node supports and needs. It may lag behind: then its values have a key that the others
- * have replaced, although it is the one that seals in the state here.
+ * Returns the feature version and encryption keys that this node supports and needs. A lagging node
+ * still needs the key of its applied state, even if the other members have replaced it.
  */
 export function announcementOf(keys: SealingKeys, { settings }: StateSummary): Announcement {
   const activeKey = keys.active();
@@ -66,17 +66,17 @@ export class SettingsAgreement {
     this.follow(ports.state());
   }
 
-  /** Changes that wait for members; known to the leader only. */
+  /** Settings changes that are waiting for members. Only the leader knows them. */
   get pending(): readonly PendingChange[] {
     return this.#pending;
   }
 
-  /** Who needs which encryption key; known to the leader only. */
+  /** Which members need each encryption key. Only the leader knows this. */
   get keyNeeds(): readonly KeyNeed[] {
     return this.#keyNeeds;
   }
 
-  /** This node has applied these settings. */
+  /** Switches to the encryption key in the settings that this node has applied. */
   follow({ settings }: StateSummary): void {
     const { sealingKey } = settings;
     if (sealingKey === null || isSameKey(sealingKey, this.#sealingKey)) return;
@@ -84,7 +84,7 @@ export class SettingsAgreement {
     this.#ports.keys.use(sealingKey);
   }
 
-  /** A command that some member can't read must never get into the log. */
+  /** Returns an error if some member can't read the command, which must stay out of the log. */
   rejection(command: Command): ReplicaError | null {
     const needed = neededFeatureVersion(command);
     const { featureVersion } = this.#ports.state().settings;
@@ -96,13 +96,13 @@ export class SettingsAgreement {
   receive(from: NodeId, announcement: Announcement): void {
     const known = this.#announced.get(from);
     this.#announced.set(from, announcement);
-    // The change that this member was awaited for comes with the next tick, not after the interval.
+    // A changed announcement may unblock a settings change, so plan again at the next tick.
     if (JSON.stringify(known) !== JSON.stringify(announcement)) {
       this.#lastMs = Number.NEGATIVE_INFINITY;
     }
   }
 
-  /** The connection to this member broke. */
+  /** Forgets a member's announcement, because the connection to it broke. */
   forget(member: NodeId): void {
     this.#announced.delete(member);
   }
@@ -141,7 +141,7 @@ export class SettingsAgreement {
     const ended = (): void => {
       this.#isProposing = false;
     };
-    // One that fails is proposed again: the plan starts from the settings in force.
+    // A failed change is proposed again, because each plan starts from the current settings.
     this.#ports
       .propose({ type: "changeSettings", settings: next, configurationIndex })
       .then(ended, ended);

@@ -13,7 +13,7 @@ function key(id: string, fingerprint = id): SealingKey {
 const [k1, k2] = [key("k1"), key("k2")];
 const start: ClusterSettings = { featureVersion: 1, sealingKey: k1 };
 
-/** Members n1, n2, …: what each announced, n1 leads; null: nothing yet. */
+/** Plans settings from the announcements of n1 (the leader), n2, … Null means none yet. */
 function planOf(
   announcements: readonly ([number, SealingKey | null] | null)[],
   settings = start,
@@ -58,7 +58,7 @@ test("a key can be deleted when every member has announced that it doesn't need 
   assert.deepEqual(needsWith({ activeKey: k1 }, own), { k1: "n2", k2: "n1,n2,n3" });
 });
 
-test("nothing changes while all members are alike", () => {
+test("the settings don't change while all members announce the current ones", () => {
   const same = [1, k1] as [number, SealingKey];
   assert.deepEqual(planOf([same, same, same]), { next: null, pending: [] });
 });
@@ -71,7 +71,7 @@ test("a feature version is used once every member supports it, learners included
   assert.deepEqual(planOf([upgraded, upgraded, upgraded]).next?.featureVersion, 3);
 });
 
-test("a version that all have is used while one of them has a newer one", () => {
+test("the cluster uses the feature version that all members have, even if one has a newer one", () => {
   const { next, pending } = planOf([
     [3, k1],
     [2, k1],
@@ -81,7 +81,7 @@ test("a version that all have is used while one of them has a newer one", () => 
   assert.deepEqual(pending, [{ change: "featureVersion", to: "3", awaited: ["n2", "n3"] }]);
 });
 
-test("the feature version never falls", () => {
+test("the feature version never decreases", () => {
   const settings = { featureVersion: 2, sealingKey: k1 };
   const downgraded = planOf([[2, k1], [1, k1], null], settings);
   assert.equal(downgraded.next, null);
@@ -104,7 +104,7 @@ test("a key is used once every member names it as active, in any order", () => {
   assert.deepEqual(all, { next: { featureVersion: 1, sealingKey: k2 }, pending: [] });
 });
 
-test("another key with the same id is another key", () => {
+test("encryption keys with the same ID but different fingerprints count as different", () => {
   const { next, pending } = planOf([
     [1, k2],
     [1, k2],
@@ -114,7 +114,7 @@ test("another key with the same id is another key", () => {
   assert.deepEqual(pending, [{ change: "sealingKey", to: "k2", awaited: ["n3"] }]);
 });
 
-test("the first key is the leader's, without waiting for anybody", () => {
+test("a cluster's first encryption key is the leader's, without waiting for other members", () => {
   const blank = { featureVersion: 1, sealingKey: null };
   assert.deepEqual(planOf([[1, k1], null], blank).next, { featureVersion: 1, sealingKey: k1 });
   assert.equal(planOf([[1, null]], blank).next, null, "a storage that seals nothing needs no key");

@@ -1,7 +1,7 @@
 /**
- * Which settings the cluster should have next, and which members keep it from having them. Pure:
- * the leader decides from what the members announced. It must never choose settings that a member
- * of the present configuration can't follow.
+ * Plans the cluster's next settings, and finds the members that block them. It's pure: the leader
+ * decides from what the members announced. It must never choose settings that a current member
+ * doesn't support.
  */
 import { type ClusterSettings, isSameKey, type SealingKey } from "../../kv/index.ts";
 import type { Member, NodeId } from "../../raft/index.ts";
@@ -12,7 +12,7 @@ export interface SettingsFacts {
   /** The leader's own announcement. */
   readonly own: Announcement;
   readonly members: readonly Member[];
-  /** By member, the leader's own included; members that haven't announced anything are absent. */
+  /** Each member's announcement, including the leader's. Members without one are absent. */
   readonly announced: ReadonlyMap<NodeId, Announcement>;
   readonly settings: ClusterSettings;
   /** The members of other shards. */
@@ -28,12 +28,12 @@ function allMembers({
 }
 
 export interface SettingsPlan {
-  /** null: the settings stay as they are. */
+  /** The settings to propose, or null if they stay as they are. */
   readonly next: ClusterSettings | null;
   readonly pending: readonly PendingChange[];
 }
 
-/** @param ids of the leader's key ring; other members may need further keys */
+/** Lists which members need each encryption key. @param ids the keys in the leader's key ring */
 export function needsOfKeys(facts: SettingsFacts, ids: readonly string[]): readonly KeyNeed[] {
   const { settings } = facts;
   const members = allMembers(facts);
@@ -66,7 +66,7 @@ interface Planned<T> {
   readonly pending: PendingChange | null;
 }
 
-/** The highest version that all members support. A step may be larger than one. */
+/** Picks the highest feature version that all members support. It may skip versions. */
 function planFeatureVersion(facts: SettingsFacts): Planned<number> {
   const { settings } = facts;
   const members = allMembers(facts);
@@ -80,8 +80,8 @@ function planFeatureVersion(facts: SettingsFacts): Planned<number> {
 }
 
 /**
- * The key that all members name as active. The first key of a cluster is the leader's: nothing is
- * sealed yet, and a member without it isn't ready and says so.
+ * Picks the encryption key that all members name as active. A cluster's first key is the leader's:
+ * nothing is encrypted yet, and a member without that key reports that it isn't ready.
  */
 function planSealingKey(facts: SettingsFacts): Planned<SealingKey | null> {
   const { own, settings } = facts;

@@ -17,7 +17,7 @@ const DONE: Reencryption = {
   ...{ startedAt: 5, keysDone: 2, next: null, revision: toRevision(40), endedAtMs: 1000 },
 };
 
-/** What a leader does that has just ended a re-encryption, but for `changes`. */
+/** Returns a leader's next step just after a re-encryption, with `changes` overriding facts. */
 function stepWith(
   reencryption: Reencryption | undefined,
   changes: Partial<ReencryptionFacts> & { readonly compactRevision?: number } = {},
@@ -42,7 +42,7 @@ test("re-encryption begins once no request can still bring a value with the form
   assert.equal(typeOf(undefined, { isLeader: false }), "wait");
 });
 
-test("only the leader continues it, from where it is", () => {
+test("only the leader continues a re-encryption, from its recorded position", () => {
   const next = Buffer.from("m");
   const running = { ...DONE, next, revision: toRevision(0), endedAtMs: 0 };
   assert.deepEqual(stepWith(running), { type: "reencrypt", from: next, startedAt: 5 });
@@ -58,14 +58,14 @@ test("older keys are retired when the history that needs them is gone, and not t
   assert.equal(typeOf(DONE, { ...gone, isReady: false }), "wait", "the state may lag behind");
 });
 
-test("the leader compacts that history, unless clients decide about compactions", () => {
+test("the leader compacts history that needs an old key, unless automatic compaction is off", () => {
   const compact = { type: "compact", revision: toRevision(40) };
   assert.deepEqual(stepWith(DONE), { type: "propose", command: compact });
   assert.equal(typeOf(DONE, { isLeader: false }), "wait");
   assert.equal(typeOf(DONE, {}, { ...LIMITS, historyKeptRevisions: 0 }), "wait");
 });
 
-test("a value that can't be decrypted is named until the leader has got past it", async () => {
+test("a value that can't be decrypted is reported until the re-encryption gets past it", async () => {
   const rows = ["a", "b"].map((key) => ({
     key: Buffer.from(key),
     record: { modRevision: toRevision(1), value: Buffer.from(key) },
@@ -116,7 +116,7 @@ test("a value that can't be decrypted is named until the leader has got past it"
   assert.equal(await tickAt(15_000), undefined);
 });
 
-test("after a failure that took long, the leader rests as after a slow success", async () => {
+test("the leader pauses as long after a slow failed step as after a slow successful one", async () => {
   let nowMs = 0;
   let proposals = 0;
   let fail = (_error: Error): void => undefined;
@@ -149,7 +149,7 @@ test("after a failure that took long, the leader rests as after a slow success",
   assert.deepEqual([19_909, 19_910].map(proposalsAt), [1, 2]);
 });
 
-test("fast commands follow each other at once, but don't outrun the archive", async () => {
+test("fast re-encryption commands run back to back, but don't outrun the archive", async () => {
   let [proposals, archivedIndex] = [0, 1000];
   const record = { modRevision: toRevision(1), value: new Uint8Array(99) };
   const page = { type: "page", rows: [{ key: Buffer.from("a"), record }], more: true };

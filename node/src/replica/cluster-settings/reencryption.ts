@@ -1,21 +1,21 @@
 /**
- * Frees the cluster of older encryption keys. The leader encrypts all current values with the key
- * that seals, a few at a time, and compacts the history that needs another one. Then each node
- * retires its older keys by itself. It must never do so while anything that can be read needs them.
+ * Removes the cluster's need for older encryption keys. The leader re-encrypts all current values
+ * with the active key, a few at a time, and compacts the history that needs an older one. Then each
+ * node retires its older keys, but never while any readable data needs them.
  */
 import type { Command } from "../../kv/index.ts";
 import type { ReplicaStatus, UnreadableValue } from "../api.ts";
 import type { ReplicaOptions } from "../options.ts";
 import type { ReplicaSetup, StateSummary } from "../ports.ts";
 
-/** One command has at most so many keys, and values of so many bytes, or a single larger one. */
+/** Limits on the keys and value bytes of one re-encryption command. One value may be larger. */
 export const KEYS_MAX = 512;
 export const VALUE_BYTES_MAX: number = 128 * 1024;
-/** A command that takes no longer shows that disks, links and processors have time to spare. */
+/** A re-encryption command that finishes within this time shows that the cluster isn't busy. */
 const FAST_MS = 50;
-/** For each further millisecond, the leader waits this long before the next. */
+/** After a slow command, the leader pauses this many ms for each ms above `FAST_MS`. */
 const REST_FACTOR = 3;
-/** After a failure, it waits for so long at least. */
+/** Minimum pause after a failed re-encryption step. */
 const RETRY_MS = 1000;
 /** The share of the log that may wait for the archive. If the log fills, the archive has a gap. */
 const UNARCHIVED_SHARE_MAX = 0.25;
@@ -26,12 +26,12 @@ type Limits = Pick<ReplicaOptions, "requestMaxMs" | "oldKeyRetentionMs" | "histo
 
 export interface ReencryptionFacts {
   readonly isLeader: boolean;
-  /** The state is up to date. One that lags behind says nothing about keys that came later. */
+  /** Whether the state is up to date. A lagging state doesn't know about newer encryption keys. */
   readonly isReady: boolean;
   readonly state: Pick<StateSummary, "settings" | "compactRevision">;
-  /** Nothing from before this revision is left that can't be read any more. */
+  /** All compacted history before this revision has been deleted from disk. */
   readonly removedRevision: number;
-  /** For how long this leader has known that the present key seals. */
+  /** How long this leader has known that the current encryption key is in use. */
   readonly sealingMs: number;
   readonly wallMs: number;
 }
@@ -45,18 +45,18 @@ type ReencryptStep = Extract<ReencryptionStep, { readonly type: "reencrypt" }>;
 
 const WAIT: ReencryptionStep = { type: "wait" };
 
-/** What a node does next, given that it has older keys. */
+/** Returns the next re-encryption step for a node that still has older encryption keys. */
 export function nextStep(limits: Limits, facts: ReencryptionFacts): ReencryptionStep {
   const { isLeader, state, wallMs } = facts;
   const { reencryption, sealingKey } = state.settings;
   if (reencryption === undefined) {
-    // What was encrypted with the key before is stored by now, or never will be.
+    // Wait until every request that was encrypted with the previous key is stored or has expired.
     const isDue = isLeader && sealingKey !== null && facts.sealingMs >= limits.requestMaxMs;
     return isDue ? { type: "propose", command: { type: "beginReencryption" } } : WAIT;
   }
   const { next, startedAt, revision, endedAtMs } = reencryption;
   if (next !== null) return isLeader ? { type: "reencrypt", from: next, startedAt } : WAIT;
-  // Requests with idempotency keys are remembered with the key of their time, for an hour.
+  // Idempotency records need the encryption key that they were made with, for up to an hour.
   if (wallMs - endedAtMs < limits.oldKeyRetentionMs) return WAIT;
   if (facts.removedRevision >= revision) return facts.isReady ? { type: "retire" } : WAIT;
   const compacts = isLeader && limits.historyKeptRevisions > 0 && state.compactRevision < revision;
@@ -66,7 +66,7 @@ export function nextStep(limits: Limits, facts: ReencryptionFacts): Reencryption
 export interface ReencryptionCore {
   status(): Pick<ReplicaStatus, "raft" | "state" | "ready">;
   propose(command: Command): Promise<unknown>;
-  /** Undefined without continuous backups. */
+  /** Returns the last archived log index, or undefined without continuous backups. */
   archivedIndex?(): number | undefined;
 }
 
@@ -74,12 +74,12 @@ export class KeyRetirement {
   readonly #setup: ReplicaSetup;
   readonly #core: ReencryptionCore;
   #isBusy = false;
-  /** When the next step may begin. Monotonic ms. */
+  /** The earliest start of the next re-encryption step, in monotonic ms. */
   #nextAtMs = 0;
   #unreadable: UnreadableValue | null = null;
-  /** The key that seals while this node leads, and since when it has known that. */
+  /** The encryption key in use while this node leads, and since when the node has known of it. */
   #sealing = { key: "", sinceMs: 0 };
-  /** This node's commands that the archive lacks: the index before each, and its size. */
+  /** This node's commands that aren't archived yet, each with its preceding index and size. */
   #unarchived: { readonly after: number; readonly bytes: number }[] = [];
 
   constructor(setup: ReplicaSetup, core: ReencryptionCore) {
@@ -87,7 +87,7 @@ export class KeyRetirement {
     this.#core = core;
   }
 
-  /** Known to the leader, until it has got past the value. */
+  /** The value that blocks re-encryption. Only the leader knows it, until it gets past it. */
   get unreadable(): UnreadableValue | null {
     return this.#unreadable;
   }
@@ -105,7 +105,7 @@ export class KeyRetirement {
     }
   }
 
-  /** The entries of clients and of former leaders can only be estimated, by their number. */
+  /** Reports whether too much of the log is unarchived, estimating others' entries by count. */
   #isAheadOfArchive(): boolean {
     const archivedIndex = this.#core.archivedIndex?.() ?? Number.POSITIVE_INFINITY;
     this.#unarchived = this.#unarchived.filter(({ after }) => after >= archivedIndex);
@@ -136,7 +136,7 @@ export class KeyRetirement {
   #run(work: () => Promise<unknown>, { continues = false } = {}): void {
     const { runtime } = this.#setup;
     const startedMs = runtime.monotonicMs();
-    // Also after a failure: a busy cluster is the most frequent reason.
+    // Pause after a failure too, because the most frequent cause is a busy cluster.
     const ended = (restMsMin: number): void => {
       const endedMs = runtime.monotonicMs();
       this.#isBusy = false;
@@ -144,8 +144,8 @@ export class KeyRetirement {
       if (continues) runtime.defer(() => this.tick());
     };
     this.#isBusy = true;
-    // A step that fails is done again: the plan starts from the state. Errors with a code are
-    // expected, and reported by the code that throws them.
+    // A failed step is retried, because each plan starts from the applied state. Errors with a code
+    // are expected, and are reported where they're thrown.
     work().then(
       () => ended(0),
       (error: Error) => ("code" in error ? ended(RETRY_MS) : runtime.fatal(error)),

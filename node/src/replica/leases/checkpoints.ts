@@ -2,41 +2,41 @@
  * Carries the idle time of leases from one leader to the next.
  *
  * Renewals aren't in the log, so a new leader must assume that every lease has just been renewed.
- * If that were all, frequent elections would keep an abandoned lease alive forever. So a new leader
- * marks the leases that it inherits as idle, in the log, and removes the mark before it
+ * On its own, that would let frequent elections keep an abandoned lease alive forever. So a new
+ * leader marks the leases that it inherits as idle, in the log, and removes the mark before it
  * acknowledges a renewal. A later leader that finds a mark continues the lease's countdown. Time is
  * measured by the lease clock: a replicated counter that each leader advances by the time it has
  * led. It never runs ahead of real time, and it stops without a leader.
  *
- * etcd's lease checkpoints (server/lease/lessor.go) work alike, but every five minutes. Here a
+ * etcd's lease checkpoints (server/lease/lessor.go) are similar, but run every five minutes. Here a
  * cluster with a stable leader writes nothing.
  */
 import type { Command, LeaseRef } from "../../kv/index.ts";
 
-/** Maximum number of leases that one entry marks. */
+/** Maximum number of leases that one log entry marks as idle. */
 const MARKS_MAX = 4096;
-/** A leader first records the clock this long after its election. */
+/** A leader first writes the lease clock to the log this long after its election. */
 const FIRST_INTERVAL_MS = 100;
-/** Later it does so at growing intervals: a term loses at most a third of its time. */
+/** Growth of the interval between lease checkpoints. A term loses at most a third of its time. */
 const INTERVAL_GROWTH = 1.5;
 
 export interface CheckpointPorts {
   readonly term: number;
   /** The lease clock when this leader began. */
   readonly clockStartMs: number;
-  /** How long it has led since. */
+  /** Returns how long this node has been the leader, in ms. */
   elapsedMs(): number;
   propose(command: Command): Promise<unknown>;
 }
 
-/** The checkpoints of one leader. One entry is in flight at a time, so none overtakes another. */
+/** Writes one leader's lease checkpoints, one entry at a time so that they stay in order. */
 export class LeaseCheckpoints {
   readonly #ports: CheckpointPorts;
-  /** Leases that may have a mark in the log. */
+  /** Leases that may be marked as idle in the log. */
   readonly #marked = new Map<bigint, LeaseRef>();
   readonly #toMark = new Map<bigint, LeaseRef>();
   readonly #toUnmark = new Map<bigint, LeaseRef>();
-  /** Settles with the entry that takes `#toUnmark`. */
+  /** Settles with the outcome of the log entry that removes the idle marks in `#toUnmark`. */
   #unmarking: { readonly done: Promise<void>; settle(entry: Promise<void>): void } | null = null;
   #isProposing = false;
   #clockDueMs = FIRST_INTERVAL_MS;
@@ -50,14 +50,14 @@ export class LeaseCheckpoints {
     (isMarked ? this.#marked : this.#toMark).set(ref.lease, ref);
   }
 
-  /** The lease has ended. */
+  /** Stops tracking a lease that has expired or was revoked. */
   forget(lease: bigint): void {
     this.#marked.delete(lease);
     this.#toMark.delete(lease);
   }
 
   /**
-   * Resolves when these leases have no mark. That only holds if this node still leads in its term.
+   * Removes these leases' idle marks. The result is only valid if this node still leads its term.
    * @throws ReplicaError if the entry may not have been committed
    */
   async unmark(leases: readonly bigint[]): Promise<void> {

@@ -20,16 +20,16 @@ class Leader {
   role: "leader" | "follower" = "leader";
   term = 1;
   nowMs = 0;
-  /** On the disk. */
+  /** Whether the fake leader's disk has free space. */
   hasSpace = true;
-  /** In the state. */
+  /** The leases in the fake leader's applied state. */
   readonly leases = new Map<bigint, number>();
-  /** Leases with many keys. */
+  /** The leases that the test treats as having many keys. */
   readonly large = new Set<bigint>();
   readonly proposed: Command[] = [];
-  /** Called with each proposal. */
+  /** A hook that the test sets to control the outcome of each proposal. */
   propose: () => Promise<unknown> = () => Promise.resolve();
-  /** Ends a round of heartbeats. */
+  /** Completes the heartbeat round that confirms the leadership. */
   confirm: () => void = () => undefined;
   readonly lessor = new Lessor({
     reader: {
@@ -62,13 +62,13 @@ class Leader {
   apply(...leases: readonly LeaseChange[]): void {
     const { summary, ...applied } = appliedUpTo(9);
     const appliedTerm = term(this.term);
-    // A leader takes the leases of its first batch from the state.
+    // Apply an empty batch first: a new leader ignores the lease changes in its first batch.
     for (const batch of [[], leases]) {
       this.lessor.applied({ ...applied, summary: { ...summary, appliedTerm }, leases: batch });
     }
   }
 
-  /** @returns leases whose end was proposed up to then */
+  /** Advances the clock to `toMs`. @returns the leases whose expiry was proposed by then */
   async run(toMs: number): Promise<readonly bigint[]> {
     const before = this.proposed.length;
     for (; this.nowMs < toMs; this.nowMs += 50) {
@@ -85,11 +85,11 @@ class Leader {
   }
 }
 
-test("a new leader gives every lease its whole time before it ends any", async () => {
+test("a new leader gives every lease its full TTL before it expires any", async () => {
   const leader = new Leader();
   for (let id = 1n; id <= 2500n; id += 1n) leader.leases.set(id, 60_000);
   leader.leases.set(7n, 1000);
-  // Not before it has applied an entry of its own term.
+  // The leader expires no lease until it has applied an entry of its own term.
   assert.deepEqual(await leader.run(5000), []);
   leader.apply();
   assert.deepEqual(await leader.run(5900), []);
@@ -99,7 +99,7 @@ test("a new leader gives every lease its whole time before it ends any", async (
   assert.equal(leader.lessor.size, 2500);
 });
 
-test("a renewal counts once the leader has proved that it still leads", async () => {
+test("a renewal succeeds only after the leader has confirmed its leadership", async () => {
   const leader = new Leader();
   leader.apply(granted(1n, 1000));
   const renewal = leader.renew(1n);
@@ -112,7 +112,7 @@ test("a renewal counts once the leader has proved that it still leads", async ()
   assert.deepEqual(await late, [0], "it was revoked");
 });
 
-test("what happens to leases is counted", async () => {
+test("lease grants, renewals and ends are counted", async () => {
   const leader = new Leader();
   leader.apply(granted(1n, 1000), granted(2n, 1000), { type: "revoked", lease: 2n });
   for (const lease of [1n, 2n]) {
@@ -126,7 +126,7 @@ test("what happens to leases is counted", async () => {
   assert.deepEqual(leader.lessor.counts, counts);
 });
 
-test("a leader that was deposed while it slept confirms no renewal and ends no lease", async () => {
+test("a leader that was deposed while paused confirms no renewal and expires no lease", async () => {
   const leader = new Leader();
   leader.apply(granted(1n, 1000));
   const renewal = leader.renew(1n);
@@ -134,7 +134,7 @@ test("a leader that was deposed while it slept confirms no renewal and ends no l
   leader.confirm();
   assert.equal(await renewal, null);
   assert.deepEqual(await leader.run(5000), []);
-  // The same when it leads again by then.
+  // A renewal from an earlier term fails too, even if the node has become the leader again.
   leader.role = "leader";
   leader.apply();
   const late = leader.renew(1n);
@@ -144,7 +144,7 @@ test("a leader that was deposed while it slept confirms no renewal and ends no l
   assert.equal(await late, null);
 });
 
-test("an end that isn't known to be in the log is proposed again", async () => {
+test("a lease expiry whose outcome is unknown is proposed again", async () => {
   const leader = new Leader();
   leader.propose = () => Promise.reject(new Error("the leader is overloaded"));
   leader.apply(granted(1n, 100));
@@ -167,7 +167,7 @@ test("on a full disk, leases last until there is space, and can still be renewed
   assert.deepEqual(await leader.run(1200), [1n]);
 });
 
-test("leases that end together are ended in portions", async () => {
+test("leases that are due at the same time expire in batches", async () => {
   const leader = new Leader();
   leader.propose = () => new Promise(() => undefined);
   leader.apply(...Array.from({ length: 500 }, (_, id) => granted(BigInt(id + 1), 100)));
@@ -178,7 +178,7 @@ test("leases that end together are ended in portions", async () => {
   assert.deepEqual(await renewal, [100]);
 });
 
-test("a lease that is granted or renewed between two ticks counts from that moment", async () => {
+test("a lease that is granted or renewed between two ticks counts its TTL from that moment", async () => {
   const leader = new Leader();
   leader.apply(granted(1n, 1000));
   await leader.run(150);

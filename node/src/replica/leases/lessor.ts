@@ -18,28 +18,28 @@ export interface LessorPorts {
   readonly pauseMs: number;
   monotonicMs(): number;
   status(): Pick<RaftStatus, "role" | "term">;
-  /** Resolves when no other node has led since the call, and what was committed is applied. */
+  /** Confirms that no other node has led since the call, and waits for committed entries. */
   confirm(): Promise<unknown>;
   propose(command: Command): Promise<unknown>;
-  /** Deleting keys takes some disk space. Leases don't expire while there is none. */
+  /** Reports whether the disk has space to delete keys. Leases don't expire without it. */
   takesExpiry(): boolean;
   readonly otherShards?: OtherShards | undefined;
 }
 
-/** Leases that are read at each tick after an election. */
+/** Number of leases that a new leader loads from the state per tick. */
 const LOADED_PER_TICK = 1000;
-/** Expired leases whose ends are proposed at once. Applying them takes some 20 ms. */
+/** Maximum number of lease expiries in flight. Applying that many takes about 20 ms. */
 const ENDING_MAX = 256;
-/** A guest's lease is checked at least this often, because a revocation may have missed it. */
+/** How often, at least, a lease from another shard is checked, in case a revocation was missed. */
 const GUEST_CHECK_MS = 10_000;
 
 interface Tenure {
   readonly term: number;
   readonly timers: LeaseTimers;
   readonly checkpoints: LeaseCheckpoints;
-  /** The state when this leader began. */
+  /** The applied state at the start of this leadership. */
   readonly start: Pick<StateSummary, "appliedIndex" | "leaseClockMs" | "settings">;
-  /** Where reading the state goes on; null: all leases are known. */
+  /** The lease ID from which loading continues, or null once all leases are loaded. */
   loadFrom: bigint | null;
   ending: number;
 }
@@ -53,7 +53,7 @@ export class Lessor {
     this.#ports = ports;
   }
 
-  /** Leases that this node watches as their leader. */
+  /** The number of leases whose timers this node keeps as the leader. */
   get size(): number {
     return this.#tenure?.timers.size ?? 0;
   }
@@ -68,12 +68,12 @@ export class Lessor {
     if (role !== "leader" || summary.appliedTerm !== term) return;
     // An import sets the remaining times in the state, so the timers start over after each step.
     const importStep = this.#tenure?.start.settings.import?.sequence;
-    // So do they after a demotion, which rejects expiries.
+    // The timers also start over after the store is demoted, because that rejects expiries.
     const isSame =
       importStep === summary.settings.import?.sequence &&
       this.#tenure?.start.settings.demotedAt === summary.settings.demotedAt;
     if (this.#tenure?.term !== term || !isSame) {
-      // These changes may be of earlier terms. Only the state shows whether their leases are idle.
+      // These changes may be from earlier terms, so load the leases and idle marks from the state.
       this.#tenure = this.#beginTenure(summary);
       return;
     }
@@ -105,7 +105,7 @@ export class Lessor {
 
   /**
    * Renews leases, or only reports their remaining time.
-   * @returns what each has left, ms; 0: it doesn't exist. null: this node doesn't lead
+   * @returns each lease's remaining ms (0 if it doesn't exist), or null if this node doesn't lead
    */
   async respond(queries: readonly LeaseQuery[]): Promise<readonly number[] | null> {
     const tenure = this.#present();
@@ -157,7 +157,7 @@ export class Lessor {
     tenure.loadFrom = last === undefined || leases.length < LOADED_PER_TICK ? null : last.id + 1n;
   }
 
-  /** The state is read at least up to what was applied, so a lease that has ended isn't there. */
+  /** Loads one lease on demand. The reader is up to date, so it never returns an ended lease. */
   #loadOne(tenure: Tenure, lease: bigint): void {
     const found = tenure.loadFrom === null ? undefined : this.#ports.reader.lease(lease);
     if (found !== undefined) this.#adopt(tenure, found);
@@ -167,7 +167,7 @@ export class Lessor {
     const { id: lease, grantedAt, idleSinceMs } = row;
     if (idleSinceMs === null) timers.begin(lease, row);
     else timers.begin(lease, row, idleSinceMs - start.leaseClockMs);
-    // The reader can be ahead of `applied`, and show a lease of this leader.
+    // The reader can be ahead of `applied`, so skip leases that this leader granted itself.
     if (grantedAt > start.appliedIndex) return;
     checkpoints.inherit({ lease, grantedAt }, { isMarked: idleSinceMs !== null });
   }
@@ -177,7 +177,7 @@ export class Lessor {
     const grantedAt = timers.grantedAt(lease);
     const row = this.#ports.reader.lease(lease);
     const weight = row?.weight ?? 1;
-    // Other writes wait while keys are deleted, so large leases take turns with them.
+    // Deleting a lease's keys blocks other writes, so leases with many keys expire one at a time.
     if (weight > 1 && tenure.ending >= ENDING_MAX) {
       timers.retry(lease);
       return;
@@ -186,7 +186,7 @@ export class Lessor {
     const ended = (): void => {
       tenure.ending -= weight;
     };
-    // Whether a failed one is in the log is unknown, so the lease can't be renewed any more.
+    // A failed expiry may still be in the log, so the lease can't be renewed any more.
     const ending =
       row !== undefined && isGuest(row)
         ? this.#checkGuest(timers, { lease, grantedAt })
@@ -205,7 +205,7 @@ export class Lessor {
   async #checkGuest(timers: LeaseTimers, guest: LeaseRef): Promise<void> {
     const { lease, grantedAt } = guest;
     const { otherShards } = this.#ports;
-    // A node that doesn't route can't ask. A guest on shard 0 is a lease that has ended there.
+    // Without a router, this node can't ask shard 0. On shard 0, a guest record's lease has ended.
     const isHome = this.#tenure?.start.settings.sharding?.shard === 0;
     const remainingMs = (await otherShards?.remainingMs(lease)) ?? (isHome ? 0 : GUEST_CHECK_MS);
     if (remainingMs === 0) {

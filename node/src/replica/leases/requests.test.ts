@@ -31,7 +31,7 @@ function requestsOf(own: "leader" | "follower"): {
   return { requests, sent };
 }
 
-test("requests between two steps go to the leader in one message", async () => {
+test("lease requests that arrive between two steps are sent to the leader in one message", async () => {
   const { requests, sent } = requestsOf("follower");
   const one = requests.add({ lease: 1n, renews: true }, 1000);
   const other = requests.add({ lease: 2n, renews: false }, 1000);
@@ -45,7 +45,7 @@ test("requests between two steps go to the leader in one message", async () => {
   assert.deepEqual(await Promise.all([one, other]), [5000, 0]);
 });
 
-test("a leader that doesn't lead any more is asked again at the next tick", async () => {
+test("a lease request is retried at the next tick if its receiver no longer leads", async () => {
   const { requests, sent } = requestsOf("follower");
   const renewal = requests.add({ lease: 1n, renews: true }, 1000);
   requests.route(status);
@@ -59,20 +59,20 @@ test("a leader that doesn't lead any more is asked again at the next tick", asyn
   assert.equal(await renewal, 7);
 });
 
-test("a new leader gets what the one before didn't respond, until the deadline", async () => {
+test("lease requests without a response are resent to a new leader until their deadline", async () => {
   const { requests, sent } = requestsOf("follower");
   const renewal = requests.add({ lease: 1n, renews: true }, 1000);
   requests.route(status);
   requests.route({ ...status, leader: node(3), term: term(4) });
   assert.equal(sent.length, 2);
-  // Too late, and from the wrong one.
+  // This response is late and from the former leader, so it's ignored.
   requests.responded({ requestId: 100, remainingMs: [7] });
   assert.equal(await endOf(renewal), "pending");
   requests.tick(status, 1000);
   assert.equal(await endOf(renewal), "DEADLINE_EXCEEDED");
 });
 
-test("the leader responds to its own requests and those of other nodes", async () => {
+test("the leader responds to its own lease requests and to those of other nodes", async () => {
   const { requests, sent } = requestsOf("leader");
   const granted = { type: "granted", lease: 1n, ttlMs: 9000, grantedAt: 1, owner: "" } as const;
   requests.applied(appliedUpTo(1));
@@ -89,7 +89,7 @@ test("the leader responds to its own requests and those of other nodes", async (
   assert.deepEqual(sent, [{ type: "leaseResponse", requestId: 5, remainingMs: [9000] }]);
 });
 
-test("a node takes no more requests than its limit", async () => {
+test("a node rejects lease requests above its limit", async () => {
   const { requests } = requestsOf("follower");
   const query = { lease: 1n, renews: true };
   const waiting = [1, 2, 3, 4].map(() => requests.add(query, 1000));

@@ -27,7 +27,7 @@ interface Asked {
 
 export interface LeaseRequestPorts {
   readonly requestsMax: number;
-  /** The first request ID. A response to a request from before a restart must match none. */
+  /** The first request ID, chosen so that responses from before a restart match no request. */
   readonly origin: number;
   readonly lessor: Lessor;
   send(to: NodeId, message: PeerMessage): void;
@@ -62,7 +62,7 @@ export class LeaseRequests implements PendingRequests {
   readonly #asked: NumberedQueue<Asked>;
   #joining: Waiter[] = [];
   #waiting = 0;
-  /** Who was asked last, with the term. */
+  /** The leader and term to which requests were last sent. */
   #leader = "";
   #waitsForTick = false;
 
@@ -76,7 +76,7 @@ export class LeaseRequests implements PendingRequests {
   }
 
   /**
-   * @returns what the lease has left at least, counted from this call, ms; 0: it doesn't exist
+   * @returns a lower bound on the lease's remaining ms, from this call; 0 if it doesn't exist
    * @throws ReplicaError OVERLOADED at the limit; DEADLINE_EXCEEDED
    */
   add(query: LeaseQuery, deadlineAtMs: number): Promise<number> {
@@ -113,7 +113,7 @@ export class LeaseRequests implements PendingRequests {
     });
   }
 
-  /** @param response from the node that this one believed to be the leader */
+  /** Handles the response to a lease request from the node that was believed to be the leader. */
   responded({ requestId, remainingMs }: Omit<LeaseResponse, "type">): void {
     const asked = this.#asked.take(requestId);
     if (asked === undefined) return;
@@ -148,10 +148,10 @@ export class LeaseRequests implements PendingRequests {
     this.#ports.lessor.applied(applied);
   }
 
-  /** A leader installs no snapshot. */
+  /** Does nothing after a snapshot install, because only followers install snapshots. */
   replaced(): void {}
 
-  /** The core knows nothing of these requests. */
+  /** Does nothing, because lease requests don't pass through the Raft core. */
   accepted(): void {}
   rejected(): void {}
 

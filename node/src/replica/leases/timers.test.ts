@@ -18,7 +18,7 @@ function run(
   return expired;
 }
 
-test("a lease expires after its time to live, not before and hardly later", () => {
+test("a lease expires shortly after its TTL, and never before", () => {
   const timers = new LeaseTimers(0, PAUSE_MS);
   for (const [lease, ttlMs] of [50, 999, 1000, 1001, 60_000].entries()) {
     timers.begin(BigInt(lease), { ttlMs, grantedAt: 1 });
@@ -32,7 +32,7 @@ test("a lease expires after its time to live, not before and hardly later", () =
   ]);
 });
 
-test("a renewed lease has its whole time again, and an expired one can't be renewed", () => {
+test("a renewed lease has its full TTL again, and an expired one can't be renewed", () => {
   const timers = new LeaseTimers(0, PAUSE_MS);
   timers.begin(1n, { ttlMs: 1000, grantedAt: 1 });
   assert.deepEqual(run(timers, 0, 900), []);
@@ -42,7 +42,7 @@ test("a renewed lease has its whole time again, and an expired one can't be rene
   assert.deepEqual([timers.renew(1n), timers.remainingMs(1n), timers.renew(2n)], [0, 0, 0]);
 });
 
-test("a process that was stopped gives its leases the time that it has slept", () => {
+test("time during which the process was paused doesn't count against a lease's TTL", () => {
   const timers = new LeaseTimers(0, PAUSE_MS);
   timers.begin(1n, { ttlMs: 5000, grantedAt: 1 });
   assert.deepEqual(timers.pass(60_000, 99), []);
@@ -50,7 +50,7 @@ test("a process that was stopped gives its leases the time that it has slept", (
   assert.deepEqual(run(timers, 60_050, 70_000), [[1n, 64_000]]);
 });
 
-test("above the limit, leases expire later and can still be renewed", () => {
+test("due leases beyond the batch limit expire later, and can be renewed meanwhile", () => {
   const timers = new LeaseTimers(0, PAUSE_MS);
   for (const lease of [1n, 2n, 3n]) timers.begin(lease, { ttlMs: 100, grantedAt: 1 });
   assert.deepEqual(timers.pass(500, 1), [1n]);
@@ -59,13 +59,13 @@ test("above the limit, leases expire later and can still be renewed", () => {
   assert.deepEqual(timers.pass(600, 9), [2n]);
 });
 
-test("a lease whose end got lost expires again, but not after it has ended", () => {
+test("a lease whose expiry proposal failed expires again, unless it has ended meanwhile", () => {
   const timers = new LeaseTimers(0, PAUSE_MS);
   timers.begin(1n, { ttlMs: 100, grantedAt: 1 });
   assert.deepEqual(timers.pass(100, 9), [1n]);
   assert.deepEqual(timers.pass(300, 9), []);
   timers.retry(1n);
-  // An end whose outcome is unknown may still come out of the log.
+  // An expiry with an unknown outcome may still commit, so the lease can't be renewed.
   assert.deepEqual([timers.renew(1n), timers.remainingMs(1n)], [0, 0]);
   assert.deepEqual(timers.pass(400, 9), [1n]);
   timers.end(1n);
@@ -74,7 +74,7 @@ test("a lease whose end got lost expires again, but not after it has ended", () 
   assert.equal(timers.size, 0);
 });
 
-test("a lease expires on time behind another creator's backlog", () => {
+test("a lease expires on time despite another client's backlog of expiring leases", () => {
   const timers = new LeaseTimers(0, PAUSE_MS);
   const [greedy = "", quiet = ""] = ["g", "q"].map((name) => withCreator(name.repeat(12), ""));
   for (let lease = 1n; lease <= 5000n; lease += 1n)

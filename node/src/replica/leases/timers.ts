@@ -1,14 +1,14 @@
 /**
- * When the leases of a leader expire. Pure: the clock is an input. Time passes here only while the
- * node runs: a process that was stopped hasn't heard the renewals that clients sent meanwhile, so a
- * pause makes every lease longer. A lease that isn't renewed costs nothing until it's due.
+ * The leader's lease timers. They're pure: the clock is an input. Time only counts while the node
+ * runs, because a paused process has missed the renewals that clients sent meanwhile. So a pause
+ * extends every lease. A lease that isn't renewed costs nothing until it's due.
  */
 import { creatorOf } from "../../kv/index.ts";
 
-/** A lease expires at most this much too late. */
+/** The resolution of the lease timers. A lease expires at most this much too late. */
 const SLOT_MS = 100;
 
-/** The number of the interval at whose start a lease is checked, or its creator once it's due. */
+/** A lease's bucket: the number of the interval in which it's checked, or its creator once due. */
 type Slot = number | string;
 
 interface Timer {
@@ -16,9 +16,9 @@ interface Timer {
   readonly grantedAt: number;
   readonly creator: string;
   endsAtMs: number;
-  /** Its end may be in the log, so it can't be renewed any more. */
+  /** Whether the lease's expiry may be in the log, so that it can't be renewed any more. */
   hasExpired: boolean;
-  /** The slot in which it's checked next; null while its expiry is being proposed. */
+  /** The time slot in which the lease is checked next. Null while its expiry is proposed. */
   slot: Slot | null;
 }
 
@@ -26,14 +26,14 @@ export class LeaseTimers {
   readonly #pauseMs: number;
   readonly #timers = new Map<bigint, Timer>();
   readonly #slots = new Map<Slot, Set<bigint>>();
-  /** The creators that may have leases that are due. The first one is served next. */
+  /** The clients that may have leases due to expire. The first one is served next. */
   readonly #due = new Set<string>();
-  /** The first slot that may have leases. */
+  /** The first time slot that may contain leases. */
   #first = 0;
   #elapsedMs = 0;
   #lastMs: number;
 
-  /** @param pauseMs what passes between two readings of the clock beyond this doesn't count */
+  /** @param pauseMs the most time that counts between two clock readings; the rest is a pause */
   constructor(nowMs: number, pauseMs: number) {
     this.#lastMs = nowMs;
     this.#pauseMs = pauseMs;
@@ -47,7 +47,7 @@ export class LeaseTimers {
     return this.#timers.has(lease);
   }
 
-  /** Of a lease that `pass` has just returned. */
+  /** Returns the log index at which a lease that `pass` has just returned was granted. */
   grantedAt(lease: bigint): number {
     const timer = this.#timers.get(lease);
     if (timer === undefined) throw new Error(`lease ${lease} has no timer`);
@@ -65,7 +65,7 @@ export class LeaseTimers {
     this.#lastMs = nowMs;
   }
 
-  /** @param fromMs when its time to live began, as `elapsedMs` counts; by default now */
+  /** Starts a lease's timer. @param fromMs the TTL's start in `elapsedMs` time; default: now */
   begin(
     lease: bigint,
     { ttlMs, grantedAt, owner = "" }: Pick<Timer, "ttlMs" | "grantedAt"> & { owner?: string },
@@ -86,27 +86,27 @@ export class LeaseTimers {
     if (timer.slot !== null) this.#remove(lease, timer.slot);
   }
 
-  /** @returns what the lease has left now, its whole time; 0: it doesn't exist or has expired */
+  /** Renews a lease. @returns its full TTL, or 0 if it doesn't exist or has expired */
   renew(lease: bigint): number {
     const timer = this.#timers.get(lease);
     if (timer === undefined || timer.hasExpired) return 0;
-    // It's moved to a later slot when its present one comes.
+    // Only update the deadline. The lease moves to a later slot when its current slot is due.
     timer.endsAtMs = this.#elapsedMs + timer.ttlMs;
     return timer.ttlMs;
   }
 
-  /** As `renew`, and changes nothing. */
+  /** Returns a lease's remaining ms without renewing it, or 0 if it's missing or expired. */
   remainingMs(lease: bigint): number {
     const timer = this.#timers.get(lease);
     if (timer === undefined || timer.hasExpired) return 0;
     const leftMs = Math.max(1, Math.floor(timer.endsAtMs - this.#elapsedMs));
-    // The sum of a huge time to live and the time so far was rounded.
+    // Cap at the TTL, because adding a huge TTL to the elapsed time may have rounded up.
     return Math.min(timer.ttlMs, leftMs);
   }
 
   /**
-   * Lets time pass, and returns up to `max` leases that expire now. Their creators take turns, so
-   * one client's backlog doesn't delay the release of another's lock. The rest can be renewed.
+   * Advances the clock, and returns up to `max` leases that expire now. Clients take turns, so one
+   * client's backlog doesn't delay the release of another's lock. The rest can be renewed.
    */
   pass(nowMs: number, max: number): readonly bigint[] {
     this.advance(nowMs);
@@ -120,7 +120,7 @@ export class LeaseTimers {
     }
     const expired: bigint[] = [];
     const share = Math.ceil(max / this.#due.size);
-    // The iteration also visits a slot that is added again, for another round.
+    // Set iteration also visits a slot that is added again, which gives it another turn.
     for (const slot of this.#due) {
       if (expired.length >= max) break;
       const end = Math.min(max, expired.length + share);
@@ -136,13 +136,13 @@ export class LeaseTimers {
     return expired;
   }
 
-  /** The end of a lease that `pass` returned didn't get into the log: returns it again. */
+  /** Makes `pass` return a lease again, because the proposal of its expiry failed. */
   retry(lease: bigint): void {
     const timer = this.#timers.get(lease);
     if (timer?.slot === null) this.#schedule(lease, timer);
   }
 
-  /** Takes a lease out of its slot. If it was renewed, it gets a later one and null is returned. */
+  /** Removes a lease from its slot. A renewed lease moves to a later slot, and yields null. */
   #takeIfDue(lease: bigint, slot: Slot): Timer | null {
     const timer = this.#timers.get(lease);
     if (timer === undefined) throw new Error(`lease ${lease} is in slot ${slot}, but has no timer`);

@@ -44,7 +44,7 @@ function appendOnLeader(requests: AdminRequests, index: number): Promise<unknown
   return promise;
 }
 
-test("a change on the leader resolves when its entry is applied", async () => {
+test("a membership change on the leader resolves when its entry is applied", async () => {
   const { requests } = createRequests();
   const promise = appendOnLeader(requests, 7);
   requests.applied(appliedUpTo(6), () => true);
@@ -53,7 +53,7 @@ test("a change on the leader resolves when its entry is applied", async () => {
   assert.equal(await endOf(promise), 7);
 });
 
-test("a change whose entry another leader replaced is tried again", async () => {
+test("a membership change is retried if another leader overwrote its entry", async () => {
   const { requests } = createRequests();
   const promise = appendOnLeader(requests, 7);
   requests.applied(appliedUpTo(8), () => false);
@@ -61,7 +61,7 @@ test("a change whose entry another leader replaced is tried again", async () => 
   assert.equal(requests.route(LEADING).length, 1);
 });
 
-test("a change whose entry went into a snapshot is in doubt, never tried again", async () => {
+test("a membership change whose entry a snapshot replaced has an unknown outcome, with no retry", async () => {
   const { requests } = createRequests();
   const promise = appendOnLeader(requests, 7);
   requests.applied(appliedUpTo(50), () => null);
@@ -69,14 +69,14 @@ test("a change whose entry went into a snapshot is in doubt, never tried again",
   assert.deepEqual(requests.route(LEADING), []);
 });
 
-test("a response for another request does not vouch for an entry of ours", async () => {
+test("a response to another request doesn't resolve a pending membership change", async () => {
   const { requests } = createRequests();
   const promise = appendOnLeader(requests, 7);
   requests.responded(12345, { type: "done", index: at(50) }, at(50));
   assert.equal(await endOf(promise), "pending");
 });
 
-test("a request goes to the leader once and resolves when it is applied here", async () => {
+test("an admin request is sent to the leader once, and resolves when it is applied locally", async () => {
   const { requests, sent } = createRequests();
   const promise = requests.add(remove, 1000);
   assert.deepEqual(requests.route(LEADERLESS), []);
@@ -91,14 +91,14 @@ test("a request goes to the leader once and resolves when it is applied here", a
   assert.equal(await endOf(promise), 5);
 });
 
-test("nothing is routed to a leader that cannot be reached", () => {
+test("admin requests aren't sent to an unreachable leader", () => {
   const { requests, sent } = createRequests({ isReached: false });
   requests.add(remove, 1000).catch(assert.fail);
   requests.route(FOLLOWING);
   assert.deepEqual(sent, []);
 });
 
-test("a rejection is reported with its reason, unless another leader may accept", async () => {
+test("a rejected admin request fails, unless another leader might accept it", async () => {
   const { requests, sent } = createRequests();
   const promise = requests.add(remove, 1000);
   const reject = (reason: "notLeader" | "changePending"): void => {
@@ -114,7 +114,7 @@ test("a rejection is reported with its reason, unless another leader may accept"
   assert.equal(sent.length, 2);
 });
 
-test("another node's request gets its response when it is applied", () => {
+test("a forwarded admin request gets its response once its entry is applied", () => {
   const { requests, sent } = createRequests();
   const input = requests.receive(node(3), 77, remove);
   assert.ok(input.type === "changeMembership");
@@ -126,7 +126,7 @@ test("another node's request gets its response when it is applied", () => {
   assert.deepEqual(sent, [{ to: 3, message: { type: "adminResponse", requestId: 77, outcome } }]);
 });
 
-test("a transfer ends when another leader is known", async () => {
+test("a leadership transfer completes when another leader is known", async () => {
   const { requests } = createRequests();
   const promise = requests.add(transfer, 1000);
   const [input] = requests.route(LEADING);
@@ -148,7 +148,7 @@ test("a response to a request from before a restart is ignored", async () => {
   assert.equal(await endOf(promise), "pending");
 });
 
-test("requests are rejected at the limit, at their deadline and at shutdown", async () => {
+test("admin requests are rejected at the limit, at their deadline and at shutdown", async () => {
   const { requests } = createRequests();
   const waiting = requests.add(remove, 10);
   const sentOne = requests.add(remove, 10);

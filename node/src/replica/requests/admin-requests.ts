@@ -19,26 +19,26 @@ import { requestKind, toRequestId } from "./pending-requests.ts";
 
 interface LocalRequest {
   readonly request: AdminRequest;
-  /** Concerns this node's own leadership: never forwarded, and done when another node leads. */
+  /** Whether it gives up this node's own leadership. It's then done once another node leads. */
   readonly isOwn: boolean;
   readonly deadlineAtMs: number;
   readonly resolve: (index: LogIndex) => void;
   readonly reject: (error: ReplicaError) => void;
-  /** Where it is: `waiting` for a leader, `sent`, or `appended` and waiting for its apply. */
+  /** The request's stage: `waiting` for a leader, `sent`, or `appended` but not yet applied. */
   state: { type: "waiting" } | { type: "sent" } | { type: "appended"; index: LogIndex };
 }
 
 /** Who gets the core's response: a request of this node, or another node's. */
-type Asker =
+type Requester =
   | { readonly type: "local"; readonly requestId: number }
   | { readonly type: "peer"; readonly from: NodeId; readonly requestId: number };
 
 export interface AdminPorts {
   readonly requestsMax: number;
-  /** The first request ID. A response to a request from before a restart must match none. */
+  /** The first request ID, chosen so that responses from before a restart match no request. */
   readonly origin: number;
   send(to: NodeId, message: PeerMessage): void;
-  /** False when what is sent to the peer now is likely to be dropped. */
+  /** Returns false if a message to the peer would probably be dropped now. */
   reaches(peer: NodeId): boolean;
 }
 
@@ -57,10 +57,10 @@ function toInput(id: number, request: AdminRequest): Input {
 export class AdminRequests implements PendingRequests {
   readonly #ports: AdminPorts;
   readonly #local = new Map<number, LocalRequest>();
-  /** Requests in the core, by request id. */
-  readonly #asked = new Map<number, Asker>();
+  /** The admin requests that were passed to the Raft core, by request ID. */
+  readonly #asked = new Map<number, Requester>();
   /** Changes that this leader has appended. They resolve when they are applied. */
-  #appended: { readonly asker: Asker; readonly acceptance: Acceptance }[] = [];
+  #appended: { readonly requester: Requester; readonly acceptance: Acceptance }[] = [];
   #count: number;
 
   constructor(ports: AdminPorts) {
@@ -107,12 +107,12 @@ export class AdminRequests implements PendingRequests {
     return inputs;
   }
 
-  /** A request that another node forwarded here. */
+  /** Accepts an admin request that another node forwarded, and returns the core's input. */
   receive(from: NodeId, requestId: number, request: AdminRequest): Input {
     return this.#query({ type: "peer", from, requestId }, request);
   }
 
-  /** The leader's response to a request that was forwarded. */
+  /** Handles the leader's response to an admin request that this node forwarded. */
   responded(requestId: number, outcome: AdminOutcome, appliedIndex: LogIndex): void {
     const local = this.#local.get(requestId);
     if (local === undefined) return;
@@ -121,13 +121,13 @@ export class AdminRequests implements PendingRequests {
     this.#resolveApplied(appliedIndex);
   }
 
-  /** Changes are appended. Transfers have ended well, and nothing was appended for them. */
+  /** Tracks the membership changes that the core appended, and resolves successful transfers. */
   accepted({ accepted, transferred }: Accepted, appliedIndex: LogIndex): void {
     for (const acceptance of accepted) {
-      const asker = this.#asked.get(acceptance.id);
-      if (asker === undefined) continue;
+      const requester = this.#asked.get(acceptance.id);
+      if (requester === undefined) continue;
       this.#asked.delete(acceptance.id);
-      this.#appended.push({ asker, acceptance });
+      this.#appended.push({ requester, acceptance });
     }
     for (const id of transferred) this.#settle(id, { type: "done", index: appliedIndex });
     if (transferred.length > 0) this.#resolveApplied(appliedIndex);
@@ -145,7 +145,7 @@ export class AdminRequests implements PendingRequests {
     this.#resolveApplied(appliedIndex);
   }
 
-  /** The core doesn't know of the snapshot yet: `applied` reports the outcome of the entries. */
+  /** Does nothing after a snapshot install, because `applied` reports the entries' outcomes. */
   replaced(): void {}
 
   tick(_status: RaftStatus, nowMs: number): void {
@@ -164,11 +164,11 @@ export class AdminRequests implements PendingRequests {
   #respondToAppended(appliedIndex: LogIndex, survived: Survived): void {
     const ready = this.#appended.filter(({ acceptance }) => acceptance.index <= appliedIndex);
     this.#appended = this.#appended.filter(({ acceptance }) => acceptance.index > appliedIndex);
-    for (const { asker, acceptance } of ready) {
+    for (const { requester, acceptance } of ready) {
       const isOurs = survived(acceptance);
-      if (isOurs === null) this.#leaveInDoubt(asker);
-      else if (isOurs) this.#respond(asker, { type: "done", index: acceptance.index });
-      else this.#respond(asker, REPLACED);
+      if (isOurs === null) this.#leaveInDoubt(requester);
+      else if (isOurs) this.#respond(requester, { type: "done", index: acceptance.index });
+      else this.#respond(requester, REPLACED);
     }
   }
 
@@ -181,14 +181,14 @@ export class AdminRequests implements PendingRequests {
     }
   }
 
-  /** The outcome is unknown. A request from another node is left to time out. */
-  #leaveInDoubt(asker: Asker): void {
-    if (asker.type === "peer") return;
+  /** Fails a local request with OUTCOME_UNKNOWN. Another node's request is left to time out. */
+  #leaveInDoubt(requester: Requester): void {
+    if (requester.type === "peer") return;
     const detail = "a snapshot replaced the log entry of the change";
-    this.#fail(asker.requestId, "OUTCOME_UNKNOWN", detail);
+    this.#fail(requester.requestId, "OUTCOME_UNKNOWN", detail);
   }
 
-  /** Another node leads: there is nothing left to hand over. */
+  /** Resolves requests to give up this node's leadership, because another node now leads. */
   #endOwn(): void {
     for (const [requestId, local] of this.#local) {
       if (!local.isOwn) continue;
@@ -202,23 +202,23 @@ export class AdminRequests implements PendingRequests {
     return this.#count;
   }
 
-  #query(asker: Asker, request: AdminRequest): Input {
+  #query(requester: Requester, request: AdminRequest): Input {
     const id = toRequestId("admin", this.#next());
-    this.#asked.set(id, asker);
+    this.#asked.set(id, requester);
     return toInput(id, request);
   }
 
   #settle(id: number, outcome: AdminOutcome): void {
-    const asker = this.#asked.get(id);
-    if (asker === undefined) return;
+    const requester = this.#asked.get(id);
+    if (requester === undefined) return;
     this.#asked.delete(id);
-    this.#respond(asker, outcome);
+    this.#respond(requester, outcome);
   }
 
-  #respond(asker: Asker, outcome: AdminOutcome): void {
-    const { requestId } = asker;
-    if (asker.type === "peer") {
-      this.#ports.send(asker.from, { type: "adminResponse", requestId, outcome });
+  #respond(requester: Requester, outcome: AdminOutcome): void {
+    const { requestId } = requester;
+    if (requester.type === "peer") {
+      this.#ports.send(requester.from, { type: "adminResponse", requestId, outcome });
       return;
     }
     const local = this.#local.get(requestId);

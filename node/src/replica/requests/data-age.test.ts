@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { at } from "../../../testing/replica/replica.ts";
 import { DataAge } from "./read-barriers.ts";
 
-test("a node that catches up gets younger with each confirmation that it has applied", () => {
+test("a lagging node's data age drops with each read index that it applies", () => {
   const age = new DataAge();
   assert.equal(age.ageMs(0), null);
   for (const moment of [10, 20, 30]) age.confirmed({ askedAtMs: moment, index: at(moment * 100) });
@@ -15,7 +15,7 @@ test("a node that catches up gets younger with each confirmation that it has app
   assert.equal(age.ageMs(50), 20);
 });
 
-test("a long lag is reported a little too high, never too low", () => {
+test("the data age after a long lag may be slightly overestimated, but never underestimated", () => {
   const age = new DataAge();
   const confirmed = 100_000;
   for (let moment = 1; moment <= confirmed; moment += 1) {

@@ -30,12 +30,12 @@ const command = {
   condition: { type: "none" },
 } as const satisfies Command;
 
-/** A follower's routing with everything it sends. */
+/** A test harness for a follower's proposal forwarding, which records the messages sent. */
 class Bench {
   readonly table = new ProposalTable({ proposalsMax: PROPOSALS_MAX, proposalBytesMax: 10_000 }, 0);
   readonly sent: PeerMessage[] = [];
   isReachable = true;
-  /** Messages that the connection to the leader still takes. */
+  /** The number of further messages that the connection to the leader accepts. */
   capacity = Number.POSITIVE_INFINITY;
   nowMs = 0;
   readonly forwarding = new Forwarding(this.table, {
@@ -54,7 +54,7 @@ class Bench {
     );
   }
 
-  /** @param leaderMs the time that the leader has sent just now; null: none yet */
+  /** @param leaderMs the clock time that the leader has just sent, or null if it has sent none */
   route(
     leader: NodeId | null,
     term: Term,
@@ -87,7 +87,7 @@ test("all proposals of a step are sent in one message, once", async () => {
   await Promise.all(results);
 });
 
-test("proposals beyond the bytes of a message leave in the next one, in order", async () => {
+test("proposals that exceed a message's byte limit are sent in the next message, in order", async () => {
   for (const { sizes, messages } of [
     { sizes: [10, 500, 20], messages: [[0], [1], [2]] },
     { sizes: [10, 20, 150], messages: [[0, 1], [2]] },
@@ -114,15 +114,15 @@ test("proposals wait while the connection to the leader is full, and aren't lost
   await Promise.all(results);
 });
 
-/** The bytes of a command, changed. */
+/** Returns an encoded command after `change` has modified its bytes. */
 function altered(change: (bytes: Uint8Array) => void): Uint8Array {
-  // Memory of its own, so that a view on all of it is one on the command.
+  // Copy the bytes, so that the underlying buffer holds only the command.
   const bytes = Uint8Array.from(encodeCommand({ origin: 9, sequence: 4, timestampMs: 0 }, command));
   change(bytes);
   return bytes;
 }
 
-test("a leader takes nothing of a forward with a command that it cannot read", () => {
+test("a leader rejects a whole forwarded message if it can't decode one of its commands", () => {
   const good = {
     sequence: 3,
     expiresAtMs: LATE,
@@ -144,13 +144,13 @@ test("a leader takes nothing of a forward with a command that it cannot read", (
     const message = { type: "forward", origin: 9, term: toTerm(3), proposals } as const;
     assert.throws(() => bench.forwarding.receive(LEADER, message), DecodeError, what);
     const alone = { ...message, proposals: [good] };
-    // Twice as many fit (forwardedMax is 2): the rejected message takes no capacity.
+    // Two more proposals fit (forwardedMax is 2), because the rejected message uses no capacity.
     assert.equal(bench.forwarding.receive(LEADER, alone).length, 1, what);
     assert.equal(bench.forwarding.receive(LEADER, alone).length, 1, what);
   }
 });
 
-test("nothing is routed without a leader or to one that cannot be reached", async () => {
+test("proposals aren't forwarded without a reachable leader", async () => {
   const bench = new Bench();
   const result = bench.propose();
   bench.route(null, toTerm(3));
@@ -161,7 +161,7 @@ test("nothing is routed without a leader or to one that cannot be reached", asyn
   await assert.rejects(result, { code: "NO_LEADER" });
 });
 
-test("what an earlier term did not apply before a later one is routed again", async () => {
+test("a proposal is resent if an entry of a later term is applied without it", async () => {
   const bench = new Bench();
   const result = bench.propose();
   bench.route(LEADER, toTerm(3));
@@ -175,7 +175,7 @@ test("what an earlier term did not apply before a later one is routed again", as
   assert.deepEqual(await result, done);
 });
 
-test("a late rejection of an earlier routing does not route a proposal twice", async () => {
+test("a late rejection of an earlier attempt doesn't send a proposal twice", async () => {
   const bench = new Bench();
   const result = bench.propose();
   bench.route(LEADER, toTerm(3));
@@ -190,7 +190,7 @@ test("a late rejection of an earlier routing does not route a proposal twice", a
   await result;
 });
 
-test("a rejected proposal is routed again at the next tick, not at once", async () => {
+test("a rejected proposal is resent at the next tick, not at once", async () => {
   const bench = new Bench();
   const result = bench.propose();
   const [input] = bench.route(SELF, toTerm(3));
@@ -204,7 +204,7 @@ test("a rejected proposal is routed again at the next tick, not at once", async 
   await result;
 });
 
-test("a routed proposal past its deadline is of unknown outcome", async () => {
+test("a sent proposal that passes its deadline has an unknown outcome", async () => {
   const bench = new Bench();
   const result = bench.propose();
   bench.route(LEADER, toTerm(3));
@@ -212,7 +212,7 @@ test("a routed proposal past its deadline is of unknown outcome", async () => {
   await assert.rejects(result, { code: "OUTCOME_UNKNOWN" });
 });
 
-test("a snapshot leaves what was routed in doubt and what is parked as it is", async () => {
+test("a snapshot install makes the outcome of sent proposals unknown, and keeps unsent ones queued", async () => {
   const bench = new Bench();
   const routed = bench.propose();
   bench.route(LEADER, toTerm(3));
@@ -225,7 +225,7 @@ test("a snapshot leaves what was routed in doubt and what is parked as it is", a
   await parked;
 });
 
-test("proposals beyond the limit are rejected and were never routed", async () => {
+test("proposals beyond the limit are rejected without being sent", async () => {
   const bench = new Bench();
   const results = [bench.propose(), bench.propose(), bench.propose()];
   await assert.rejects(bench.propose(), { code: "OVERLOADED" });
@@ -253,7 +253,7 @@ test("forwarded proposals beyond the limit are rejected with the term they were 
   ]);
 });
 
-test("the leader proposes to its own core, stamped with its clock", async () => {
+test("the leader passes its proposals to its own Raft core, with its own timestamp", async () => {
   const bench = new Bench();
   const result = bench.propose();
   const [input] = bench.route(SELF, toTerm(3));
@@ -273,7 +273,7 @@ test("a proposal that an overloaded leader rejects isn't sent again", async () =
   await assert.rejects(result, { code: "OVERLOADED" });
 });
 
-test("rejections go back to the node, the life and the term they came from", () => {
+test("a rejection of forwarded proposals is addressed to their node, process and term", () => {
   const bench = new Bench();
   const proposals = [0, 1].map((sequence) => ({
     sequence,
@@ -303,7 +303,7 @@ test("a write is forwarded only with its deadline in the leader's clock", async 
   await result;
 });
 
-test("a leader appends nothing that has expired under way, and says so", () => {
+test("a leader rejects a forwarded proposal that expired in transit", () => {
   const bench = new Bench();
   const proposals = [0, 1].map((sequence) => ({
     sequence,
@@ -317,7 +317,7 @@ test("a leader appends nothing that has expired under way, and says so", () => {
   assert.deepEqual(bench.sent, [{ ...rejection, reason: "expired" }]);
 });
 
-test("what expired too early in the leader's clock is routed again", async () => {
+test("a proposal is resent if the leader rejects it as expired before its real deadline", async () => {
   const bench = new Bench();
   const result = bench.propose();
   bench.route(LEADER, toTerm(3));

@@ -28,18 +28,17 @@ import { requestCount, requestKind, toRequestId } from "./pending-requests.ts";
 import type { PendingProposal, ProposalTable } from "./proposals.ts";
 
 /**
- * Expresses this node's deadlines in the leader's clock. A forwarded write may wait for any time in
- * buffers of stopped processes, so only the leader can tell whether its deadline has passed. No two
- * clocks need to agree: the leader sends its monotonic time, and what it sent was true when it
- * arrived or earlier. A deadline derived from it is never too late, and early by the delay of that
- * message.
+ * Converts this node's deadlines to the leader's clock. A forwarded write can wait indefinitely in
+ * the buffers of paused processes, so only the leader can check its deadline. The clocks needn't
+ * agree: the leader sends its monotonic time, which can only be behind when it arrives. So a
+ * converted deadline is never too late, and is early by that message's delay.
  */
 export class LeaderClock {
   #term: Term | null = null;
-  /** The leader's clock minus this node's, at least. */
+  /** A lower bound on the leader's clock minus this node's clock. */
   #aheadMs = 0;
 
-  /** @param leaderMs what the leader of `term` sent, which arrived at `nowMs` */
+  /** Records the time that the leader of `term` sent, and that arrived at `nowMs`. */
   heard(term: Term, leaderMs: number, nowMs: number): void {
     if (this.#term !== null && term < this.#term) return;
     this.#term = term;
@@ -51,7 +50,7 @@ export class LeaderClock {
     return this.#term === term;
   }
 
-  /** A time of this node in the clock of the leader that was heard last, in whole milliseconds. */
+  /** Converts a local time to the latest known leader's clock, in whole milliseconds. */
   toLeaderMs(ms: number): number {
     // A node with the peer secret can send any time. Messages can encode only safe integers.
     const leaderMs = Math.min(Number.MAX_SAFE_INTEGER, ms + this.#aheadMs);
@@ -61,9 +60,9 @@ export class LeaderClock {
 
 type Forward = Extract<PeerMessage, { type: "forward" }>;
 
-/** A proposal in the core. */
+/** A proposal that was passed to the Raft core. */
 interface Routed {
-  /** The node that forwarded it; null: it is this node's own. */
+  /** The node that forwarded the proposal, or null if it's this node's own. */
   readonly from: NodeId | null;
   readonly origin: number;
   readonly term: Term;
@@ -74,20 +73,20 @@ export interface ForwardingPorts {
   readonly origin: number;
   /** Maximum number of forwarded proposals that wait for the core. More are rejected. */
   readonly forwardedMax: number;
-  /** Commands in one message to the leader; it holds one at least. */
+  /** Maximum bytes of commands in one message to the leader. It always holds at least one. */
   readonly forwardBytesMax: number;
   send(to: NodeId, message: PeerMessage): void;
-  /** False when what is sent to the peer now is likely to be dropped. */
+  /** Returns false if a message to the peer would probably be dropped now. */
   reaches(peer: NodeId): boolean;
   readonly clock: Pick<Runtime, "wallMs" | "monotonicMs">;
 }
 
-/** A leader sends its time to the other members every so many ticks. */
+/** How often a leader sends its clock time to the other members, in ticks. */
 const CLOCK_TICKS = 4;
 
 /**
- * Reasons after which the same proposal may be routed again: it was not appended. One that expired
- * in the leader's clock may have been a little early; its own node ends it when its time has come.
+ * Reports whether a rejected proposal may be resent. That includes `expired`, because a deadline in
+ * the leader's clock can be a little early. The proposer enforces the real deadline.
  */
 function mayRouteAgain(reason: ForwardRejection): boolean {
   return reason === "notLeader" || reason === "leaderNotReady" || reason === "expired";
@@ -108,8 +107,8 @@ function groupOf(
 }
 
 /**
- * What is appended is applied by every replica, and one that cannot read it must end: a damaged or
- * a newer command must never get so far.
+ * Validates a forwarded command. Every replica applies what is appended, and crashes if it can't
+ * decode it. So a damaged command, or one in a newer format, must never reach the log.
  */
 function checkForwarded(
   from: NodeId,
@@ -124,9 +123,9 @@ function checkForwarded(
 }
 
 /**
- * What only a leader proposes, from what it knows itself: with a wrong hash, another node could
- * have all replicas declared corrupt. A leader that was just deposed forwards one, and plans again
- * if it leads again.
+ * Reports whether only the leader itself may propose a command. Otherwise another node could, for
+ * example, get all replicas declared corrupt with a wrong hash. A leader that was just deposed may
+ * still forward such a command, and plans it again if it's re-elected.
  */
 function isInternal(type: Command["type"]): boolean {
   return (
@@ -140,14 +139,14 @@ function isInternal(type: Command["type"]): boolean {
 export class Forwarding implements PendingRequests {
   readonly #table: ProposalTable;
   readonly #ports: ForwardingPorts;
-  /** Proposals that the core hasn't accepted or rejected yet, by the count in their request ID. */
+  /** Proposals that the core hasn't accepted or rejected yet, by the counter in their ID. */
   readonly #routed = new NumberedQueue<Routed>();
-  /** A leader has just rejected some: it would reject them again. */
+  /** Whether sending is paused, because the leader has just rejected proposals and would again. */
   #waitForLeaderChange = false;
   readonly #leaderClock = new LeaderClock();
   /** The last term in which this node, as its leader, has sent its time. */
   #announcedTerm: Term | null = null;
-  /** Of the last applied entry. */
+  /** The term of the last applied entry. */
   #appliedTerm: Term = toTerm(0);
   #ticks = 0;
 
@@ -157,9 +156,9 @@ export class Forwarding implements PendingRequests {
   }
 
   /**
-   * Routes what is parked. The inputs are for the core, when this node leads. Nothing is routed to
-   * a leader that cannot be reached: it would be lost, and its client would wait in doubt for what
-   * the next leader can do as soon as it is elected.
+   * Sends the waiting proposals to the leader, or returns them as core inputs if this node leads.
+   * Nothing is sent to an unreachable leader: it would be lost, and its outcome would be unknown,
+   * whereas the next leader can handle it as soon as it's elected.
    */
   route(status: RaftStatus, nowMs: number): readonly Input[] {
     const { id: self, leader, term } = status;
@@ -181,14 +180,14 @@ export class Forwarding implements PendingRequests {
     if (status.role === "leader" && this.#ticks % CLOCK_TICKS === 0) this.#announceClock(status);
   }
 
-  /** The leader of a term has sent its time. */
+  /** Records the clock time that the leader of a term has sent. */
   heardClock({ term, leaderMs }: Extract<PeerMessage, { type: "leaderClock" }>): void {
     this.#leaderClock.heard(term, leaderMs, this.#ports.clock.monotonicMs());
   }
 
   /**
-   * Proposals that another node forwarded here.
-   * @throws DecodeError for a command that this node cannot read: none of the message is taken
+   * Accepts proposals that another node forwarded, and returns them as inputs for the core.
+   * @throws DecodeError if this node can't decode a command. The whole message is then dropped.
    */
   receive(from: NodeId, message: Forward): readonly Input[] {
     const { origin, term, proposals } = message;
@@ -197,7 +196,7 @@ export class Forwarding implements PendingRequests {
       return [];
     }
     const internal = proposals.filter((one) => isInternal(checkForwarded(from, origin, one)));
-    // The one reason after which it isn't routed again.
+    // Reject leader-only commands as `overloaded`, the one reason that the sender doesn't retry.
     this.reject(from, { ...message, proposals: internal }, "overloaded");
     const clients = proposals.filter((one) => !internal.includes(one));
     const nowMs = this.#ports.clock.monotonicMs();
@@ -211,19 +210,19 @@ export class Forwarding implements PendingRequests {
     });
   }
 
-  /** Notifies the node that forwarded them that none of these was appended. */
+  /** Notifies the forwarding node that none of the proposals in its message was appended. */
   reject(from: NodeId, { origin, term, proposals }: Forward, reason: ForwardRejection): void {
     if (proposals.length === 0) return;
     const sequences = proposals.map(({ sequence }) => sequence);
     this.#ports.send(from, { type: "forwardRejected", origin, term, sequences, reason });
   }
 
-  /** The core appended these. Their origin learns the results when it applies them. */
+  /** Stops tracking appended proposals. The proposer learns the results when it applies them. */
   accepted({ accepted }: Accepted): void {
     for (const { id } of accepted) this.#take(id);
   }
 
-  /** The core rejected these: local ones are parked or failed, forwarded ones sent back. */
+  /** Handles the core's rejections: requeues or fails local proposals, and returns the others. */
   rejected(rejections: readonly Rejection[]): void {
     const byPeer = new Map<string, RejectedGroup>();
     for (const { id, reason, detail } of rejections) {
@@ -258,7 +257,7 @@ export class Forwarding implements PendingRequests {
     this.#table.abandon(code, detail);
   }
 
-  /** The leader of another node did not append these local proposals. */
+  /** Handles the leader's rejection of proposals that this node forwarded. */
   rejectedByLeader(from: NodeId, message: Extract<PeerMessage, { type: "forwardRejected" }>): void {
     const { origin, term, reason } = message;
     if (origin !== this.#ports.origin) return;
@@ -267,7 +266,7 @@ export class Forwarding implements PendingRequests {
     }
   }
 
-  /** The leader of `term` did not append it. One that was routed again since is not meant. */
+  /** Requeues or fails a proposal that the leader of `term` rejected, unless it was resent. */
   #reject(
     { term, sequence }: Pick<Routed, "term" | "sequence">,
     reason: ForwardRejection,
@@ -287,12 +286,12 @@ export class Forwarding implements PendingRequests {
     return toRequestId("proposal", this.#routed.push(routed));
   }
 
-  /** Undefined for a request of another kind. */
+  /** Removes and returns the proposal with this request ID. Undefined for other request kinds. */
   #take(id: number): Routed | undefined {
     return requestKind(id) === "proposal" ? this.#routed.take(requestCount(id)) : undefined;
   }
 
-  /** Without its time, no deadline could go with what is sent to a leader. */
+  /** Reports whether the leader is reachable and has sent its time, which deadlines require. */
   #canForward(leader: NodeId, term: Term): boolean {
     return this.#leaderClock.knows(term) && this.#ports.reaches(leader);
   }
@@ -315,7 +314,7 @@ export class Forwarding implements PendingRequests {
     });
   }
 
-  /** Proposals that don't fit into the connection's queue are parked again, not dropped. */
+  /** Forwards proposals to the leader, and requeues those that don't fit into the connection. */
   #toLeader(leader: NodeId, proposals: readonly PendingProposal[], term: Term): void {
     if (proposals.length === 0) return;
     const { origin, forwardBytesMax } = this.#ports;

@@ -1,10 +1,10 @@
-/** Proposals that come while a write is under way leave together behind it. */
+/** Tests that proposals arriving during a log write are sent together when it completes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Follower } from "../../../testing/replica/follower.ts";
 import { FIRST_SEQUENCE } from "./proposals.ts";
 
-/** A follower that has heard of its leader and writes an entry of it. */
+/** Creates a follower that knows its leader and is writing one of the leader's entries. */
 function writingFollower(): Follower {
   const follower = new Follower();
   follower.append(6, 6);
@@ -14,7 +14,7 @@ function writingFollower(): Follower {
   return follower;
 }
 
-test("proposals gather while a write is under way, and leave in one message", () => {
+test("proposals are batched during a log write, and then sent in one message", () => {
   const follower = writingFollower();
   follower.propose().catch(assert.fail);
   follower.run();
@@ -25,7 +25,7 @@ test("proposals gather while a write is under way, and leave in one message", ()
   assert.deepEqual(follower.forwarded, [[FIRST_SEQUENCE, FIRST_SEQUENCE + 1]]);
 });
 
-test("without a write a proposal leaves at once, whatever is on its way", () => {
+test("without a log write in flight, a proposal is sent at once, even if others are pending", () => {
   const follower = writingFollower();
   follower.settle();
   follower.propose().catch(assert.fail);
@@ -35,7 +35,7 @@ test("without a write a proposal leaves at once, whatever is on its way", () => 
   assert.deepEqual(follower.forwarded, [[FIRST_SEQUENCE], [FIRST_SEQUENCE + 1]]);
 });
 
-test("a disk that stands still holds them up for no longer than a tick", () => {
+test("a stalled disk delays proposals by at most one tick", () => {
   const follower = writingFollower();
   follower.propose().catch(assert.fail);
   follower.tick();

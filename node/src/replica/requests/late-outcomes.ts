@@ -15,7 +15,7 @@ export class LateOutcomes<Route = never> {
   readonly #awaited = new Map<number, Awaited<Route>>();
   readonly #max: number;
 
-  /** @param max beyond this number, the oldest outcomes stay unknown */
+  /** @param max the number of proposals to track. Beyond it, the oldest outcomes stay unknown. */
   constructor(max: number) {
     this.#max = max;
   }
@@ -28,30 +28,30 @@ export class LateOutcomes<Route = never> {
     return new Promise((resolve) => this.#awaited.set(id, { resolve, route }));
   }
 
-  /** @param result null: the proposal will never be applied */
+  /** Reports a proposal's outcome: its result, or null if it will never be applied. */
   settle(id: number, result: CommandResult | null): void {
     this.#awaited.get(id)?.resolve(result);
     this.#awaited.delete(id);
   }
 
-  /** The proposal wasn't accepted on this route. */
+  /** Settles a proposal as never applied, if the route that rejected it is its latest one. */
   dismiss(id: number, route: Route): void {
     if (this.#awaited.get(id)?.route === route) this.settle(id, null);
   }
 
-  /** Nothing that was sent on these routes will be applied any more. */
+  /** Settles as never applied all proposals that were sent on routes that have ended. */
   dismissAll(hasEnded: (route: Route) => boolean): void {
     for (const [id, { route }] of this.#awaited) {
       if (route !== null && hasEnded(route)) this.settle(id, null);
     }
   }
 
-  /** Any of them may have been applied. From now on, only a result settles them. */
+  /** Marks all proposals as possibly applied. From now on, only a result settles them. */
   doubt(): void {
     for (const awaited of this.#awaited.values()) awaited.route = null;
   }
 
-  /** Their outcomes stay unknown. */
+  /** Stops tracking all proposals, so that their outcomes stay unknown. */
   clear(): void {
     this.#awaited.clear();
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { toTerm } from "../../raft/index.ts";
 import { LeaderClock } from "./forwarding.ts";
 
-test("a deadline is never later in the leader's clock, however long its time was under way", () => {
+test("a deadline converted to the leader's clock is never late, however delayed the clock message", () => {
   for (const leaderAheadMs of [-1_000_000, 0, 5_000.5]) {
     for (const delayMs of [0, 3, 10_000]) {
       const clock = new LeaderClock();
@@ -17,7 +17,7 @@ test("a deadline is never later in the leader's clock, however long its time was
   }
 });
 
-test("the clock of a leader is that of its term", () => {
+test("a clock time from the leader of an earlier term is ignored", () => {
   const clock = new LeaderClock();
   assert.equal(clock.knows(toTerm(1)), false);
   clock.heard(toTerm(2), 100, 0);
@@ -27,7 +27,7 @@ test("the clock of a leader is that of its term", () => {
   assert.equal(clock.toLeaderMs(5), 105);
 });
 
-test("whatever time a member sends, a deadline fits into a message", () => {
+test("a converted deadline can be encoded, whatever clock time a member sends", () => {
   const clock = new LeaderClock();
   clock.heard(toTerm(1), Number.MAX_SAFE_INTEGER, 0);
   assert.equal(clock.toLeaderMs(60_000), Number.MAX_SAFE_INTEGER);

@@ -10,7 +10,7 @@ function item(name: string): Item {
   return { name };
 }
 
-test("items go out by their numbers, in any order and once", () => {
+test("items can be taken by number, in any order and only once", () => {
   const queue = new NumberedQueue<Item>();
   const numbers = ["a", "b", "c"].map((name) => queue.push(item(name)));
   assert.deepEqual(numbers, [0, 1, 2]);
@@ -24,14 +24,14 @@ test("items go out by their numbers, in any order and once", () => {
   assert.equal(queue.get(3)?.name, "d");
 });
 
-test("numbers that were never given find nothing", () => {
+test("looking up a number that was never assigned returns nothing", () => {
   const queue = new NumberedQueue<Item>();
   queue.push(item("a"));
   for (const number of [-1, 1, 0.5, Number.NaN]) assert.equal(queue.take(number), undefined);
   assert.equal(queue.size, 1);
 });
 
-test("what is taken out while it is walked over is not met", () => {
+test("items that are removed during an iteration aren't visited", () => {
   const queue = new NumberedQueue<Item>();
   for (let n = 0; n < 10; n += 1) queue.push(item(String(n)));
   const met: string[] = [];
@@ -44,7 +44,7 @@ test("what is taken out while it is walked over is not met", () => {
   assert.deepEqual([...queue.values()], []);
 });
 
-test("one that stays does not keep others out, however many pass", () => {
+test("an item that stays in the queue doesn't block any number of later ones", () => {
   const queue = new NumberedQueue<Item>();
   const stays = queue.push(item("stays"));
   for (let n = 0; n < 10_000; n += 1) queue.take(queue.push(item(String(n))));
@@ -55,7 +55,7 @@ test("one that stays does not keep others out, however many pass", () => {
   assert.deepEqual([...queue.values()], [item("last")]);
 });
 
-test("clearing it takes all out, and numbers go on", () => {
+test("clearing the queue removes all items, and numbering continues", () => {
   const queue = new NumberedQueue<Item>();
   queue.push(item("a"));
   queue.push(item("b"));

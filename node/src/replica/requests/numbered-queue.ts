@@ -1,14 +1,14 @@
 /**
- * Items that are numbered as they come and go out in about that order. A Map from number to item
- * would do, but V8 links each table that a Map outgrows to the next one: once one of them is old,
- * every later one is kept with all that was in it, and the young generation's collector copies what
- * is long done with. Its memory is that of the longest time an item stays.
+ * A queue of items that are numbered on arrival and removed in roughly that order. It avoids a Map,
+ * because V8 links each table that a Map outgrows to the next one: once one is in the old
+ * generation, all later ones are retained with their entries, which slows garbage collection. The
+ * queue's memory grows with the longest time that an item stays.
  */
 export class NumberedQueue<T extends object> {
   #items: (T | undefined)[] = [];
-  /** The number of `#items[0]`. */
+  /** The sequence number of the item at position 0 of the array. */
   #first: number;
-  /** What is before it has gone out and waits to be given back. */
+  /** Array position of the oldest item. The slots before it are empty, and reclaimed later. */
   #head = 0;
   #size = 0;
 
@@ -17,7 +17,7 @@ export class NumberedQueue<T extends object> {
     this.#first = first;
   }
 
-  /** Items that are in. */
+  /** The number of items in the queue. */
   get size(): number {
     return this.#size;
   }
@@ -27,7 +27,7 @@ export class NumberedQueue<T extends object> {
     return this.#first + this.#items.length;
   }
 
-  /** @returns the item's number, which is never given twice */
+  /** Appends an item. @returns its number, which is never reused */
   push(item: T): number {
     const number = this.next;
     this.#items.push(item);
@@ -35,12 +35,12 @@ export class NumberedQueue<T extends object> {
     return number;
   }
 
-  /** Undefined for a number that was never given, or whose item has gone out. */
+  /** Returns the item with this number, or undefined if it was removed or never existed. */
   get(number: number): T | undefined {
     return this.#items[number - this.#first];
   }
 
-  /** Takes an item out. */
+  /** Removes and returns the item with this number. */
   take(number: number): T | undefined {
     const item = this.get(number);
     if (item === undefined) return undefined;
@@ -48,11 +48,11 @@ export class NumberedQueue<T extends object> {
     this.#size -= 1;
     while (this.#head < this.#items.length && this.#items[this.#head] === undefined)
       this.#head += 1;
-    if (this.#head * 2 > this.#items.length) this.#giveBack();
+    if (this.#head * 2 > this.#items.length) this.#reclaimSlots();
     return item;
   }
 
-  /** Takes all out; numbers go on. */
+  /** Removes all items. Numbering continues where it was. */
   clear(): void {
     this.#first = this.next;
     this.#items = [];
@@ -60,7 +60,7 @@ export class NumberedQueue<T extends object> {
     this.#size = 0;
   }
 
-  /** Those that are in, in order; items may be taken out meanwhile. */
+  /** Yields the queued items in order. Items may be removed during the iteration. */
   *values(): Generator<T, void> {
     for (let number = this.#first + this.#head; number < this.next; number += 1) {
       const item = this.get(number);
@@ -68,7 +68,7 @@ export class NumberedQueue<T extends object> {
     }
   }
 
-  #giveBack(): void {
+  #reclaimSlots(): void {
     this.#items = this.#items.slice(this.#head);
     this.#first += this.#head;
     this.#head = 0;

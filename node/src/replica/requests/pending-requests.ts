@@ -1,6 +1,6 @@
 /**
- * What every kind of request has in common that waits for the leader or the log: proposals, reads,
- * administrative requests. The driver calls all of them at the same moments and knows nothing else
+ * The common interface of requests that wait for the leader or the log: proposals, reads and
+ * administrative requests. The driver calls all kinds at the same points, and knows nothing else
  * about how they wait.
  */
 import type {
@@ -15,19 +15,19 @@ import type { ReplicaErrorCode } from "../api.ts";
 import type { Applied, StateSummary } from "../ports.ts";
 
 /**
- * Ids that the driver gives to the core. The kind is in the low bits, so that a rejection finds its
- * table without a lookup, and no id is ever given twice in a process.
+ * The kind of a request, stored in the low bits of the ID that the driver gives to the core. So a
+ * rejection finds its table without a lookup, and no ID is used twice in a process.
  */
 export type RequestKind = "proposal" | "read" | "admin";
 
 const KINDS: readonly RequestKind[] = ["proposal", "read", "admin"];
 
-/** @param count the table's own number of the request, from 0, counted up. */
+/** Builds a request ID. @param count a counter for requests of this kind, starting at 0 */
 export function toRequestId(kind: RequestKind, count: number): number {
   return count * KINDS.length + KINDS.indexOf(kind);
 }
 
-/** The count that `toRequestId` was given. */
+/** Extracts the counter from a request ID that `toRequestId` built. */
 export function requestCount(id: number): number {
   return Math.floor(id / KINDS.length);
 }
@@ -38,31 +38,31 @@ export function requestKind(id: number): RequestKind {
   return kind;
 }
 
-/** What the core took on in one step. */
+/** The proposals, reads and transfers that the Raft core accepted in one step. */
 export type Accepted = Pick<Effects, "accepted" | "reads" | "transferred">;
 
 /**
- * Whether the entry that the core accepted is the one at its index now, and not another leader's;
- * null when a snapshot has replaced it.
+ * Reports whether an accepted entry is still in the log, and not overwritten by another leader.
+ * Returns null if a snapshot has replaced it.
  */
 export type Survived = (acceptance: Acceptance) => boolean | null;
 
 export interface PendingRequests {
   /**
-   * Before each step: sends what can go now. Returns inputs for the core. A follower sends some
+   * Sends the waiting requests before each step. Returns inputs for the core. A follower sends some
    * requests to the leader as messages instead.
    */
   route(status: RaftStatus, nowMs: number): readonly Input[];
-  /** After a step. Ids of other kinds are ignored, here and in `rejected`. */
+  /** Called after a step with the accepted requests. IDs of other request kinds are ignored. */
   accepted(accepted: Accepted, appliedIndex: LogIndex): void;
-  /** After a step, if the core rejected anything. */
+  /** Called after a step with the core's rejections. IDs of other request kinds are ignored. */
   rejected(rejections: readonly Rejection[]): void;
-  /** This node has applied entries. */
+  /** Called after this node has applied a batch of entries. */
   applied(applied: Applied, survived: Survived): void;
   /** A snapshot replaced the state. The results of the entries that it covers are unknown. */
   replaced(summary: StateSummary): void;
-  /** Ends requests whose deadline has passed. Those that were rejected may be routed again. */
+  /** Fails requests whose deadline has passed, and allows rejected ones to be resent. */
   tick(status: RaftStatus, nowMs: number): void;
-  /** Ends all requests: this node doesn't serve any more. */
+  /** Fails all pending requests, because this node has stopped serving. */
   abandon(code: ReplicaErrorCode, detail: string): void;
 }

@@ -22,7 +22,7 @@ function encode(sequence: number): Uint8Array {
 
 const result: CommandResult = { type: "put", revision: 7 as Revision, created: true };
 
-test("a proposal is routed once and settled by its sequence", async () => {
+test("a proposal is sent once, and matched to its result by sequence number", async () => {
   const table = new ProposalTable(limits, 0);
   const promise = table.add(1000, encode);
   const [routed, ...others] = table.takeParked(term, 0);
@@ -35,7 +35,7 @@ test("a proposal is routed once and settled by its sequence", async () => {
   assert.equal(table.settled, 1);
 });
 
-test("above the limit of count or bytes nothing is taken", async () => {
+test("proposals above the count or byte limit are rejected", async () => {
   const counted = new ProposalTable({ ...limits, proposalsMax: 1 }, 0);
   counted.add(1000, encode).catch(assert.fail);
   assert.equal(await endOf(counted.add(1000, encode)), "OVERLOADED");
@@ -46,7 +46,7 @@ test("above the limit of count or bytes nothing is taken", async () => {
   assert.equal(await endOf(weighed.add(1000, encode)), "pending");
 });
 
-test("a deadline says NO_LEADER before it left and OUTCOME_UNKNOWN after", async () => {
+test("a timeout gives NO_LEADER before a proposal is sent, and OUTCOME_UNKNOWN after", async () => {
   const table = new ProposalTable(limits, 0);
   const left = table.add(10, encode);
   table.takeParked(term, 0);
@@ -59,7 +59,7 @@ test("a deadline says NO_LEADER before it left and OUTCOME_UNKNOWN after", async
   assert.equal(table.failed, 2);
 });
 
-test("what has expired is never routed, even if no tick has run since", async () => {
+test("an expired proposal is never sent, even if no tick has run since its deadline", async () => {
   const table = new ProposalTable(limits, 0);
   const expired = table.add(10, encode);
   const timely = table.add(11, encode);
@@ -72,7 +72,7 @@ test("what has expired is never routed, even if no tick has run since", async ()
   assert.equal(await endOf(timely), "pending");
 });
 
-test("what a leader rejected is parked again, and safe to give up", async () => {
+test("a proposal that a leader rejected is requeued, and fails with a definite error at shutdown", async () => {
   const table = new ProposalTable(limits, 0);
   const promise = table.add(10, encode);
   table.takeParked(term, 0);
@@ -83,7 +83,7 @@ test("what a leader rejected is parked again, and safe to give up", async () => 
   assert.deepEqual(table.takeParked(term, 0), []);
 });
 
-test("what was given up is not settled and not parked", async () => {
+test("a proposal that timed out is neither resolved nor requeued later", async () => {
   const table = new ProposalTable(limits, 0);
   const promise = table.add(10, encode);
   table.takeParked(term, 0);
@@ -94,7 +94,7 @@ test("what was given up is not settled and not parked", async () => {
   assert.equal(table.hasParked, false);
 });
 
-test("sequences go on where 32 bits end, and each finds its proposal", async () => {
+test("sequence numbers beyond 32 bits still identify their proposals", async () => {
   const table = new ProposalTable(limits, 2 ** 32 - 1);
   const sequences: number[] = [];
   const note = (sequence: number): Uint8Array => {
@@ -121,7 +121,7 @@ test("the outcomes of the latest proposals that timed out are still reported", a
   }
   table.settle([0, 1].map((sequence) => ({ sequence, result })));
   table.dismiss(2, term);
-  // The snapshot may contain the last one, so a later term proves nothing.
+  // The snapshot may contain the last proposal, so a later term doesn't prove that it was lost.
   table.doubt();
   table.revive(toTerm(2));
   assert.deepEqual(await Promise.all(lates.map(endOf)), ["pending", result, null, "pending"]);

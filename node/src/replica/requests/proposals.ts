@@ -1,8 +1,8 @@
 /**
- * Commands taken by this node that wait for their result. A proposal is parked until a leader is
- * known, then routed to the leader of one term; from that moment its outcome is unknown until this
- * node applies it, or applies an entry of a later term: log terms never fall, so what was not
- * applied by then never will be. Only then, or rejected by that leader, is it routed again.
+ * The commands that this node has accepted and that wait for their result. A proposal is parked
+ * (queued) until a leader is known, then sent to the leader of one term. It's resent only if that
+ * leader rejects it, or if this node applies an entry of a later term without it. Terms never
+ * decrease along the log, so the proposal can then never be applied.
  */
 import type { CommandResult } from "../../kv/index.ts";
 import type { Term } from "../../raft/index.ts";
@@ -18,13 +18,13 @@ export interface PendingProposal {
   readonly deadlineAtMs: number;
   readonly resolve: (result: CommandResult) => void;
   readonly reject: (error: ReplicaError) => void;
-  /** It left for the leader of this term and may take effect; null while it is parked. */
+  /** The term of the leader that the proposal was sent to, or null while it's still queued. */
   routedTerm: Term | null;
 }
 
 /**
- * Sequences start where 32 bits end. Counting up to there takes three days at 15,000 writes a
- * second, which no test does. This way a field that is too narrow fails with the first write.
+ * Sequence numbers start above 32 bits, so that a field that is too narrow fails with the first
+ * write. Counting up to there would take three days at 15,000 writes a second.
  */
 export const FIRST_SEQUENCE: number = 2 ** 32;
 
@@ -51,11 +51,11 @@ export class ProposalTable {
   get pending(): number {
     return this.#pending.size;
   }
-  /** Settled with a result since start. */
+  /** Number of proposals that got a result since the process started. */
   get settled(): number {
     return this.#settled;
   }
-  /** Ended without a result since start. */
+  /** Number of proposals that ended without a result since the process started. */
   get failed(): number {
     return this.#failed;
   }
@@ -64,7 +64,7 @@ export class ProposalTable {
   }
 
   /**
-   * Takes a command. @param encode makes the command's bytes for the sequence it is given.
+   * Queues a command. @param encode encodes the command with the given sequence number
    * @throws ReplicaError OVERLOADED at the limit of count or bytes.
    */
   add(deadlineAtMs: number, encode: (sequence: number) => Uint8Array): Promise<CommandResult> {
@@ -87,8 +87,8 @@ export class ProposalTable {
   }
 
   /**
-   * Everything parked and still wanted, marked as routed to the leader of `term`. Fails what has
-   * expired: after this process was stopped, no tick may have run yet.
+   * Returns the queued proposals, and marks them as sent to the leader of `term`. It fails expired
+   * ones first, because no tick may have run since the process was paused.
    */
   takeParked(term: Term, nowMs: number): readonly PendingProposal[] {
     for (const proposal of this.#parked) {
@@ -100,7 +100,7 @@ export class ProposalTable {
     return parked;
   }
 
-  /** A leader did not append it: it waits for the next route. */
+  /** Requeues a proposal that a leader didn't append, so that it's sent again. */
   park(sequence: number): void {
     const proposal = this.#pending.get(sequence);
     if (proposal === undefined || proposal.routedTerm === null) return;
@@ -108,19 +108,19 @@ export class ProposalTable {
     this.#parked.push(proposal);
   }
 
-  /** The leader of `term` did not append a proposal whose deadline has passed since. */
+  /** Records that the leader of `term` rejected a proposal that has already timed out. */
   dismiss(sequence: number, term: Term): void {
     this.#late.dismiss(sequence, term);
   }
 
-  /** True while it waits for the leader of `term`. */
+  /** Reports whether a proposal is waiting for the leader of `term`. */
   isRoutedIn(sequence: number, term: Term): boolean {
     return this.#pending.get(sequence)?.routedTerm === term;
   }
 
   /**
-   * An entry of `term` is applied, and with it all that will ever be applied of earlier terms: what
-   * was routed in one of those is dead and may be routed again.
+   * Requeues the proposals that were sent in terms before `term`. An entry of `term` has been
+   * applied, so they can never be applied any more.
    */
   revive(term: Term): void {
     for (const { sequence, routedTerm } of this.#pending.values()) {
@@ -129,7 +129,7 @@ export class ProposalTable {
     this.#late.dismissAll((routedTerm) => routedTerm < term);
   }
 
-  /** The state was replaced by a snapshot, which may hold any of what was routed. */
+  /** Marks the outcome of all sent proposals as unknown, as a new snapshot may contain them. */
   doubt(): void {
     const detail = "this node caught up by a snapshot, so the outcome of the write is unknown";
     for (const { sequence, routedTerm } of this.#pending.values()) {
@@ -138,7 +138,7 @@ export class ProposalTable {
     this.#late.doubt();
   }
 
-  /** Results of applied entries. Those that were given up become late outcomes. */
+  /** Resolves proposals with their results. Those that timed out are reported as late outcomes. */
   settle(settled: readonly ProposalResult[]): void {
     for (const { sequence, result } of settled) {
       const proposal = this.#remove(sequence);
@@ -151,7 +151,7 @@ export class ProposalTable {
     }
   }
 
-  /** Ends one without a result. */
+  /** Fails one proposal with an error. */
   fail(sequence: number, code: ReplicaErrorCode, detail: string): void {
     const proposal = this.#remove(sequence);
     if (proposal === undefined) return;
@@ -163,14 +163,14 @@ export class ProposalTable {
     );
   }
 
-  /** Ends those whose deadline has passed. @param hasLeader a leader is known and reachable */
+  /** Fails proposals past their deadline. @param hasLeader whether a leader is reachable */
   expire(nowMs: number, hasLeader = false): void {
     for (const proposal of this.#pending.values()) {
       if (proposal.deadlineAtMs <= nowMs) this.#expireOne(proposal, hasLeader);
     }
   }
 
-  /** Ends all that were not routed with `code`, and the others as of unknown outcome. */
+  /** Fails unsent proposals with `code`, and sent ones with OUTCOME_UNKNOWN. */
   abandon(code: ReplicaErrorCode, detail: string): void {
     for (const proposal of this.#pending.values()) {
       const isParked = proposal.routedTerm === null;

@@ -25,7 +25,7 @@ test("reads of one step share a barrier and wait until its index is applied", as
   assert.equal(reads.pending, 0);
 });
 
-test("a read that comes after a barrier was asked for needs the next one", async () => {
+test("a read that arrives after a barrier was requested waits for the next barrier", async () => {
   const reads = new ReadBarriers(10);
   const first = reads.wait(1000);
   const id = query(reads);
@@ -36,7 +36,7 @@ test("a read that comes after a barrier was asked for needs the next one", async
   assert.notEqual(query(reads), id);
 });
 
-test("a dropped barrier is asked for again at the next tick, not before", async () => {
+test("a dropped read barrier is requested again at the next tick, not before", async () => {
   const reads = new ReadBarriers(10);
   const read = reads.wait(1000);
   reads.rejected([{ id: query(reads), reason: "readDropped", detail: "test" }]);
@@ -60,7 +60,7 @@ test("reads are rejected at their deadline, at the limit and at shutdown", async
   assert.equal(reads.pending, 0);
 });
 
-test("a read that times out says whether it waited for the quorum or for this node", async () => {
+test("a read that times out reports whether it waited for the quorum or for this node", async () => {
   const reads = new ReadBarriers(10);
   const confirmed = reads.wait(10);
   reads.accepted(granted({ id: query(reads), index: at(5) }), at(4));

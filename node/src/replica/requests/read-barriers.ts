@@ -1,7 +1,7 @@
 /**
  * Reads that wait until the local state is linearizable (ReadIndex, §6.4). All reads that arrive
- * between two steps share one barrier; a barrier that was dropped with its leader is asked
- * for again, because a read has no effect.
+ * between two steps share one barrier. A barrier that a leader change drops is requested again,
+ * which is safe because a read has no effect.
  */
 import type { Input, LogIndex, RaftStatus, Rejection } from "../../raft/index.ts";
 import { ReplicaError, type ReplicaErrorCode } from "../api.ts";
@@ -17,8 +17,8 @@ export interface Confirmation {
 }
 
 /**
- * A node that lags remembers only confirmations that lie further apart than this part of its lag:
- * about a thousand in a month. The age is then reported from an older one: too high, never too low.
+ * A lagging node keeps only read confirmations that are at least this fraction of its lag apart:
+ * about a thousand in a month. The data age may then be overestimated, but never underestimated.
  */
 const RESOLUTION = 1 / 64;
 
@@ -30,7 +30,7 @@ const RESOLUTION = 1 / 64;
  * catching up. Only this node's monotonic clock is read.
  */
 export class DataAge {
-  /** Confirmed, not applied yet; oldest first. */
+  /** Confirmed read indexes that aren't applied yet, oldest first. */
   #pending: Confirmation[] = [];
   /** The state contains every write acknowledged before this moment. */
   #currentAsOfMs: number | null = null;
@@ -53,7 +53,7 @@ export class DataAge {
     this.#pending = later;
   }
 
-  /** null: nothing was confirmed and applied since this node started. */
+  /** Returns the data's age in ms, or null if no read index has been applied since the start. */
   ageMs(nowMs: number): number | null {
     return this.#currentAsOfMs === null ? null : nowMs - this.#currentAsOfMs;
   }
@@ -93,7 +93,7 @@ export class ReadBarriers implements PendingRequests {
     this.#readsMax = readsMax;
   }
 
-  /** Reads that wait. */
+  /** The number of reads that wait for a barrier. */
   get pending(): number {
     return this.#waiting;
   }
@@ -115,7 +115,7 @@ export class ReadBarriers implements PendingRequests {
     });
   }
 
-  /** Asks for one barrier for all reads that joined since the last one. */
+  /** Requests one barrier for all reads that have arrived since the previous one. */
   route(_status: RaftStatus, nowMs: number): readonly Input[] {
     if (this.#joining.length === 0 || this.#retryAtNextTick) return [];
     const count = this.#asked.push({ askedAtMs: nowMs, waiters: this.#joining });
@@ -133,7 +133,7 @@ export class ReadBarriers implements PendingRequests {
     this.#serve(appliedIndex);
   }
 
-  /** The core could not confirm them: their reads join the next barrier, at the next tick. */
+  /** Moves the reads of barriers that the core rejected to a new barrier at the next tick. */
   rejected(rejections: readonly Rejection[]): void {
     for (const { id } of rejections) {
       const asked = requestKind(id) === "read" ? this.#asked.take(requestCount(id)) : undefined;
@@ -151,7 +151,7 @@ export class ReadBarriers implements PendingRequests {
     this.#serve(summary.appliedIndex);
   }
 
-  /** Ends reads whose deadline has passed, and lets dropped ones be asked for again. */
+  /** Fails reads whose deadline has passed, and allows dropped barriers to be requested again. */
   tick(_status: RaftStatus, nowMs: number): void {
     this.#retryAtNextTick = false;
     const expire = (detail: string) => (waiter: Waiter) => {
@@ -164,11 +164,11 @@ export class ReadBarriers implements PendingRequests {
     }
     this.#each(expire("no quorum confirmed the read before its deadline"));
     this.#joining = this.#joining.filter((waiter) => !waiter.done);
-    // A node that catches up for hours must not collect the barriers of all that time.
+    // Drop barriers without waiters, or a node that catches up for hours would accumulate them.
     this.#granted = this.#granted.filter(({ waiters }) => waiters.some((waiter) => !waiter.done));
   }
 
-  /** Ends all. */
+  /** Fails all waiting reads with this error. */
   abandon(code: ReplicaErrorCode, detail: string): void {
     this.#each((waiter) => this.#reject(waiter, code, detail));
     this.#joining = [];

@@ -12,6 +12,6 @@ test("a request id encodes its kind, up to a count of 48 bits", () => {
   }
 });
 
-test("what is no request id is rejected", () => {
+test("a number that isn't a valid request ID throws a RangeError", () => {
   assert.throws(() => requestKind(1.5), RangeError);
 });

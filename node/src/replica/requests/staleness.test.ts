@@ -1,9 +1,9 @@
-/** The age of a follower's data, which is not the age of the last message from its leader. */
+/** Tests the age of a follower's data, which differs from the age of its leader's last message. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Follower } from "../../../testing/replica/follower.ts";
 
-/** A follower that has applied up to 5 and holds up to 9, which its leader commits later. */
+/** Creates a follower that has applied up to index 5, and has uncommitted entries up to 9. */
 function laggingFollower(): Follower {
   const follower = new Follower();
   follower.append(6, 9);
@@ -11,7 +11,7 @@ function laggingFollower(): Follower {
   return follower;
 }
 
-test("a follower that catches up is as old as what it lacks, however often it hears", async () => {
+test("heartbeats don't make a lagging follower's data count as fresh", async () => {
   const follower = laggingFollower();
   follower.nowMs = 1_000;
   const read = follower.readBarrier();
@@ -28,7 +28,7 @@ test("a follower that catches up is as old as what it lacks, however often it he
   assert.equal(follower.stalenessMs(), 29_000);
 });
 
-test("a response that was delayed on its way proves only when it was asked for", async () => {
+test("a delayed read index response dates the data to when the request was sent", async () => {
   const follower = laggingFollower();
   follower.nowMs = 1_000;
   const read = follower.readBarrier();

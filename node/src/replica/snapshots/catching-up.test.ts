@@ -31,7 +31,7 @@ test("a follower catches up from its snapshot until it lacks only a few entries"
   assert.deepEqual([...catchingUp.followers(statusWith(50), 4)], [], "now it's only slow");
 });
 
-test("a silent follower may have restarted, but not for ever", () => {
+test("an unresponsive follower counts as catching up only for a limited time", () => {
   const catchingUp = begin();
   catchingUp.followers(statusWith(50), 1000);
   const lastMs = 1000 + SILENCE_MS_MAX;

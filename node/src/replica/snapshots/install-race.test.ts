@@ -1,6 +1,6 @@
 /**
- * A snapshot is installed while a new leader's entries arrive (etcd #18055): nothing may be written
- * between storage's switch and the core's word of it.
+ * Tests a snapshot install while a new leader's entries arrive (etcd #18055). Nothing may be
+ * written after storage has switched to the snapshot and before the core has learned of it.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -18,7 +18,7 @@ test("entries that arrive while a snapshot is installed are not written before i
   assert.deepEqual(follower.events, ["switch", "accept"]);
 });
 
-test("what waited is judged by the log that the snapshot left", () => {
+test("appends that waited during a snapshot install are checked against the new log", () => {
   const follower = new Follower();
   follower.offerSnapshot();
   follower.append(6, 12);
@@ -40,7 +40,7 @@ test("a read waits until the driver knows about the installed state", async () =
   const read = follower.readBarrier();
   follower.run();
   follower.grantRead(10);
-  // More is committed than may be asked for at once.
+  // Commit more entries than the applier may request at once.
   for (const commitIndex of [6, 7, 8, 9]) {
     follower.heartbeat(commitIndex);
     follower.run();

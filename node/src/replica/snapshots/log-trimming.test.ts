@@ -40,40 +40,40 @@ function target(
   });
 }
 
-test("applied entries are trimmed but for those that are kept", () => {
+test("applied entries are trimmed, except for the configured number to keep", () => {
   assert.equal(target(200), 190);
 });
 
-test("a few entries are not worth the work", () => {
+test("the log isn't trimmed if only a few entries could be removed", () => {
   assert.equal(target(29), null);
   assert.equal(target(30), 20);
   assert.equal(target(200, { first: 180 }), null);
 });
 
-test("of large entries, fewer are kept, and a few are worth the work", () => {
+test("fewer entries are kept if they are large, and even a few large ones are trimmed", () => {
   assert.equal(target(200, { catchUp: 195 }), 195);
   assert.equal(target(200, { first: 194, catchUp: 195 }), 195);
   assert.equal(target(200, { first: 196, catchUp: 195 }), null);
   assert.equal(target(200, { catchUp: 205 }), 200, "but no entry that isn't applied");
 });
 
-test("large entries stay while a follower needs them", () => {
+test("large entries aren't trimmed while a follower needs them", () => {
   assert.equal(target(200, { catchUp: 195, progress: [follower(150)] }), 150);
   assert.equal(target(200, { catchUp: 195, first: 151, progress: [follower(150)] }), null);
   assert.equal(target(200, { catchUp: 195, snapshot: 120 }), 120);
 });
 
-test("a follower that is down gets as many large entries as small ones", () => {
+test("the log keeps as many large entries as small ones for a follower that is down", () => {
   assert.equal(target(200, { catchUp: 198, progress: [follower(192, false)] }), 192);
   assert.equal(target(200, { catchUp: 198, progress: [follower(100, false)] }), 190);
   assert.equal(target(200, { catchUp: 198, first: 150, progress: [follower(100, false)] }), 198);
 });
 
-test("what a live follower still needs stays", () => {
+test("entries that a live follower still needs aren't trimmed", () => {
   assert.equal(target(200, { progress: [follower(150), follower(180)] }), 150);
 });
 
-test("a follower that is gone does not hold the log, nor one too far behind", () => {
+test("a follower that is down or too far behind doesn't prevent log trimming", () => {
   assert.equal(target(200, { progress: [follower(0, false)] }), 190);
   assert.equal(target(200, { progress: [follower(20)] }), 100);
 });
@@ -85,7 +85,7 @@ test("the log after a snapshot stays until its follower has caught up, however l
   assert.equal(target(3000, { isCatchingUp: true, progress: [follower(120, false)] }), 120);
 });
 
-test("an oversized log is trimmed even if a follower needs it, but only what is applied", () => {
+test("an oversized log's applied entries are trimmed even if a follower needs them", () => {
   assert.equal(target(9, { excess: 5 }), 5);
   assert.equal(target(9, { excess: 5, progress: [follower(0)], snapshot: 1 }), 5);
   assert.equal(target(9, { excess: 5, progress: [follower(1)], isCatchingUp: true }), 5);

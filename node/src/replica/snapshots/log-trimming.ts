@@ -1,15 +1,15 @@
 /** Decides how far the log may be trimmed. Pure: everything it needs is an argument. */
 import { type LogIndex, type NodeId, type RaftStatus, toLogIndex } from "../../raft/index.ts";
 
-/** A follower that is silent for longer is gone. A restart takes less. */
+/** A follower that is unresponsive for longer counts as down. A restart takes less time. */
 export const SILENCE_MS_MAX = 60_000;
 
 /**
- * The followers that have installed a snapshot and lag since. The log after it must stay for them:
- * while clients write, the next snapshot would be just as outdated when it arrives.
+ * Tracks the followers that have installed a snapshot and are still behind. The log after the
+ * snapshot is kept for them, because under writes, another snapshot would arrive just as outdated.
  */
 export class CatchingUp {
-  /** When each of them was active last. */
+  /** When each follower that is catching up was last active. */
   readonly #activeAtMs = new Map<NodeId, number>();
   readonly #gapMax: number;
 
@@ -18,12 +18,12 @@ export class CatchingUp {
     this.#gapMax = gapMax;
   }
 
-  /** A follower has installed a snapshot. */
+  /** Starts tracking a follower that has just installed a snapshot. */
   begin(id: NodeId, nowMs: number): void {
     this.#activeAtMs.set(id, nowMs);
   }
 
-  /** Those that still lag. There are none on a node that doesn't lead. */
+  /** Returns the followers that are still catching up. There are none unless this node leads. */
   followers({ progress, lastIndex }: RaftStatus, nowMs: number): ReadonlySet<NodeId> {
     for (const [id, lastActiveAtMs] of this.#activeAtMs) {
       const peer = progress.find((each) => each.id === id);
@@ -38,7 +38,7 @@ export class CatchingUp {
   }
 }
 
-/** A snapshot of a smaller state takes seconds. */
+/** The size from which a state counts as large. A smaller snapshot takes only seconds. */
 const LARGE_STATE_BYTES = 256 * 1024 * 1024;
 /** Applying a byte of the log costs about as much as this many bytes of a snapshot. */
 const LOG_COST = 4;
@@ -63,32 +63,31 @@ export interface TrimLimits {
 export interface TrimFacts {
   readonly status: RaftStatus;
   readonly appliedIndex: LogIndex;
-  /** A snapshot that ends here is on its way to a follower, which will need the log after it. */
+  /** The index of a snapshot in transfer to a follower, which will need the log after it. */
   readonly snapshotInFlight: LogIndex | null;
-  /** Followers that have installed a snapshot and lag since. */
+  /** Followers that have installed a snapshot and are still catching up. */
   readonly catchingUp: ReadonlySet<NodeId>;
-  /** The log then stays for every follower, also for one that is down. */
+  /** Whether snapshots are so costly that the log is kept even for followers that are down. */
   readonly isSnapshotCostly?: boolean;
-  /** The log has too many bytes as long as it has this entry. */
+  /** The log must be trimmed through this index to meet its size limit. */
   readonly excessIndex: number;
-  /** The log is long by its bytes. Entries up to here go as soon as every follower has them. */
+  /** In a log with many bytes, entries up to here are trimmed once every follower has them. */
   readonly catchUpIndex?: number;
-  /** With continuous backups: any member may have to archive the entries after this one. */
+  /** The last archived index, with continuous backups. Any member may have to archive the rest. */
   readonly archivedIndex?: number | undefined;
 }
 
 /**
- * The index up to which the log may go, or null when it is not worth the work yet. Keeps
- * `logEntriesKept` applied entries, or fewer large ones; on a leader also what a live follower
- * still needs, up to `logEntriesKeptMax`: then a snapshot is faster. What follows a snapshot stays
- * until its follower has caught up, however many entries that are, or it would need one snapshot
- * after the other. An oversized log loses its oldest entries even if a follower or the archive
- * needs them.
+ * Returns the index up to which to trim the log, or null if there's too little to trim. It keeps
+ * `logEntriesKept` applied entries, or fewer large ones. A leader also keeps what a live follower
+ * needs, up to `logEntriesKeptMax`, beyond which a snapshot is faster. All entries after a snapshot
+ * stay until its follower has caught up, or the follower would need snapshots forever. An oversized
+ * log loses its oldest entries even if a follower or the archive needs them.
  */
 export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | null {
   const { status, appliedIndex, snapshotInFlight, catchingUp } = facts;
   const excessIndex = Math.min(facts.excessIndex, appliedIndex);
-  // A new leader doesn't know how far a silent follower is.
+  // A match index of 0 counts too: a new leader doesn't know a silent follower's position.
   const servable = status.progress.filter(
     ({ matchIndex }) => matchIndex === 0 || matchIndex >= status.firstIndex - 1,
   );

@@ -1,7 +1,7 @@
 /**
- * Receives one snapshot at a time beside the live state. While storage switches to it the loop
- * pauses (`installing`), so that no append of the core can fall between the old log and the
- * new one; a snapshot that the log has overtaken meanwhile is dropped.
+ * Receives one snapshot at a time, alongside the live state. The loop pauses while storage switches
+ * to the snapshot (`installing`), so that no append falls between the old log and the new one. A
+ * snapshot that the log has overtaken meanwhile is dropped.
  */
 import {
   type LogIndex,
@@ -18,7 +18,7 @@ export function isSnapshotWanted(
   self: NodeId,
   { from, term, metadata }: IncomingSnapshot,
 ): boolean {
-  // No leader has one of a later term, and a log after it could never be opened again.
+  // Reject a snapshot from a later term than its leader's. It would make the log unopenable.
   if (metadata.term > term) return false;
   const message = { type: "installSnapshot", from, to: self, term, snapshot: metadata } as const;
   if (whyImpossible(loop.status, message) !== null) return false;
@@ -31,9 +31,9 @@ export function isSnapshotWanted(
 export interface SnapshotReceiverPorts {
   readonly storage: Pick<Storage, "beginInstall">;
   commitIndex(): LogIndex;
-  /** Storage has switched to the snapshot. */
+  /** Called when storage has switched to the received snapshot. */
   installed(metadata: SnapshotMetadata, summary: StateSummary): void;
-  /** The loop may run again, and entries may be applied. */
+  /** Called when the install is over, so that the loop may run and entries may be applied. */
   resumed(): void;
 }
 
@@ -53,16 +53,16 @@ export class SnapshotReceiver {
     this.#ports = ports;
   }
 
-  /** The loop must pause, and nothing may be applied. */
+  /** Whether a snapshot is being installed. The loop must then pause and apply nothing. */
   get installing(): boolean {
     return this.#installing;
   }
-  /** Snapshots installed since start. */
+  /** Number of snapshots installed since the process started. */
   get installed(): number {
     return this.#installed;
   }
 
-  /** Takes a snapshot that the core has agreed to; one of an older leader gives way. */
+  /** Starts receiving a snapshot that the core accepted, replacing one from an older leader. */
   begin(incoming: IncomingSnapshot): void {
     if (this.#installing) {
       incoming.reject();
@@ -86,7 +86,7 @@ export class SnapshotReceiver {
         if (chunk === null) this.#finish(reception, sink);
         else this.#write(reception, sink, { chunk, next });
       },
-      // Once the last chunk is here a broken connection changes nothing: storage decides.
+      // After the last chunk, ignore a broken connection: the outcome depends only on storage.
       () => {
         if (!this.#installing) this.#giveUp(reception);
       },

@@ -1,6 +1,6 @@
 /**
- * Streams snapshots to followers that need the state itself: opened when asked for, a bounded
- * number at a time, one per follower. The core learns of every end, good or bad.
+ * Streams snapshots to followers that are too far behind the log: a limited number at a time, and
+ * one per follower. It reports every success and failure to the core.
  */
 import type { LogIndex, NodeId, Term } from "../../raft/index.ts";
 import type { SnapshotSource, Storage, Transport } from "../ports.ts";
@@ -9,7 +9,7 @@ export interface SnapshotSenderPorts {
   readonly storage: Pick<Storage, "openSnapshot">;
   readonly transport: Pick<Transport, "sendSnapshot">;
   readonly streamsMax: number;
-  /** The term that this node leads; null when it does not lead. */
+  /** Returns the term in which this node leads, or null if it isn't the leader. */
   leadingTerm(): Term | null;
   ended(to: NodeId, index: LogIndex, delivered: boolean): void;
 }
@@ -27,16 +27,16 @@ export class SnapshotSender {
     this.#ports = ports;
   }
 
-  /** Snapshots that were not installed since start. */
+  /** Number of sent snapshots that weren't installed, since the process started. */
   get failed(): number {
     return this.#failed;
   }
-  /** Snapshots delivered since start. */
+  /** Number of snapshots delivered since the process started. */
   get sent(): number {
     return this.#sent;
   }
 
-  /** The log after this index must stay: a snapshot that ends there is on its way. */
+  /** Returns the index of the oldest snapshot in transfer. The log after it must be kept. */
   oldestIndex(): LogIndex | null {
     let oldest: LogIndex | null = null;
     for (const index of this.#streams.values()) {

@@ -15,7 +15,7 @@ function metadata(index: number): SnapshotMetadata {
   };
 }
 
-/** The receiving side with storage and a stream that do what the test says. */
+/** A snapshot receiver whose storage and stream the test controls. */
 class Reception {
   readonly events: string[] = [];
   commitIndex = 0;
@@ -64,7 +64,7 @@ class Reception {
   }
 }
 
-test("a snapshot is written chunk by chunk and the loop stands still while it is installed", () => {
+test("a snapshot is written chunk by chunk, and the loop pauses while it is installed", () => {
   const reception = new Reception();
   reception.offer(10);
   reception.chunk();
@@ -179,7 +179,7 @@ test("the log is kept for the oldest snapshot in flight", () => {
   assert.equal(sender.oldestIndex(), 11);
 });
 
-test("a snapshot that was opened too late for its leader never leaves (seed 5095)", () => {
+test("a snapshot that opens after its sender has lost leadership is never sent (seed 5095)", () => {
   for (const later of [term(4), null]) {
     const { sender, events, leads, open } = createSender(1);
     sender.request([node(2)]);

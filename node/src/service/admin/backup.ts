@@ -1,6 +1,6 @@
 /**
- * A backup of the whole state: a header that describes it, the store's own checksummed chunks, and
- * an end with totals (protocol/src/backup.ts). A backup that can't be finished never gets its end.
+ * Streams a backup of the whole state: a header, the store's checksummed chunks, and a trailer with
+ * totals (protocol/src/backup.ts). An incomplete backup never gets its trailer.
  */
 import { crc32 } from "node:zlib";
 import {
@@ -18,11 +18,11 @@ type Parts = AsyncGenerator<Uint8Array, null>;
 interface Origin {
   readonly clusterId: string;
   readonly name: string;
-  /** Set by a salvage: a restore of the file recovers the store, and so keeps its demotion. */
+  /** Set in a salvaged backup. A restore continues the same store, and keeps its demotion. */
   readonly salvage?: { readonly firstRevision: number; readonly isReadOnly: boolean };
 }
 
-/** The bytes before the first chunk. */
+/** Encodes a backup file's header, which precedes the first chunk. */
 function encodeHeader(version: number, origin: Origin, fields: object): Uint8Array {
   const { clusterId, name, salvage } = origin;
   const createdAt = new Date().toISOString();
@@ -51,7 +51,7 @@ async function* chunksOf(source: SnapshotSource): AsyncGenerator<Uint8Array, voi
     yield chunk;
 }
 
-/** The shards take turns, so that none closes its snapshot as idle. */
+/** Yields the shards' chunks in turn, so that no shard closes its snapshot as idle. */
 async function* interleave(parts: StoreSnapshot["parts"]): AsyncGenerator<Uint8Array, void> {
   const unfinished = new Map(parts.entries());
   while (unfinished.size > 0) {
@@ -63,7 +63,7 @@ async function* interleave(parts: StoreSnapshot["parts"]): AsyncGenerator<Uint8A
   }
 }
 
-/** The bytes of a backup file. The caller closes `source`. */
+/** Encodes a snapshot as a backup file. The caller closes `source`. */
 export function encodeBackup(identity: Origin, source: SnapshotSource): Parts {
   const { revision, metadata } = source;
   const { index, term, configuration, configurationIndex } = metadata;
@@ -71,7 +71,7 @@ export function encodeBackup(identity: Origin, source: SnapshotSource): Parts {
   return encodeFile(encodeHeader(BACKUP_VERSION, identity, fields), chunksOf(source));
 }
 
-/** Like `encodeBackup`. @param origin `isPointInTime` is false for a salvage */
+/** Encodes a sharded store's backup file. `origin.isPointInTime` is false for a salvage. */
 export function encodeShardedBackup(
   origin: Origin & { readonly isPointInTime: boolean },
   { revision, states, parts }: Pick<StoreSnapshot, "revision" | "states" | "parts">,
@@ -90,10 +90,10 @@ export class Backup {
   /** The store's ID, and this node's name. */
   readonly identity: Origin;
   readonly revision: number;
-  /** The index of the last log entry that it contains; in a sharded store, of shard 0. */
+  /** The index of the backup's last log entry. In a sharded store, it's that of shard 0. */
   readonly index: number;
   readonly term: number;
-  /** null unless a stale backup was requested. */
+  /** The age of the backup's data. Null unless a stale backup was requested. */
   readonly age: StateAge | null;
   readonly #parts: Parts;
   readonly #close: () => void;

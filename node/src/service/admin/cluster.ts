@@ -52,14 +52,14 @@ export type Leader = ClusterStatus["leader"];
 export type OwnHistory = (everyMs: number, sinceMs: number) => MemberHistory;
 
 export interface HistoryRequest {
-  /** Minimum length of an interval. */
+  /** Minimum length of each interval in the metrics history, in ms. */
   readonly everyMs: number;
   /** Intervals that ended before this time (ms since 1970) are left out. */
   readonly sinceMs: number;
 }
 
 interface DrainRequest {
-  /** null: the member isn't ready again until it restarts. */
+  /** How long the member stays drained, or null to drain it until it restarts. */
   readonly durationMs: number | null;
 }
 
@@ -166,8 +166,8 @@ export class Cluster {
     }
     const learner = { ...body, incarnation: toIncarnation(body.incarnation) };
     const index = await admit(replica, { type: "addLearner", ...learner }, caller.deadlineMs);
-    // A node's id is the index of the entry that admitted it. On a follower that entry may not have
-    // arrived yet, so the new member is added to what is known here.
+    // A node's ID is the index of the entry that admitted it. A follower may not have received that
+    // entry yet, so add the new member to the locally known ones.
     const known = replica.status().raft.configuration.members;
     const added = { id: index, role: "learner", ...body } as const;
     const members = [...known.filter(({ id }) => id !== index), added];
@@ -256,8 +256,8 @@ async function drain(node: AdminPort, durationMs: number | null): Promise<Leader
 }
 
 /**
- * Repeating the request returns the same id: its response may have been lost, or the node didn't
- * join yet.
+ * Adds a learner and returns its ID. A repeated request returns the same ID, because the first
+ * response may have been lost, or the node may not have joined yet.
  */
 async function admit(
   replica: ReplicaAdmin,

@@ -101,7 +101,7 @@ export class ContinuousBackup {
   async #askOwnShard(caller: Caller, action: BackupAction): Promise<ShardReport> {
     const { deadlineMs } = caller;
     const replica = this.#gate.replicaForAdmin(caller);
-    // It waits for an election.
+    // The read barrier waits until a leader is elected.
     await replica.readBarrier(deadlineMs);
     const { leader, id } = replica.status().raft;
     if (leader === null || leader === id) return await this.#local(action, deadlineMs);

@@ -65,8 +65,8 @@ function ownUrls({ listen, advertise }: Config): Urls {
 }
 
 /**
- * Health checks must also see a member that has never responded to this node. Its two ports are
- * presumed to be as far apart as this node's, as they are with `make run` and on Kubernetes.
+ * Guesses the etcd URL of a member that has never responded, so that health checks still see it. It
+ * assumes the same offset between ports as on this node, as with `make run` and Kubernetes.
  */
 function presumedUrls({ clientAddress }: Member, { listen }: Config): Urls {
   const port = portOf(clientAddress) + portOf(listen.etcd) - portOf(listen.http);

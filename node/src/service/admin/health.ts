@@ -95,7 +95,7 @@ const finders: Readonly<Record<HealthPath, (node: AdminPort, obstacles: Obstacle
 /** A probe's response. */
 export interface HealthResponse {
   readonly status: 200 | 503;
-  /** JSON. */
+  /** The response body, as JSON. */
   readonly body: string;
 }
 

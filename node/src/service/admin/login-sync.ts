@@ -1,7 +1,7 @@
 /**
  * Copies the renewals of login tokens between nodes, so that a token in use at one node stays valid
- * at all. Each node regularly asks the other members, and one member of every other shard, for what
- * has changed. It passes on what it has learned. No request waits for this, and it needs no leader.
+ * at every node. Each node regularly polls the other members, and one member of every other shard,
+ * for changes, and passes them on. No request waits for this, and it needs no leader.
  */
 import type { JsonSchema } from "@kvcluster/protocol";
 import Type from "typebox";
@@ -10,12 +10,12 @@ import type { Renewal, RenewalPage } from "../../shards/index.ts";
 import type { ShardAccess } from "../gate.ts";
 import type { MemberQueries, Query } from "./member-queries.ts";
 
-/** The port to this node's renewals. auth/ implements it. */
+/** The port to this node's login token renewals. auth/ implements it. */
 export interface LoginRenewals {
-  /** How often other nodes must be asked. */
+  /** How often this node must poll other nodes for their token renewals. */
   readonly intervalMs: number;
   hasUsers(): boolean;
-  /** @param cursor of the previous page; empty for the first one */
+  /** Returns a page of renewals. @param cursor from the previous page; empty for the first */
   since(cursor: string): RenewalPage;
   merge(renewals: readonly Renewal[]): void;
 }
@@ -34,11 +34,11 @@ export const renewalPageSchema: JsonSchema<RenewalPage> = Type.Unsafe(
 );
 
 const TIMEOUT_MS = 2000;
-/** The interval of a node that has just started. */
+/** The interval at which a node that has just started polls for token renewals. */
 const CATCH_UP_INTERVAL_MS = 100;
-/** How long a node that is otherwise ready waits for the first response. */
+/** How long an otherwise ready node waits for its first token renewals before it's ready. */
 const CATCH_UP_MS_MAX = 2000;
-/** From one node in one round. More than a full table has. */
+/** Maximum pages read from one node per round. Even a full table of renewals has fewer. */
 const PAGES_MAX = 32;
 
 type Ask = (cursor: string) => Promise<RenewalPage>;
@@ -51,7 +51,7 @@ interface Source {
 interface LoginSyncPorts {
   readonly node: NodeService;
   readonly shards?: ShardAccess | undefined;
-  /** Left out: nothing is copied. */
+  /** This node's login token renewals. If omitted, no renewals are copied. */
   readonly logins?: LoginRenewals | undefined;
 }
 
@@ -70,7 +70,7 @@ export class LoginSync {
   #timer: NodeJS.Timeout | undefined;
   #isCatchingUp = false;
   #askedAtMs = Number.NEGATIVE_INFINITY;
-  /** In monotonic ms. null until the replica is ready. */
+  /** When the replica became ready, in monotonic ms. Null until then. */
   #readySinceMs: number | null = null;
 
   constructor(queries: MemberQueries, ports: LoginSyncPorts) {
@@ -85,7 +85,7 @@ export class LoginSync {
     ports.shards?.serveLogins?.((cursor) => this.#logins.since(cursor));
   }
 
-  /** A node that has just started would reject the tokens that were renewed while it was down. */
+  /** Whether a restarted node still lacks token renewals, so that it would reject valid tokens. */
   get isCatchingUp(): boolean {
     return this.#isCatchingUp && !this.#hasWaitedEnough();
   }
@@ -102,7 +102,7 @@ export class LoginSync {
   #round(): void {
     const { intervalMs } = this.#logins;
     this.#isCatchingUp = this.isCatchingUp;
-    // A node may never become ready, for example because it was removed. It mustn't ask in a loop.
+    // A removed node, for example, never becomes ready, so don't poll rapidly until it's ready.
     const isWaiting = this.#isCatchingUp && !this.#isReady();
     if (!isWaiting || performance.now() - this.#askedAtMs >= intervalMs) this.#askAll();
     const waitMs = this.#isCatchingUp ? CATCH_UP_INTERVAL_MS : intervalMs;
@@ -151,7 +151,7 @@ export class LoginSync {
   async #copy(source: Source, ask: Ask): Promise<void> {
     source.isBusy = true;
     for (let pages = 0; pages < PAGES_MAX; pages += 1) {
-      // The next round asks again. Connections to other nodes report their own failures.
+      // Ignore a failure: the next round retries, and connections report their own errors.
       const page = await ask(source.cursor).catch(() => null);
       if (page === null) break;
       this.#logins.merge(page.renewals);

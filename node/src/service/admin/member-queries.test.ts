@@ -24,7 +24,7 @@ async function makeMember(): Promise<TestApi> {
   return api;
 }
 
-test("each report has the other members' entries, and they get no token", async () => {
+test("each cluster report includes the other members' entries, without sending them the token", async () => {
   await using api = await makeMember();
   await using other = await makeApi();
   const sent: unknown[] = [];
@@ -46,7 +46,7 @@ test("each report has the other members' entries, and they get no token", async 
   ]);
 });
 
-test("an administrator drains another member through this one", async () => {
+test("an administrator can drain another member through the node that it is connected to", async () => {
   await using api = await makeMember();
   await using other = await makeApi();
   api.peers.onSend = (query) => other.peers.receive(SENDER, query);

@@ -29,7 +29,7 @@ export interface PeerQueries {
   serve(handler: (from: QuerySender, query: Uint8Array) => Promise<Uint8Array>): void;
 }
 
-/** Whom a report covers: all members, or only the responding node. */
+/** The scope of a report: all members, or only the responding node. */
 export type Scope = "cluster" | "node";
 
 /** One entry for each member that responded, and the reason for each that didn't. */
@@ -43,13 +43,13 @@ interface Definition<Request, Response> {
   readonly name: string;
   readonly request: JsonSchema<Request>;
   readonly response: JsonSchema<Response>;
-  /** Runs on the member that is queried. */
+  /** Produces the response, on the member that receives the query. */
   readonly respond: (node: AdminPort, request: Request) => Response | Promise<Response>;
 }
 
 interface ReportDefinition<Request, Entry>
   extends Omit<Definition<Request, Report<Entry>>, "respond"> {
-  /** Returns the entry of the node that it runs on. */
+  /** Returns the local node's entry in the report. */
   readonly describe: (node: AdminPort, request: Request) => Entry;
 }
 
@@ -70,7 +70,7 @@ export type ReportQuery<Request, Entry> = (
 /** The request of a query without parameters. */
 export const noParameters: JsonSchema<null> = Type.Unsafe(Type.Null());
 
-/** A slower member is left out of a report, so that the others' entries don't wait for it. */
+/** How long a report waits for a member. A slower member is left out. */
 const REPORT_TIMEOUT_MS = 2_000;
 
 /** Compiles the schema at its first use: most nodes never send or get a query. */
@@ -99,7 +99,7 @@ function decode(bytes: Uint8Array): unknown {
   }
 }
 
-/** For a node that has no peer port, because it can't use its data. */
+/** A stub for a node that has no peer port, because it can't use its data. */
 export const noPeers: PeerQueries = {
   send: () => Promise.reject(new Error("this node isn't connected to its cluster")),
   serve: () => undefined,

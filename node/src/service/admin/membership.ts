@@ -5,10 +5,10 @@ import type { Identity as NodeIdentity, ReplicaStatus } from "../../replica/inde
 import { ApiError } from "../api-error.ts";
 import type { AdminPort } from "./port.ts";
 
-/** All members, with what a leader knows of them. */
+/** Lists all members. On the leader, it includes their replication progress and health. */
 function listMembers(raft: RaftStatus): readonly ClusterMember[] {
   return raft.configuration.members.map((member) => {
-    // A joining node needs every field of the other members.
+    // Include every field, because a joining node needs them all.
     const info: MemberInfo = member;
     if (raft.role !== "leader") return info;
     if (member.id === raft.id) return { ...info, matchIndex: raft.persistedIndex, healthy: true };
@@ -31,7 +31,7 @@ export function leaderOf(raft: RaftStatus): { readonly id: number; readonly name
   return leader === undefined ? null : { id: leader.id, name: leader.name };
 }
 
-/** `GET /v1/cluster`. */
+/** Builds the response of `GET /v1/cluster`. */
 export function clusterStatus(identity: NodeIdentity, status: ReplicaStatus): ClusterStatus {
   const { raft, state } = status;
   return {
@@ -70,7 +70,7 @@ export function findMember(raft: RaftStatus, idOrName: string): Member {
 }
 
 function parsesAsBaseUrl(text: string): boolean {
-  // In a URL, a backslash begins a path as a slash does.
+  // Reject backslashes too, because in a URL a backslash starts a path like a slash does.
   if (!/^https?:\/\/[^/\\?#@\s]+$/.test(text)) return false;
   return URL.canParse(text);
 }

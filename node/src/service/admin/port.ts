@@ -12,9 +12,9 @@ export type ReplicaAdmin = Pick<
   "status" | "storageStats" | "stalenessMs" | "readBarrier" | "admin"
 >;
 
-/** This node, in any phase. `NodeService` documents the methods. */
+/** The admin interface of this node, in any phase. `NodeService` documents the methods. */
 export interface AdminPort extends Omit<NodeService, "replica" | "applied"> {
-  /** null while the node is blank, starting or incompatible, or if its disk is damaged. */
+  /** Returns the replica, or null if the node is blank, starting, incompatible or damaged. */
   replica(): ReplicaAdmin | null;
 }
 

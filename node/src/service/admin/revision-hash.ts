@@ -10,7 +10,7 @@ import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 
-/** One page is in memory at a time. A compaction doesn't end the scan while history is retained. */
+/** Page settings for the hash's scan. It reads retained history, so it survives a compaction. */
 const PAGE = {
   limit: 1000,
   bytesMax: 1024 * 1024,

@@ -24,7 +24,7 @@ interface PortCertificate {
   counters(): { readonly reloads: number; readonly stale: boolean };
 }
 
-/** null: the port has none. */
+/** The certificate of each of the node's ports, or null for a port without one. */
 export type PortCertificates = Readonly<Record<CertificateInUse["port"], PortCertificate | null>>;
 
 interface SecurityPorts {
@@ -32,7 +32,7 @@ interface SecurityPorts {
   readonly certificates?: PortCertificates;
   readonly audit?: Audit | null;
   readonly clients: Pick<Clients, "limited">;
-  /** Milliseconds since 1970. */
+  /** Returns the current time in milliseconds since 1970. */
   readonly nowMs: () => number;
 }
 
@@ -51,7 +51,7 @@ export function certificatesInUse(
   });
 }
 
-/** Nothing on nodes that don't lead. */
+/** Returns the progress of an encryption key rotation. It's empty unless this node leads. */
 function rotationOf(status: ReplicaStatus | undefined): Pick<ValueEncryption, "encryption"> {
   if (status === undefined || status.keyNeeds.length === 0) return {};
   const { reencryption } = status.state.settings;
@@ -65,7 +65,7 @@ function rotationOf(status: ReplicaStatus | undefined): Pick<ValueEncryption, "e
   return { encryption: { keys, reencryptedKeys, historyRevision, ...stuck } };
 }
 
-/** @param status undefined: the node has no replica */
+/** Describes the state of value encryption. @param status undefined if there's no replica */
 export function valueEncryptionOf(status: ReplicaStatus | undefined): ValueEncryption {
   return {
     keys: status?.state.keys ?? 0,
@@ -75,7 +75,7 @@ export function valueEncryptionOf(status: ReplicaStatus | undefined): ValueEncry
   };
 }
 
-/** For administrators. @throws ApiError */
+/** Reports the members' security status to administrators. @throws ApiError */
 export class Security {
   readonly #members: ReportQuery<null, MemberSecurity>;
 

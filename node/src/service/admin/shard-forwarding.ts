@@ -22,7 +22,7 @@ import type { Caller, Gate, ShardAccess } from "../gate.ts";
 export interface ShardRequest {
   readonly shard: number;
   readonly mutates: boolean;
-  /** In the format of the API that has called `serve`. */
+  /** The forwarded body, in the format of the API that registered itself with `serve`. */
   readonly body: Uint8Array;
 }
 
@@ -66,7 +66,7 @@ function encode<T>(format: Format<T>, value: T): Uint8Array {
 
 function toRejection(error: unknown): Outcome {
   const { code, message, extras } = toApiError(error, true);
-  // The shard's server logs it.
+  // Rethrow an internal error, so that the shard's server logs it.
   if (code === "INTERNAL") throw error;
   const isUnknown = extras.outcome === "unknown";
   return { type: "rejected", code, message, reason: extras.reason, isUnknown };
@@ -110,7 +110,7 @@ export class ShardForwarding {
     const { name } = this.#gate.nodeForAdmin(caller);
     const known = this.#shards?.current()?.topology;
     const ownLeader = known?.own.leader ?? name;
-    // After this node's shard has left the store, another cluster can get its number.
+    // Check the cluster too: once this shard has left the store, another can reuse its number.
     const isOwn = shard === this.#ownShard && (known?.shards[shard] ?? known?.own) === known?.own;
     if (isOwn && (mutates || ownLeader === name || !this.#gate.isSharded)) {
       return null;

@@ -138,14 +138,14 @@ export class Sharding {
     );
   }
 
-  /** Starts to move a prefix. It has arrived, or was canceled, when `requested` is null again. */
+  /** Starts to move a prefix. The move is done, or canceled, when `requested` is null again. */
   move(caller: Caller, { prefix, shard }: MoveRequest): Promise<ShardsResponse> {
     return this.#change(caller, { action: "moveRange", about: { prefix, shard } }, ({ admin }) =>
       admin.move(Buffer.from(prefix), shard, caller.deadlineMs),
     );
   }
 
-  /** Cancels the requested and the running move. */
+  /** Cancels both the requested and the running move of a range between shards. */
   cancel(caller: Caller): Promise<ShardsResponse> {
     return this.#change(caller, { action: "cancelMove", about: {} }, ({ admin }) =>
       admin.cancel(caller.deadlineMs),
@@ -166,7 +166,7 @@ export class Sharding {
     return await this.status(caller);
   }
 
-  /** Without a map there's no survey, so the bytes are those on disk. */
+  /** Describes an unsharded store as one shard. Its size is that of the state on disk. */
   #unsharded(caller: Caller): ShardsResponse {
     const { clusterId, leaderId, revision, stateBytes } = this.#gate.positionFor(caller);
     const { raft, state } = this.#gate.replicaForAdmin(caller).status();
@@ -197,9 +197,9 @@ export class Sharding {
   }
 }
 
-/** What the metrics show of sharding. */
+/** The sharding data that the metrics report. */
 export interface ShardingStats {
-  /** By number, as this node sees them. */
+  /** Whether each shard is available as seen from this node, indexed by shard number. */
   readonly available: readonly boolean[];
   /** Only the leader of shard 0 reports the move and the hotspots. */
   readonly move:
@@ -208,7 +208,7 @@ export interface ShardingStats {
   readonly hotspots: readonly Omit<ShardsResponse["hotspots"][number], "partition">[];
 }
 
-/** Uses only what this node already knows. null unless the store has several shards. */
+/** Returns sharding metrics without contacting other nodes. Null without several shards. */
 export function shardingStats(shards: Shards | null): ShardingStats | null {
   if (shards === null || !shards.topology.isSharded) return null;
   const { topology, setup, hotspots } = shards;
@@ -254,7 +254,7 @@ function usageIn(shard: Pick<Survey, "chunks" | "load">, interval: Interval): Sh
   return { ...sizeIn(shard, interval), requestsPerSecond: Math.round(loadIn(shard, interval)) };
 }
 
-/** Adjacent tenures of a shard are one range to a user. */
+/** Lists each shard's key ranges, merging adjacent ranges of the same shard. */
 function rangesOf(surveys: readonly Survey[]): readonly ShardRange[] {
   const ranges: { start: string; end: string; owner: Survey }[] = [];
   for (const owner of surveys) {

@@ -35,14 +35,14 @@ export interface Proposed {
 }
 
 const ID_BYTES = 16;
-/** How often a write is proposed while others keep changing the space that it counts on. */
+/** Maximum attempts of a write while other writes keep changing the quota space that it needs. */
 const ATTEMPTS_MAX = 16;
-/** A client's part of the leader's queue for each node, so that it can't fill it through five. */
+/** A client gets a sixth of the write queue per node, so it can't fill it through five nodes. */
 const QUEUE_PARTS = 6;
-/** Keeps the number of one client's proposals below `replica.proposalsMax`. */
+/** Bytes charged per proposal, to keep one client's proposals below `replica.proposalsMax`. */
 const PROPOSAL_OVERHEAD_BYTES = 2048;
 
-/** Applying a write that scans a range holds up all others, so each client has few in the log. */
+/** Maximum range writes in flight per client. Applying one blocks all other writes. */
 export const RANGE_WRITES_MAX = 4;
 const WAITING_RANGE_WRITES_MAX = 20_000;
 
@@ -55,10 +55,10 @@ function scansRange(command: Command): boolean {
 
 /** Applying an operation takes about as long as writing this many bytes. */
 const OPERATION_BYTES = 512;
-/** A shorter command has too few operations to count them. */
+/** A command up to this size has so few operations that it's weighed by its bytes alone. */
 const SHORT_COMMAND_BYTES = 16_384;
 
-/** What a command takes of its client's window. */
+/** Returns how much a command counts against its client's limit on writes in flight. */
 function weightOf(command: Command): number {
   const bytes = commandBytes(command);
   if (bytes <= SHORT_COMMAND_BYTES) return bytes;
@@ -75,7 +75,7 @@ export interface WriterPorts {
   readonly queueBytes: number;
 }
 
-/** The start of each identity's IDs. The state machine counts each client's records by it. */
+/** Each client's prefix for idempotency IDs, by which the state machine counts its records. */
 const idStarts = new WeakMap<Identity, Buffer>();
 
 function idStartOf(identity: Identity): Buffer {
@@ -157,7 +157,7 @@ export class IdempotentWriter {
       });
       const { result, isRepeated } = proposed;
       release(result.type === "failed" ? "rejected" : "applied");
-      // Another write has changed what this one replaces. A transaction must be planned again.
+      // A conflict means that another write changed the same keys. A transaction must be replanned.
       const isOutdated = result.type === "failed" && result.code === "CONFLICT" && !isRepeated;
       if (!isOutdated || growthMax === undefined || command.type === "transaction") return proposed;
       if (attempts >= ATTEMPTS_MAX || performance.now() >= endsAtMs) return proposed;
@@ -170,7 +170,7 @@ export class IdempotentWriter {
       const startedMs = performance.now();
       const proposed = await this.#enqueue(replica, { ...caller, deadlineMs }, command);
       const { result } = proposed;
-      // It has scanned the most that a write may, and its client could repeat that without end.
+      // The write hit the scan limit. Delay the error, or its client could repeat that nonstop.
       if (result.type === "failed" && result.code === "RANGE_TOO_LARGE") {
         const tookMs = performance.now() - startedMs;
         await sleep(Math.max(0, Math.min(RANGE_WRITES_MAX * tookMs, (deadlineMs - tookMs) / 2)));
@@ -201,7 +201,7 @@ export class IdempotentWriter {
     const result = await replica.propose({ type: "idempotent", mark, command }, deadlineMs);
     if (result.type !== "repeated") return { result, isRepeated: false };
     const record = await replica.idempotencyRecord(result.record);
-    // After an election, thousands of retries may be settled at once, and each hashes its body.
+    // Use the task queue: after an election, thousands of retries may each hash their body at once.
     const first = record && (await this.#tasks.run(() => this.#resultOf(record, idempotency)));
     if (first) return { result: first, isRepeated: true };
     const why = "a request with this idempotency key was executed, but its result has expired";
@@ -224,7 +224,7 @@ export class IdempotentWriter {
     return isRepeated ? result : null;
   }
 
-  /** null: the key that made the record's fingerprint has been deleted. */
+  /** Returns the first attempt's result, or null if its fingerprint's encryption key is deleted. */
   #resultOf(
     record: IdempotencyRecord,
     { parameters, body }: IdempotentRequest,

@@ -50,21 +50,21 @@ export interface GetRequest extends Consistency {
 
 /** The result of `Keys.get`. */
 export interface GetResult {
-  /** null when the key doesn't exist. */
+  /** The key that was found, or null if it doesn't exist. */
   readonly found: StoredKey | null;
   /**
-   * The revision that the read reflects. When nothing was found at the newest one, it's a lower
-   * bound: this node may not have heard yet of the deletion that the read has seen.
+   * The revision that the read reflects. If a read of the latest revision found nothing, it's a
+   * lower bound, because the read may have seen a deletion before this node's revision advanced.
    */
   readonly revision: number;
   readonly age: StateAge | null;
 }
 
-/** One page of a range of keys. */
+/** A request for one page of a range of keys. */
 export interface RangeRequest extends Consistency {
-  /** Inclusive. */
+  /** The first key of the range, inclusive. */
   readonly start: Uint8Array;
-  /** Exclusive; empty: to the last key. */
+  /** The end of the range, exclusive. If it's empty, the range extends to the last key. */
   readonly end: Uint8Array;
   /** Where the page begins, inside the range. */
   readonly from: Uint8Array;
@@ -78,24 +78,24 @@ export interface RangeRequest extends Consistency {
    * null: no groups.
    */
   readonly delimiter: Uint8Array | null;
-  /** Default: `visible`. */
+  /** Whether the read may use compacted history that is still retained. Default: `visible`. */
   readonly window?: HistoryWindow;
 }
 
 /** The result of `Keys.range`. Pass its revision with the next page to get a consistent list. */
 export interface RangePage {
   readonly rows: readonly KeyOfRange[];
-  /** What the keys of each group begin with, up to the delimiter. */
+  /** The common prefix of each group of keys, up to the delimiter. */
   readonly groups: readonly Uint8Array[];
   readonly revision: Revision;
-  /** There is at least one more key in the range. */
+  /** Whether the range has more keys after this page. */
   readonly more: boolean;
-  /** null unless it was requested. If it's truncated, `keys` is a lower bound. */
+  /** The number of keys, or null unless requested. If it's truncated, `keys` is a lower bound. */
   readonly count: { readonly keys: number; readonly isTruncated: boolean } | null;
   readonly age: StateAge | null;
 }
 
-/** Memory of a batch's operation while it waits, beside its key and value. */
+/** Memory that a waiting batch operation takes besides its key and value. */
 const OPERATION_BYTES = 256;
 
 export interface KeysPorts extends ReadPorts {
@@ -191,7 +191,7 @@ export class Keys {
     const discard = (): Promise<void> => this.#leases.discard(caller, replica, lease);
     const proposed = await this.#propose(caller, replica, { ...put, lease }).catch(
       async (error: unknown) => {
-        // Rejected by this node, as with a quota. With a ReplicaError, the key may exist.
+        // An ApiError means that the put had no effect. After a ReplicaError, the key may exist.
         if (error instanceof ApiError) await discard();
         throw error;
       },
@@ -243,7 +243,7 @@ export class Keys {
     const { pageBytesMax, pageItemsDefault, pageItemsMax } = this.#limits;
     const countMax = counts === "all" ? Number.MAX_SAFE_INTEGER : this.#limits.countMax;
     for (const key of [start, end, delimiter]) if (key) checkKeyLength(key, this.#limits);
-    // Only the range is authorized.
+    // Only the range is authorized, so the page must not start before it.
     if (Buffer.compare(from, start) < 0) throw new Error("a page would begin before its range");
     const replica = this.#gate.authorize(caller, [{ verb: "read", ranges: [{ start, end }] }]);
     const age = await replica.catchUp({ revision, stale }, caller.deadlineMs);

@@ -36,12 +36,12 @@ export interface StoredKey {
   readonly value: (scratch?: ArrayBuffer) => Uint8Array;
 }
 
-/** A row of a page. */
+/** A key and its data, as one row of a range read's page. */
 export interface KeyOfRange extends StoredKey {
   readonly key: Uint8Array;
 }
 
-/** A key that a view has read. */
+/** A key and its data, as a `ReadView` returns it. */
 export interface Row extends KeyOfRange {
   /** Size of the value in memory. 0 if it wasn't read. */
   readonly valueBytes: number;
@@ -61,7 +61,7 @@ export function rowBytes({ key, valueBytes }: Row): number {
   return key.length + valueBytes + 512;
 }
 
-/** By revision and end of a range: the number of its keys from `start` on. */
+/** Caches the number of keys in a range from `start` on, keyed by revision and range end. */
 export type CountCache = LRUCache<string, { readonly start: Uint8Array; readonly keys: number }>;
 
 /** Creates the cache for the lists that a node's clients are reading. */
@@ -69,7 +69,7 @@ export function createCountCache(): CountCache {
   return new LRUCache({ max: 256 });
 }
 
-/** What all views of a node share. */
+/** The dependencies that all read views of a node share. */
 export interface ReadPorts {
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
@@ -80,13 +80,13 @@ export interface ReadPorts {
   readonly nextSlice: (client: Identity | null) => Promise<void>;
 }
 
-/** The request that a view reads for. */
+/** The request on whose behalf a `ReadView` reads. */
 export interface Reader {
   readonly replica: ReplicaPort;
   readonly client: Identity | null;
   /** How long each page may wait for other clients' pages, in ms. */
   readonly waitMs: number;
-  /** If this call is closed, scans stop. Left out: they always finish. */
+  /** The API call. Scans stop when it's closed. If it's omitted, they always finish. */
   readonly call?: Caller["call"];
 }
 
@@ -104,18 +104,18 @@ export interface Scan {
   readonly keysOnly: boolean;
   /** Maximum number of rows. Default: all. */
   readonly limit?: number;
-  /** Gives each row its own memory. Otherwise, a row that is kept keeps its whole page alive. */
+  /** Whether to copy each row. Otherwise, a row that is kept holds its whole page in memory. */
   readonly copies?: boolean;
 }
 
 /** Processes a page while it counts against the memory budget. `more`: the range continues. */
 export type Visit<T> = (rows: readonly Row[], more: boolean) => T;
 
-/** Smaller than the pages of the HTTP API, because a slow client holds one for a long time. */
+/** Maximum page size. It's below the HTTP API's, because a slow client holds a page for long. */
 export const PAGE_BYTES_MAX: number = 1024 * 1024;
 const NO_BYTES = new Uint8Array(0);
 
-/** Every read can throw ApiError REVISION_COMPACTED, REVISION_IN_FUTURE or DEADLINE_EXCEEDED. */
+/** Reads at one revision. Throws REVISION_COMPACTED, REVISION_IN_FUTURE or DEADLINE_EXCEEDED. */
 export class ReadView {
   readonly ports: ReadPorts;
   readonly reader: Reader;
@@ -123,8 +123,8 @@ export class ReadView {
   #window: HistoryWindow;
 
   /**
-   * @param at its revision; null: the latest one at the first read. The window applies to the first
-   * read only, so a later compaction doesn't interrupt the request.
+   * @param at the view's revision, or null for the latest at the first read. Its history window
+   * applies only to the first read, so a later compaction doesn't interrupt the request.
    */
   constructor(
     ports: ReadPorts,
@@ -139,7 +139,7 @@ export class ReadView {
 
   /** Returns the revision. Before the first read, this picks or checks it. */
   async revision(): Promise<Revision> {
-    // The empty key never exists. The replica's summary could lag behind earlier reads.
+    // Read the empty key to get the revision, since the replica's summary may lag earlier reads.
     while (this.#revision === null || this.#window === "visible") await this.get(NO_BYTES, true);
     return this.#revision;
   }
@@ -154,7 +154,7 @@ export class ReadView {
     return toRow(this.ports.sealer, { key, record });
   }
 
-  /** Reads a range in key order, and yields what `visit` makes of each page: of one at least. */
+  /** Reads a range in key order, and yields `visit`'s result for each page, at least once. */
   async *scan<T>(scan: Scan, visit: Visit<T>): AsyncGenerator<T, void, void> {
     const { range, keysOnly } = scan;
     const { end } = range;
@@ -189,12 +189,12 @@ export class ReadView {
     const keys = isAhead
       ? known.keys - (await this.#countAll(known.start, start))
       : (known?.keys ?? 0) + (await this.#countAll(start, known?.start ?? end));
-    // A copy: the key may be a view of a whole request.
+    // Copy the key, because it may be a view that keeps a whole request in memory.
     if (start.length > 0) this.ports.counts.set(name, { start: Uint8Array.from(start), keys });
     return keys;
   }
 
-  /** Like `count` for the keys after a page. It doesn't count the keys of that page again. */
+  /** Counts the keys of a range that follow a page, without counting that page's keys again. */
   async countAfter(
     page: { readonly start: Uint8Array; readonly last: Uint8Array; readonly keys: number },
     end: Uint8Array,

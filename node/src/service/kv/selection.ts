@@ -30,7 +30,7 @@ export interface RangeQuery {
   /** Maximum number of keys. null: all. 0: none, for a count. */
   readonly limit: number | null;
   readonly keysOnly: boolean;
-  /** Default: ascending keys. Keys that are equal in this order are ascending, too. */
+  /** The sort order, by default ascending keys. Ties are broken by ascending key. */
   readonly order?: SortOrder;
   /** Selects keys before the limit applies. It doesn't affect the count. */
   readonly filter?: (metadata: RecordMetadata) => boolean;
@@ -43,10 +43,10 @@ export interface SortOrder {
   readonly isDescending: boolean;
 }
 
-/** One sort can take this part of the memory budget. A larger one reads its range several times. */
+/** One sort may use 1/n of the memory budget. A larger sort reads its range several times. */
 const SORT_BUDGET_DIVISOR = 8;
 const SORT_PASSES_MAX = 64;
-/** A sort of this size needs no reservation: the number of requests in flight bounds it. */
+/** A sort up to this size needs no memory reservation, as the limit on requests bounds it. */
 const SMALL_SORT_BYTES = 8192;
 
 /** The keys that a query selects at one revision. They can be read any number of times. */
@@ -66,7 +66,7 @@ export class Selection {
     this.#written = written;
   }
 
-  /** The revision that is read. */
+  /** Returns the revision at which the keys are read. */
   revision(): Promise<Revision> {
     return this.#view.revision();
   }
@@ -91,7 +91,7 @@ export class Selection {
   async *#inKeyOrder<T>(format: (keys: readonly Row[]) => T): AsyncGenerator<T, void, void> {
     const { range, keysOnly, filter, counts = false } = this.query;
     let left = this.query.limit ?? Number.POSITIVE_INFINITY;
-    // Then the limit ends the scan, and the rest is counted without being returned.
+    // Without a filter or own writes, the scan can stop at the limit and only count the rest.
     const isAsStored = filter === undefined && this.#written.length === 0;
     const seen = { start: range.start, last: range.start, keys: 0, isCut: false, continues: false };
     const scan = {
@@ -120,7 +120,7 @@ export class Selection {
     }
   }
 
-  /** Each pass over the range finds the next keys in the order, as many as fit in memory. */
+  /** Yields sorted keys. Each pass over the range finds as many further keys as fit in memory. */
   async *#sorted<T>(
     order: SortOrder,
     format: (keys: readonly Row[]) => T,
@@ -155,8 +155,8 @@ export class Selection {
   }
 
   /**
-   * Sorts that shared the memory would each need many passes. This yields nothing, so a slow client
-   * can't hold up the queue.
+   * Runs one large sort at a time, because sorts that shared the memory would each need many
+   * passes. It yields nothing, so a slow client can't hold up the queue.
    */
   #runAlone(search: AsyncIterable<unknown>): Promise<void> {
     const { client, waitMs } = this.#view.reader;
@@ -181,12 +181,12 @@ function tooLargeToSort(wasStarved: boolean): ApiError {
 
 /** Lays a transaction's own writes over the consecutive pages of a range. */
 class Overlay {
-  /** In descending order: the next one is the last. */
+  /** The transaction's remaining writes in descending key order, so the next one is last. */
   readonly #writes: Written[];
   readonly #revision: Revision;
   readonly #keysOnly: boolean;
 
-  /** @param options `revision` is that of the writes */
+  /** @param options its `revision` is the revision of the transaction's writes */
   constructor(written: readonly Written[], options: { revision: Revision; keysOnly: boolean }) {
     this.#writes = written.toReversed();
     this.#revision = options.revision;
@@ -208,7 +208,7 @@ class Overlay {
     return merged;
   }
 
-  /** Adds the keys that were created before `key`; null: all that are left. */
+  /** Adds the transaction's new keys that sort before `key`, or all remaining ones if it's null. */
   #passWritesBefore(key: Uint8Array | null, merged: Row[]): void {
     for (let write = this.#writes.at(-1); write !== undefined; write = this.#writes.at(-1)) {
       if (key !== null && !endsBefore(write.range, key)) return;
@@ -232,20 +232,20 @@ class Overlay {
 
 interface RunBounds {
   readonly order: SortOrder;
-  /** The last row of the previous run. */
+  /** The last row of the previous sorting pass. This pass continues after it. */
   readonly after: Row | undefined;
   readonly limit: number;
 }
 
-/** The first rows of an order: up to a limit, and as many as the memory budget allows. */
+/** Collects the first rows in sort order, up to a limit and as many as the memory budget allows. */
 class SortedRun implements Disposable {
-  /** Whether it dropped rows because other requests held the memory. */
+  /** Whether the sort dropped rows because other requests held the memory. */
   isStarved = false;
   readonly #view: ReadView;
   readonly #bounds: RunBounds;
   readonly #compare: (one: Row, other: Row) => number;
   readonly #rows: sortedBTree.default<Row, undefined>;
-  /** The first row that was dropped. A later one must stay out even if it's small enough. */
+  /** The first dropped row. Rows that sort after it must be dropped too, even if they'd fit. */
   #before: Row | undefined;
   #bytes = 0;
   #reservedBytes = 0;
@@ -326,7 +326,7 @@ function compareBy(target: SortOrder["target"], one: Row, other: Row): number {
   return one.metadata[target] - other.metadata[target];
 }
 
-/** Decrypts once for all comparisons. The row then holds its value twice. */
+/** Decrypts a row's value once for all comparisons. The row then holds its value twice. */
 function decrypted(row: Row): Row {
   const value = row.value();
   return { ...row, value: () => value, valueBytes: row.valueBytes + value.length };

@@ -9,10 +9,10 @@ export function checkKey(key: Uint8Array, limits: LimitsConfig): void {
   checkLength(key, limits.keyBytesMax);
 }
 
-/** Clients append bytes to a key to get a bound after it, also to the longest key. */
+/** How much longer than a key a range bound may be. Clients append bytes to keys to get bounds. */
 const BOUND_SUFFIX_BYTES_MAX = 256;
 
-/** For bounds of ranges and prefixes, which may be empty. @throws ApiError KEY_TOO_LARGE */
+/** Checks the length of a range bound or prefix. @throws ApiError KEY_TOO_LARGE */
 export function checkKeyLength(bound: Uint8Array, { keyBytesMax }: LimitsConfig): void {
   checkLength(bound, keyBytesMax + BOUND_SUFFIX_BYTES_MAX);
 }

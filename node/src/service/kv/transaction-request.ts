@@ -1,6 +1,6 @@
 /**
- * A transaction as a client sends it: its types, its validation and the permissions it requires.
- * Like etcd, all branches count, because any of them may run. Pure.
+ * A transaction as a client sends it: its types, its validation and the permissions it requires. As
+ * in etcd, all branches count, because any of them may run. This file does no I/O.
  */
 import type { LimitsConfig } from "../../config/index.ts";
 import {
@@ -42,7 +42,7 @@ export type ClientTransaction = Transaction<ClientComparison, ClientRead>;
 /** A put, delete, range read or nested transaction. */
 export type ClientOperation = TransactionOperation<ClientComparison, ClientRead>;
 
-/** A range that can hold no key needs no permission. */
+/** Returns the permissions that a transaction requires. An empty range needs none. */
 export function permissionsForTransaction(transaction: ClientTransaction): readonly Permission[] {
   const reads = allComparisons(transaction).map(({ range }) => range);
   const writes: KeyRange[] = [];
@@ -59,11 +59,11 @@ export function permissionsForTransaction(transaction: ClientTransaction): reado
   return permissions.filter(({ ranges }) => ranges.length > 0);
 }
 
-/** Comparisons and operations at all levels, unless `limits.batchOperationsMax` allows more. */
+/** Maximum comparisons and operations in total, unless `limits.batchOperationsMax` is higher. */
 const PARTS_MAX = 10_000;
-/** The checks visit a part once for each level, so it counts again for every four levels. */
+/** Nested parts cost more to check, so they count once more for every four levels of depth. */
 const LEVELS_PER_PART = 4;
-/** Each read or delete of a range visits the earlier writes of its transaction in that range. */
+/** Limit on a transaction's writes times its range operations, each of which visits the writes. */
 const RANGE_WRITE_PAIRS_MAX = 65_536;
 
 /**
@@ -97,8 +97,8 @@ function checkPairs(transaction: ClientTransaction): void {
 export const OVERLAPS_MAX = 4;
 
 /**
- * Each member scans the compared ranges while all other writes wait. The state machine counts the
- * keys that it finds, but it can't count deleted ones, whose number differs between members.
+ * Limits overlapping comparisons, because each member scans their ranges while other writes wait.
+ * The state machine's key limit isn't enough: it can't count tombstones, which differ by member.
  * @throws ApiError RANGE_TOO_LARGE if more than `OVERLAPS_MAX` ranges overlap
  */
 export function checkOverlaps(transaction: ClientTransaction): void {
@@ -158,7 +158,7 @@ function checkOperation(operation: ClientOperation, limits: LimitsConfig): void 
   }
 }
 
-/** Two deletes of a key are one. */
+/** The keys that an operation may put or delete. Two deletes of one key don't conflict. */
 interface Changes {
   readonly puts: readonly KeyRange[];
   readonly deletes: readonly KeyRange[];
@@ -177,7 +177,7 @@ function changesOf(operation: ClientOperation): Changes {
 
 interface PlacedPut {
   readonly key: Uint8Array;
-  /** Of the operation in its branch. */
+  /** The position of the put's operation in its branch. */
   readonly entry: number;
 }
 
@@ -187,7 +187,7 @@ function checkDistinct(branch: readonly ClientOperation[]): void {
   const puts: PlacedPut[] = changes
     .flatMap(({ puts }, entry) => puts.map(({ start }) => ({ key: start, entry })))
     .sort((one, other) => Buffer.compare(one.key, other.key) || one.entry - other.entry);
-  /** For each put, the next one of another operation. */
+  /** For each put in key order, find the next put that belongs to a different operation. */
   const others = new Array<PlacedPut | undefined>(puts.length);
   for (let at = puts.length - 2; at >= 0; at -= 1) {
     const [here, next] = [puts[at], puts[at + 1]];

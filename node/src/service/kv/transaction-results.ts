@@ -22,7 +22,7 @@ import type {
 } from "./transaction-request.ts";
 import { rejectionOf } from "./writes.ts";
 
-/** Which branch ran, with one result for each of its operations. */
+/** Which branch of a transaction ran, with one result for each of its operations. */
 export interface Outcome<Result> {
   /** Whether all comparisons held. */
   readonly succeeded: boolean;
@@ -44,11 +44,11 @@ export type OperationResult =
   | ({ readonly type: "transaction" } & Outcome<OperationResult>);
 
 type Leaf = Exclude<ClientOperation, { readonly type: "transaction" }>;
-/** The operations that run (etcd's `compareToPath`). */
+/** The operations of a transaction that actually run (etcd's `compareToPath`). */
 export type Path = Outcome<Step>;
 type Step = Leaf | ({ readonly type: "transaction" } & Outcome<Step>);
 
-/** The operations of a path at all levels, in order. */
+/** Flattens the operations that run, including those of nested transactions, in order. */
 export function leavesOf({ results }: Path, found: Leaf[] = []): readonly Leaf[] {
   for (const step of results) {
     if (step.type === "transaction") leavesOf(step, found);
@@ -57,7 +57,7 @@ export function leavesOf({ results }: Path, found: Leaf[] = []): readonly Leaf[]
   return found;
 }
 
-/** Every method can throw ApiError DEADLINE_EXCEEDED, VALUE_UNREADABLE, or as `ReadView`. */
+/** Evaluates a transaction. Throws DEADLINE_EXCEEDED, VALUE_UNREADABLE, or as `ReadView` does. */
 export class Evaluation {
   readonly view: ReadView;
   /** The comparisons of values that `compareValues` has made. */
@@ -116,7 +116,7 @@ export class Evaluation {
           const keys = new Selection(this.view, step, written.overlapping(step.range));
           return { type: step.type, keys };
         }
-        // The state machine has checked the revision of a committed read.
+        // The state machine has checked a committed read's revision, so use retained history.
         const past = await this.#viewAt(step.revision, changes === null ? "visible" : "retained");
         return { type: step.type, keys: new Selection(past, step) };
       }
@@ -130,7 +130,7 @@ export class Evaluation {
         return { type: step.type, previous };
       }
       const parts = written.delete(range) ?? [];
-      // The count of the last delete, usually the only one, follows from the others.
+      // The last delete's count needs no scan: it's the commit's changes minus the other writes.
       const isKnown = changes !== null && (step === lastDelete || deletedLeft === 0);
       const deleted = isKnown ? deletedLeft : await this.#count(parts);
       deletedLeft -= deleted;
@@ -155,7 +155,7 @@ export class Evaluation {
     }
     const pages = this.view.scan({ range: comparison.range, keysOnly: true }, (rows, more) => {
       if (more) this.#checkDeadline();
-      // Only the first page can be empty.
+      // Only the first page can be empty, which means that the compared range has no keys.
       if (rows.length === 0) return holdsFor(comparison, undefined);
       return rows.every(({ metadata }) => holdsFor(comparison, metadata));
     });
@@ -210,7 +210,7 @@ export class Collector implements Disposable {
     return { succeeded: outcome.succeeded, results };
   }
 
-  /** @throws ApiError OVERLOADED; RANGE_TOO_LARGE beyond 10,000 keys, or one page and one value */
+  /** Reserves memory for rows. @throws ApiError OVERLOADED, or RANGE_TOO_LARGE above the limits */
   hold(rows: readonly Row[]): readonly Row[] {
     if (rows.length === 0) return rows;
     const { memory, limits } = this.#view.ports;

@@ -118,7 +118,7 @@ function shown(result: OperationResult | undefined): unknown {
   }
 }
 
-test("a lock is taken once", async () => {
+test("only one transaction acquires a lock", async () => {
   await using store = await open();
   const take = (owner: string): Promise<TransactionResult> =>
     store.run({
@@ -134,7 +134,7 @@ test("a lock is taken once", async () => {
   assert.deepEqual(second.results.map(shown), [[`lock=a@${first.revision}v1`]]);
 });
 
-test("reads see the writes before them, all at one revision", async () => {
+test("a transaction's reads see its earlier writes, all at one revision", async () => {
   await using store = await open();
   const before = await store.run({ success: [put("a/1", "x"), put("a/2", "x"), put("a/3", "x")] });
   const { revision, results } = await store.run({
@@ -166,7 +166,7 @@ test("reads see the writes before them, all at one revision", async () => {
   assert.deepEqual(after.results.map(shown), [results.map(shown)[4]]);
 });
 
-test("comparisons follow etcd", async () => {
+test("transaction comparisons have the same semantics as in etcd", async () => {
   await using store = await open();
   const { revision } = await store.run({ success: [put("k/a", "m"), put("k/b", "m")] });
   const range = { range: under("k"), target: "modRevision", operand: revision } as const;
@@ -205,7 +205,7 @@ test("a transaction sees what was written while it waited for the log", async ()
   const gate = Promise.withResolvers<void>();
   memory.gate = gate.promise;
   const moved = store.run({ success: [read(one("n")), read(under("a")), put("copy", "1")] });
-  // The transaction waits at the gate; others go past it.
+  // Hold this transaction before the log, and let other writes overtake it.
   while (memory.waiting === 0) await new Promise((resolve) => setImmediate(resolve));
   memory.gate = Promise.resolve();
   const { revision } = await store.run({ success: [put("n", "2"), put("a/2", "y")] });
@@ -218,7 +218,7 @@ test("a transaction sees what was written while it waited for the log", async ()
   ]);
 });
 
-test("a key can't be changed twice, whichever branches run", async () => {
+test("a transaction is rejected if any path through its branches changes a key twice", async () => {
   await using store = await open();
   const nested = (parts: Partial<Transaction>): TransactionOperation => ({
     type: "transaction",
@@ -247,7 +247,7 @@ test("a key can't be changed twice, whichever branches run", async () => {
   for (const success of good) await store.run({ success });
 });
 
-test("a transaction needs rights to everything that any branch could touch", async () => {
+test("a transaction needs permissions for every key that any branch could touch", async () => {
   await using store = await open();
   const { api, service } = store;
   const run = (grants: Parameters<TestApi["bearer"]>[0], parts: Partial<Transaction>) => {
@@ -272,7 +272,7 @@ test("a transaction needs rights to everything that any branch could touch", asy
   await run(both, { comparisons: [version("app/a", ">", 0)], success: [read(under("app"))] });
 });
 
-test("what a transaction reads and changes has limits", async () => {
+test("a transaction is rejected if it exceeds the limits on depth, reads or writes", async () => {
   await using store = await open();
   const deep = (levels: number): Transaction =>
     levels === 1
@@ -284,7 +284,7 @@ test("what a transaction reads and changes has limits", async () => {
   await assert.rejects(store.run({ success: many }), { code: "BATCH_TOO_LARGE" });
 });
 
-test("a value counts each time that a transaction reads it back after writing it", async () => {
+test("a written value counts against the size limit each time the transaction reads it back", async () => {
   await using store = await open();
   const write = put("a/1", "x".repeat(1_000_000));
   const whole = read(under("a"));
@@ -300,7 +300,7 @@ test("a value counts each time that a transaction reads it back after writing it
   assert.equal(revision, 1, "the one before has changed nothing");
 });
 
-test("an unreadable value stops a comparison, and after a commit the response", async () => {
+test("an undecryptable value fails a comparison, or fails the response after the commit", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   const condition = { type: "none" } as const;
@@ -319,7 +319,7 @@ test("an unreadable value stops a comparison, and after a commit the response", 
   assert.match(detail, new RegExp(`took effect at revision ${revision + 1}`));
 });
 
-/** Starts transactions, and lets them into the log when `waiting` of them have been proposed. */
+/** Starts transactions, and holds them before the log until `waiting` of them are proposed. */
 async function contend(
   store: Store,
   transactions: readonly Partial<Transaction>[],
@@ -334,7 +334,7 @@ async function contend(
   return await running;
 }
 
-test("contended transactions take one entry each, and see the state of their commit", async () => {
+test("contended transactions take one log entry each, and see the state at their commit", async () => {
   await using store = await open();
   const contenders = Array.from({ length: 100 }, (_, n) => ({
     comparisons: [version(`q/${n}`, "=", 0)],
@@ -350,7 +350,7 @@ test("contended transactions take one entry each, and see the state of their com
   }
 });
 
-test("replicas don't read the ranges that only feed a response", async (t) => {
+test("replicas don't read ranges that only a transaction's response needs", async (t) => {
   await using store = await open();
   const propose = t.mock.method(store.api.node.memory, "propose");
   const { results } = await store.run({ success: [put("q/1", ""), read(under("q"))] });
@@ -361,7 +361,7 @@ test("replicas don't read the ranges that only feed a response", async (t) => {
   );
 });
 
-test("comparisons of one value are queued, and only a winner takes an entry", async () => {
+test("transactions that compare the same value are queued, and only the winner writes an entry", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   await store.run({ success: [put("k", "old")] });
@@ -376,7 +376,7 @@ test("comparisons of one value are queued, and only a winner takes an entry", as
   assert.equal(memory.proposals, 52);
 });
 
-test("a value that changes before the commit is compared again", async () => {
+test("a transaction compares a value again if it changes before the commit", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   await store.run({ success: [put("k", "old")] });
@@ -390,7 +390,7 @@ test("a value that changes before the commit is compared again", async () => {
   assert.deepEqual(await swap, { revision, succeeded: false, results: [] });
 });
 
-test("a compaction right after the commit doesn't cost a transaction its response", async () => {
+test("a transaction gets its response even if a compaction follows its commit at once", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   await store.run({ success: [put("k", "old"), put("a/1", "x")] });
@@ -407,7 +407,7 @@ test("a compaction right after the commit doesn't cost a transaction its respons
   await assert.rejects(store.run({ success: [put("k", "", true)] }), { code: "OUTCOME_UNKNOWN" });
 });
 
-test("the deadline doesn't cost a committed transaction its response", async (t) => {
+test("a committed transaction gets its response even after its deadline", async (t) => {
   await using store = await open("--limits.memoryBudgetBytes=4194304");
   const { service, caller } = store;
   const { memory } = store.api.node;
@@ -432,7 +432,7 @@ test("the deadline doesn't cost a committed transaction its response", async (t)
   await isListing.promise;
   const waits = t.mock.method(Semaphore.prototype, "run").mock;
   commit.resolve();
-  // Three wait for memory. The first of those also waits for a page slot.
+  // Three transactions wait for memory. The first of them also waits for a page slot.
   await until(() => waits.callCount() === 5);
   skippedMs = 10 * caller.deadlineMs;
   listed.resolve();
@@ -456,7 +456,7 @@ test("lists are served while transactions wait for the cluster", async () => {
   await Promise.all(waiting);
 });
 
-test("committed transactions that find no memory for their reads are queued", async () => {
+test("committed transactions are queued if there is no memory for their reads", async () => {
   await using store = await open("--limits.memoryBudgetBytes=4194304");
   await store.run({ success: [put("large", "x".repeat(1_000_000))] });
   let [held, heldMax] = [0, 0];
@@ -487,11 +487,11 @@ test("a retried transaction needs no more quota than the first attempt", async (
   assert.equal((await run()).revision, first.revision);
 });
 
-test("a transaction whose response finds no memory is not reported as rejected", async (t) => {
+test("a committed transaction isn't reported as rejected if its response lacks memory", async (t) => {
   await using store = await open("--limits.memoryBudgetBytes=4194304");
   const large = "x".repeat(700_000);
   await store.run({ success: [put("a", large), put("b", large)] });
-  // Both responses are made before one is sent.
+  // Build both responses before either is sent.
   const areMade = Promise.withResolvers<void>();
   let pieces = 0;
   t.mock.method(store.service.scheduler.bodies, "run", async (make: () => unknown) => {
@@ -534,7 +534,7 @@ test("a transaction that writes can compare many ranges, but few that overlap", 
   assert.ok((await store.run({ comparisons, success: [read(one("z"))] })).succeeded);
 });
 
-test("the parts of transactions and batches count against the memory budget", async () => {
+test("the operations of transactions and batches count against the memory budget", async () => {
   await using store = await open();
   const { keys, memory } = store.service;
   const names = Array.from({ length: 20 }, (_, at) => `${at}`);
@@ -550,7 +550,7 @@ test("the parts of transactions and batches count against the memory budget", as
   }
 });
 
-test("a value that a put keeps counts against the memory budget until it's written", async (t) => {
+test("an existing value that a put keeps counts against the memory budget until it's written", async (t) => {
   await using store = await open();
   await store.run({ success: [put("a", "x".repeat(100_000))] });
   const { memory } = store.api.node;

@@ -63,11 +63,11 @@ import { leasesOfOne, rejectionOf } from "./writes.ts";
  * same value would otherwise all read it together, and all but one would conflict.
  */
 export class KeyQueues {
-  /** For each key, when its last task and all before it will have ended. */
+  /** For each key, a promise that settles when all of its queued tasks have ended. */
   readonly #tails = new Map<string, Promise<unknown>>();
 
   /**
-   * A task joins the queues of all its keys at once, so no two tasks can wait for each other.
+   * Runs a task in turn. It joins all of its keys' queues at once, so tasks can't deadlock.
    * @throws ApiError DEADLINE_EXCEEDED if the task can't start within `waitMs`
    */
   async run<T>(keys: readonly string[], waitMs: number, task: () => Promise<T>): Promise<T> {
@@ -98,13 +98,13 @@ async function within(waitMs: number, ready: Promise<unknown>): Promise<void> {
 }
 
 export interface TransactionRequest extends ClientTransaction {
-  /** Only for a transaction without writes: reads this node's state as it is. */
+  /** Allows a transaction without writes to read this node's possibly stale state. */
   readonly stale?: StaleLimit | null;
 }
 
-/** Which branch ran, and the results of its operations in order. */
+/** Which branch of a transaction ran, and the results of its operations in order. */
 export interface TransactionResult<Result = OperationResult> extends Outcome<Result> {
-  /** Of all effects and all results. */
+  /** The revision of all of the transaction's writes and results. */
   readonly revision: Revision;
 }
 
@@ -116,10 +116,10 @@ export interface TransactionsPorts extends ReadPorts {
 
 /** How the results of a transaction become a response. */
 interface Responder<T> {
-  /** Whether it reads all results into memory, which limits their size. */
+  /** Whether the responder reads all results into memory, which limits their size. */
   readonly collects: boolean;
   respond(result: TransactionResult<LazyResult>, collector: Collector): Promise<T>;
-  /** Responds with results that have no keys to read. */
+  /** Builds the response for results that contain no keys to read, such as plain puts. */
   format(result: TransactionResult<typeof PUT>): Promise<T>;
 }
 
@@ -136,36 +136,36 @@ interface Call {
 /** A transaction that can write. */
 interface Write extends Call {
   readonly request: ClientTransaction;
-  /** Replaces a put that the caller may not make, so that it matters only if its branch runs. */
+  /** Replaces a put with an unusable lease by an operation that fails only if its branch runs. */
   readonly authorize: (put: TransactionPut) => TransactionOperation;
   /** Whether the results could be too large for the response. */
   readonly mayOverflow: boolean;
 }
 
-/** What to do with a transaction, given this node's state. */
+/** The plan for executing a transaction, given this node's state. */
 type Plan =
   | { readonly type: "propose"; readonly command: Proposal }
-  /** It changes nothing. That is the outcome only if this node's state is current. */
+  /** The transaction changes nothing. That's final only if this node's state is current. */
   | { readonly type: "readOnly"; readonly revision: Revision; readonly succeeded: boolean }
   | { readonly type: "tooLarge"; readonly error: ApiError }
-  /** It depends on a quota, so it needs a current state. */
+  /** The transaction depends on a quota, so this node must catch up before planning it. */
   | { readonly type: "catchUp" };
 
 const PUT = { type: "put", previous: null } as const;
 const NONE_DENIED: ReadonlyMap<bigint, ApiError> = new Map();
 const NONE_COMPARED: ReadonlyMap<ValueComparison, ComparedValues> = new Map();
-/** This many puts are encrypted in one step, and their response needs no memory of the budget. */
+/** Maximum puts in a transaction's fast path, which encrypts at once and reserves no memory. */
 const UNREAD_PUTS_MAX = 128;
 const BACKOFF_MS_MAX = 50;
 /** Memory of a comparison or an operation while it runs. It can be far smaller on the wire. */
 const PART_BYTES = 1024;
-/** Up to this many parts are bounded by the number of requests alone. */
+/** A transaction with up to this many comparisons and operations needs no memory reservation. */
 const UNRESERVED_PARTS_MAX = 8;
-/** Deleted keys whose space a transaction can reuse under a quota. */
+/** Maximum number of deleted keys whose space a transaction can reuse under a quota. */
 const FREED_KEYS_MAX = 10_000;
 const KEY_OVERHEAD_BYTES = 160;
 
-/** The caller with the time that is left. */
+/** Returns the caller with its deadline reduced to the remaining time. */
 function timed({ caller, endsAtMs }: Call): Caller {
   return {
     ...caller,
@@ -278,8 +278,8 @@ export class Transactions {
   }
 
   /**
-   * Proposes a short transaction that doesn't depend on this node's state, such as all of
-   * Kubernetes'. Returns null for any other: `#commit` then plans it.
+   * Proposes a short transaction that doesn't depend on this node's state, as all of Kubernetes'
+   * transactions are. Returns null for any other transaction, which `#commit` then plans.
    */
   #proposeUnread(call: Write, puts: readonly TransactionPut[]): Promise<Proposed> | null {
     const { sealer, quotas, writer, tasks } = this.#ports;
@@ -323,7 +323,7 @@ export class Transactions {
   }
 
   async #commit(call: Write): Promise<Proposed> {
-    // In a shared queue, any client that may read a key could hold up those that write it.
+    // Queue per client. In a shared queue, any reader of a key could delay the key's writers.
     const { identity } = call.caller;
     const client = identity === null ? "" : clientKey(identity);
     const compared = allComparisons(call.request).flatMap(({ target, range }) =>
@@ -335,7 +335,7 @@ export class Transactions {
       const outcome = await (compared.length === 0
         ? attempt()
         : this.#queues.run(compared, deadlineMs, attempt));
-      // The rest doesn't hold up the queue: nothing can conflict with it.
+      // The remaining cases run outside the queue, because nothing can conflict with them.
       if ("result" in outcome) return outcome;
       if (isCurrent && outcome.type === "readOnly")
         return await this.#recordReadOnly(call, outcome);
@@ -348,7 +348,7 @@ export class Transactions {
   /** Proposes until an entry doesn't conflict. Returns the plan if there is nothing to propose. */
   async #attempt(call: Write, wasCurrent: boolean): Promise<Proposed | Plan> {
     for (let conflicts = 0; ; conflicts += 1) {
-      // This node has applied its rejected entry, and so everything before that.
+      // After a conflict, the state is current: this node has applied the rejected entry.
       const isCurrent = wasCurrent || conflicts > 0;
       const plan = await this.#evaluate(call, null, (evaluation, collector) =>
         this.#plan(call, { evaluation, collector }, isCurrent),
@@ -367,7 +367,7 @@ export class Transactions {
     }
   }
 
-  /** The values that its puts keep and the keys that it deletes can far exceed its request. */
+  /** Proposes a transaction, and reserves memory for the values it keeps and keys it deletes. */
   async #propose(call: Write, command: Proposal): Promise<Proposed> {
     const { memory, writer } = this.#ports;
     const { identity } = call.caller;
@@ -410,7 +410,7 @@ export class Transactions {
       return { type: "readOnly", revision, succeeded: path.succeeded };
     }
     if (!isNearQuota) return { type: "propose", command };
-    // Only what this run writes counts against the quota, so no other put may take effect.
+    // Only the puts on this path were checked against the quota, so no other may take effect.
     const counted = new Set(leaves);
     const expectedDeletes = await deletesOf(path, evaluation.view);
     return {
@@ -442,7 +442,7 @@ export class Transactions {
     return sealed;
   }
 
-  /** With an idempotency key, no later attempt of the request may write where this one didn't. */
+  /** Stores a read-only outcome under the idempotency key, so that a retry can't write instead. */
   async #recordReadOnly(
     call: Call,
     { revision, succeeded }: Pick<Decision, "revision" | "succeeded">,
@@ -457,7 +457,7 @@ export class Transactions {
     return await this.#ports.writer.propose(call.replica, timed(call), command);
   }
 
-  /** An earlier attempt of the request may have caused the failure: then its result counts. */
+  /** Stores a RANGE_TOO_LARGE rejection, or returns the result of an earlier attempt if any. */
   async #recordTooLarge(call: Call, error: ApiError): Promise<Proposed> {
     const result = await this.#ports.writer.reject(call.replica, timed(call), "RANGE_TOO_LARGE");
     if (result === null) throw error;
@@ -470,8 +470,8 @@ export class Transactions {
     responder: Responder<T>,
   ): Promise<T> {
     const { revision, succeeded, changes } = decision;
-    // However busy this node is, a committed transaction gets its response. A contender that gets
-    // an error instead leaves its key in the lock's queue. Admission bounds how many wait here.
+    // A committed transaction's response has no deadline, because a lock client that got an error
+    // would leave its key in the lock's queue. Admission limits how many transactions wait here.
     const endsAtMs = Number.POSITIVE_INFINITY;
     const before = toRevision(changes > 0 ? revision - 1 : revision);
     const respond = async (evaluation: Evaluation, collector: Collector): Promise<T> => {
@@ -486,7 +486,7 @@ export class Transactions {
         const mayWait = changes > 0 && performance.now() < call.endsAtMs;
         if (!(mayWait && isOverloaded(error))) throw error;
       }
-      // Other responses hold the memory until their clients have read them.
+      // Back off: other responses hold the memory until their clients have read them.
       await sleep(Math.max(0, Math.min(Math.random() * waitMs, call.endsAtMs - performance.now())));
     }
   }
@@ -533,7 +533,7 @@ function lookUp<K, V>(prepared: ReadonlyMap<K, V>, part: K): V {
   return value;
 }
 
-/** A single value always fits in a response. */
+/** Reports whether a transaction may return several values. One always fits in a response. */
 function returnsSeveralValues(request: ClientTransaction): boolean {
   const returning = allOperations(request).filter(
     (one) => one.type === "range" || ("returnsPrevious" in one && one.returnsPrevious),
@@ -541,7 +541,7 @@ function returnsSeveralValues(request: ClientTransaction): boolean {
   return returning.length > 1 || returning.some((one) => "range" in one && one.range.end !== null);
 }
 
-/** Finds out whether the results would be too large, while nothing has changed yet. */
+/** Checks before the commit whether a transaction's results would be too large. */
 async function findOverflow(
   path: Path,
   evaluation: Evaluation,
@@ -556,7 +556,7 @@ async function findOverflow(
   }
 }
 
-/** The keys that a path deletes, or the first of them if they're many. */
+/** Lists the keys that a transaction's chosen branches delete, up to a limit. */
 async function deletesOf(path: Path, view: ReadView): Promise<readonly DeleteOperation[]> {
   const written = new WriteSet();
   const ranges = leavesOf(path).flatMap((one) =>
@@ -585,7 +585,7 @@ function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {
   return items.reduce((sum, { key }) => sum + KEY_OVERHEAD_BYTES + key.length, 0);
 }
 
-/** An error after the commit must not read as if nothing had changed. */
+/** Converts an error after the commit, so that it doesn't suggest that nothing has changed. */
 function responseError(
   cause: unknown,
   { revision, changes }: Decision,

@@ -87,7 +87,7 @@ export function leasesOfOne(operation: PutOperation | DeleteOperation): readonly
 
 type Batch = Extract<Write, { readonly type: "batch" }>;
 
-/** The command to propose: its value encrypted, and bound to its key. */
+/** Returns the command to propose for a write, with its value encrypted and bound to its key. */
 export function seal(write: Exclude<Write, Batch>, sealer: Sealer): Command {
   return write.type === "put" ? { ...write, value: sealer.seal(write.key, write.value) } : write;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, problemOf } from "../../../testing/api/http/api.ts";
 
-test("a copy of the write that took the last lease gets the first response", async () => {
+test("a retry of the write that took the last available lease gets the original response", async () => {
   await using api = await makeApi("--limits.leasesMax=1");
   const put = (key: string) =>
     api.send({

@@ -21,10 +21,10 @@ import { findDenial, type LeaseUse, locateKeys, NEEDS_ALL_KEYS } from "./rights.
 /** A lease with its remaining time, and those of its keys that the caller may read. */
 export interface LeaseDetails {
   readonly ttlMs: number;
-  /** Counted from the call. */
+  /** The lease's remaining time in ms, counted from the call. */
   readonly remainingMs: number;
   readonly keys: readonly Uint8Array[];
-  /** The subject and address of the client that created it. Only for administrators. */
+  /** The subject and address of the lease's creator. Only administrators see it. */
   readonly creator?: string;
 }
 
@@ -34,7 +34,7 @@ export interface Renewals {
   readonly revision: number;
 }
 
-/** JavaScript clients can take such an ID for a number. */
+/** Generated lease IDs have 53 bits, so that JavaScript clients can treat them as numbers. */
 const ID_BITS = 53;
 
 function newId(): bigint {
@@ -48,9 +48,9 @@ async function findEnded(replica: ReplicaPort, ids: readonly bigint[]): Promise<
 }
 
 const KEYS_PER_PAGE = 256;
-/** The memory of a listed key beside its bytes. */
+/** The memory that a listed key takes in addition to its bytes. */
 const KEY_OVERHEAD_BYTES = 64;
-/** One client's renewals and TTL queries in flight. One stream can send thousands at once. */
+/** Maximum renewals and TTL queries in flight per client. One stream can send thousands. */
 export const QUERIES_PER_CLIENT_MAX = 4096;
 
 export interface LeasesPorts {
@@ -62,7 +62,7 @@ export interface LeasesPorts {
   readonly shards?: ShardAccess | undefined;
 }
 
-/** Besides the errors that a method lists, it can throw those of `Gate.authorizeLeases`. */
+/** The lease API. Besides the errors that it lists, a method throws as `Gate.authorizeLeases`. */
 export class Leases {
   readonly #gate: Gate;
   readonly #writer: IdempotentWriter;
@@ -75,10 +75,10 @@ export class Leases {
     name: "renewals",
     windowSize: QUERIES_PER_CLIENT_MAX,
     overheadSize: 0,
-    // Each request or stream waits with one task at most, and both are limited.
+    // The queue needs no limit: requests and streams are limited, and each queues only one task.
     waitingSizeMax: Number.POSITIVE_INFINITY,
   });
-  /** Other writes wait while a lease's keys are deleted. The window has about 4,000 keys. */
+  /** Limits a client's revocations in flight to about 4,000 keys, since they block other writes. */
   readonly #largeRevocations = new ClientWindows({
     name: "revocations",
     windowSize: 256,
@@ -122,8 +122,8 @@ export class Leases {
   }
 
   /**
-   * Call this after a grant has failed: an earlier attempt of the same request may have taken the
-   * last lease.
+   * Looks for an earlier attempt of a request whose grant has failed, because that attempt may have
+   * taken the last available lease.
    * @param replica where the request is proposed
    * @returns the result of that attempt
    * @throws `error` if there was none, or if it isn't about a limit on leases
@@ -135,7 +135,7 @@ export class Leases {
   ): Promise<CommandResult> {
     const code = error instanceof ApiError ? error.code : null;
     if (code !== "TOO_MANY_LEASES" && code !== "LIMIT_REACHED") throw error;
-    // Clients retry after LIMIT_REACHED. CONFLICT isn't remembered, so a retry can succeed.
+    // Clients retry after LIMIT_REACHED, so propose CONFLICT, which leaves no idempotency record.
     const remembered = code === "TOO_MANY_LEASES" ? code : "CONFLICT";
     const earlier = await this.#writer.reject(replica, caller, remembered);
     if (earlier === null) throw error;
@@ -162,7 +162,7 @@ export class Leases {
     const { leasesMax } = this.#limits;
     const command: Command = { type: "grantLease", lease: id, ...owned, leasesMax };
     const { result } = await this.#writer.propose(replica, caller, command);
-    // A retry gets the lease of the first attempt.
+    // A retried grant returns the lease that its first attempt created.
     if (result.type === "granted") return result.lease;
     if (result.type !== "failed") throw new Error(`granting a lease returned ${result.type}`);
     if (result.code !== "TOO_MANY_LEASES") throw rejectionOf(result.code, result.revision);
@@ -368,7 +368,7 @@ export class Leases {
     return this.#gate.authorizeLeases(caller);
   }
 
-  /** The state machine checks the keys again: one may be attached before the entry commits. */
+  /** Builds a revocation that rechecks the keys, since one may be attached before it commits. */
   #revocation(caller: Caller, lease: bigint): Command {
     const { hasAllKeys, prefixes } = this.#prefixes(caller, "write");
     return { type: "revokeLease", lease, ...(hasAllKeys ? {} : { prefixes }) };
@@ -388,7 +388,7 @@ export class Leases {
   }
 }
 
-/** Clients without permissions may ask about leases, but all of them together have one share. */
+/** Returns whose limits a lease query counts against. Clients without permissions share one. */
 function ownerOf({ identity, call }: Caller): Caller["identity"] {
   return call === undefined ? identity : call.owner;
 }

@@ -47,7 +47,7 @@ class Store implements AsyncDisposable {
     });
   }
 
-  /** Resolves when so many contenders wait. */
+  /** Resolves when `count` clients are waiting for the lock. */
   waiting(count: number): Promise<void> {
     return until(() => this.service.watches.count === count);
   }
@@ -68,7 +68,7 @@ class Store implements AsyncDisposable {
   }
 }
 
-test("keys have etcd's names, and a repeated call writes no revision", async () => {
+test("lock keys are named as in etcd, and a repeated lock call writes no revision", async () => {
   await using store = await Store.open();
   const first = await store.lock(2n ** 64n - 1n);
   assert.equal(Buffer.from(first.key).toString(), "job/-1");
@@ -113,7 +113,7 @@ test("a waiter whose token has expired still leaves the queue", async () => {
   assert.equal(store.state.keys, 0);
 });
 
-test("a call that fails in an outage removes its key afterwards", async () => {
+test("a lock call that fails during an outage removes its key afterwards", async () => {
   await using store = await Store.open();
   const { memory } = store.api.node;
   await store.lock(10n);
@@ -128,7 +128,7 @@ test("a call that fails in an outage removes its key afterwards", async () => {
   await until(() => store.state.keys === 1);
 });
 
-test("a join of unknown outcome leaves no key", async () => {
+test("a lock call whose put has an unknown outcome leaves no key behind", async () => {
   await using store = await Store.open();
   const { memory } = store.api.node;
   const propose = memory.propose.bind(memory);
@@ -141,7 +141,7 @@ test("a join of unknown outcome leaves no key", async () => {
   assert.deepEqual([store.state.revision, store.state.keys], [2, 0]);
 });
 
-test("a late removal doesn't take the lock from a client that repeated its call", async () => {
+test("a late cleanup of a failed lock call doesn't take the lock from the client's retry", async () => {
   await using store = await Store.open();
   await store.lock(10n);
   const left = new AbortController();
@@ -155,7 +155,7 @@ test("a late removal doesn't take the lock from a client that repeated its call"
   assert.equal(store.state.keys, 1);
 });
 
-test("a repeated call queues again if the removal of the first call comes first", async () => {
+test("a retried lock call queues again if the first call's key is removed first", async () => {
   await using store = await Store.open();
   await store.lock(10n);
   const left = new AbortController();
@@ -169,14 +169,14 @@ test("a repeated call queues again if the removal of the first call comes first"
   assert.equal((await repeated).createRevision, store.state.revision);
 });
 
-test("a holder that repeats its call and gives up keeps the lock", async () => {
+test("a holder keeps the lock if it repeats its lock call and then cancels it", async () => {
   await using store = await Store.open();
   await store.lock(10n);
   await assert.rejects(store.lock(10n, AbortSignal.abort(new Error("left"))), /left/);
   assert.equal(store.state.keys, 1);
 });
 
-test("an observer that is behind gets every leader and every value", async () => {
+test("a lagging election observer gets every leader and every value", async () => {
   await using store = await Store.open();
   const { signal } = new AbortController();
   await store.lock(10n, signal, "a1");

@@ -3,10 +3,10 @@
  * `NAME/LEASE` (the lease in hexadecimal). Of all keys under `NAME/`, the one with the lowest
  * createRevision holds the lock. So clients that run this recipe themselves share the queue.
  *
- * A call that fails removes its key, if need be after its client has left. By then the client may
- * have repeated the call at another node and hold the lock with that very key. A repeated call
- * writes no revision, so the two settle it through an idempotency record: the removal and the
- * repeated call use the same idempotency key, and the first one in the log wins.
+ * A failed call removes its key, even after its client has left. By then the client may have
+ * repeated the call at another node, and hold the lock with the same key. A repeated call writes no
+ * revision, so an idempotency record resolves this race: the removal and the repeated call use the
+ * same idempotency key, and the first one in the log wins.
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -34,7 +34,7 @@ export interface LocksPorts {
   readonly writer: IdempotentWriter;
 }
 
-/** A call that may wait for a long time. */
+/** A lock or election call, which may wait for a long time. */
 export interface Waiter {
   /** Checks the client's token again. @throws ApiError */
   caller(): Caller;
@@ -49,7 +49,7 @@ export interface Contender {
   readonly value: Uint8Array | null;
 }
 
-/** A contender's key. */
+/** The key that represents a client in a lock's queue. */
 export interface QueueEntry {
   readonly key: Uint8Array;
   readonly createRevision: number;
@@ -57,27 +57,27 @@ export interface QueueEntry {
 
 /** The holder of a lock as of a revision. */
 export interface Holder {
-  /** null: the lock is free. */
+  /** The key of the lock's holder, or null if the lock is free. */
   readonly holder: KeyOfRange | null;
   readonly revision: number;
 }
 
 interface Joined extends QueueEntry {
   readonly name: Uint8Array;
-  /** An earlier call created the key. */
+  /** Whether an earlier call of the same client created the key. */
   readonly isRepeated: boolean;
 }
 
 /** A waiter's token is checked this often. */
 const RECHECK_MS = 5_000;
-/** A failed call waits this long for the removal of its key, which then goes on without it. */
+/** How long a failed lock call waits for its key's removal, which continues in the background. */
 const REMOVAL_WAIT_MS = 1_000;
 const REMOVAL_RETRY_MS = 250;
-/** Well below the hour for which idempotency records are kept. */
+/** How long a key's removal is retried. It's well below the hour that idempotency records last. */
 const REMOVAL_MS_MAX = 30 * 60_000;
-/** Beyond this many removals, keys stay until their leases end. */
+/** Maximum pending removals of lock keys. Beyond it, keys stay until their leases end. */
 export const REMOVALS_MAX = 10_000;
-/** Removals that a client can have for each free slot. One client alone gets four fifths. */
+/** A client may have this many pending removals per free slot, so one alone gets four fifths. */
 const REMOVALS_PER_FREE_SLOT = 4;
 const TEMPORARY: ReadonlySet<string> = new Set([
   "NO_LEADER",
@@ -133,7 +133,7 @@ export class Locks {
         seen.first = toEntry(row);
     });
     if (seen.first === null) return { holder: null, revision: at };
-    // Only now the value, so that no call holds one while it waits for the other pages.
+    // Read the value last, so that no call holds a value while it waits for the other pages.
     const { key: start } = seen.first;
     const page = { ...PAGE, start, from: start, end: nextKey(start), keysOnly: false };
     const request = { ...page, revision: at, stale: { maxAgeMs: null } };
@@ -161,7 +161,7 @@ export class Locks {
     const request = { range: queueOf(name), from: last.revision + 1, only: null };
     for await (const change of this.#changes(waiter, request)) {
       const { revision } = change;
-      // The holder was read at this revision already.
+      // Skip changes that the last read of the holder already included.
       if (revision <= last.revision) continue;
       const isHolder = last.key !== null && Buffer.compare(last.key, change.key) === 0;
       if (last.key !== null && !isHolder) continue;
@@ -173,7 +173,7 @@ export class Locks {
 
   async #acquire(waiter: Waiter, contender: Contender): Promise<QueueEntry & { revision: number }> {
     for (;;) {
-      // Kept for the removal: the token may expire while the call waits.
+      // Keep the caller for removing the key later, because the token may expire during the wait.
       const caller = waiter.caller();
       const joined = await this.#join(caller, contender);
       try {
@@ -187,7 +187,7 @@ export class Locks {
         await this.#persist(caller, () => this.#remove(caller, joined));
         throw error;
       }
-      // The earlier call may have failed and removed the key. Then this one queues on its own.
+      // If an earlier call created the key, it may have failed and removed it. Then queue again.
       if (!joined.isRepeated) {
         throw new ApiError("LEASE_NOT_FOUND", "the contender's key was deleted while it waited");
       }
@@ -225,12 +225,12 @@ export class Locks {
     return { ...entry, name, isRepeated: true };
   }
 
-  /** Returns the revision at which no earlier key was left, or null if the entry's key is gone. */
+  /** Waits until the key is first in the queue. Returns that revision, or null if it's deleted. */
   async #awaitHead(waiter: Waiter, { name, createRevision, key }: Joined): Promise<number | null> {
     for (;;) {
       waiter.signal.throwIfAborted();
       const seen: { exists: boolean; before: QueueEntry | null } = { exists: false, before: null };
-      // This node has applied the entry's key, and no key can be created before that one.
+      // A stale read is safe: this node has applied the waiter's key, and no older key can appear.
       const reading = { name, revision: null, stale: { maxAgeMs: null } };
       const revision = await this.#scan(waiter.caller(), reading, (row) => {
         const created = row.metadata.createRevision;
@@ -250,7 +250,7 @@ export class Locks {
     }
   }
 
-  /** Keeps the call that created the key from removing it. Returns false if that came first. */
+  /** Keeps the call that created the key from removing it. Returns false if it already has. */
   async #claim(caller: Caller, entry: QueueEntry): Promise<boolean> {
     const idempotentCaller = { ...caller, idempotency: removalOf(entry) };
     const replica = this.#ownerOf(caller, entry.key);
@@ -266,8 +266,7 @@ export class Locks {
       await this.#run({ ...caller, idempotency: removalOf(joined) }, removal);
       return;
     }
-    // If the key is the first one, an earlier call may have reported that its client holds the
-    // lock.
+    // Keep the key if it's first: an earlier call may have reported that its client holds the lock.
     const operand = joined.createRevision - 1;
     await this.#run(caller, {
       comparisons: [
@@ -278,7 +277,7 @@ export class Locks {
     });
   }
 
-  /** Finds out whether a join of unknown outcome created its key, and makes that final. */
+  /** Finds out whether a put of unknown outcome created a lock's key, and if so removes it. */
   async #undoJoin(idempotentCaller: Caller, entry: Pick<Joined, "name" | "key">): Promise<void> {
     const replica = this.#ownerOf(idempotentCaller, entry.key);
     const join = await this.#ports.writer.reject(replica, idempotentCaller, "CONDITION_FAILED");
@@ -290,7 +289,7 @@ export class Locks {
     });
   }
 
-  /** Repeats a removal in the background while the cluster is unavailable. */
+  /** Retries the removal of a lock key in the background while the cluster is unavailable. */
   async #persist({ identity }: Caller, removal: () => Promise<void>): Promise<void> {
     const client = identity === null ? "" : clientKey(identity);
     const own = this.#removalsByClient.get(client) ?? 0;
@@ -299,7 +298,7 @@ export class Locks {
     const isRetried = (error: unknown): boolean =>
       (error instanceof ApiError || error instanceof ReplicaError) && TEMPORARY.has(error.code);
     const repeat = async (): Promise<void> => {
-      // After any other error, the key stays until its lease ends.
+      // After an error that can't be retried, the key stays until its lease ends.
       while ((await removal().then(() => false, isRetried)) && performance.now() < endsAtMs) {
         await sleep(REMOVAL_RETRY_MS, undefined, { ref: false });
       }
@@ -316,7 +315,7 @@ export class Locks {
     else this.#removalsByClient.set(client, own);
   }
 
-  /** The replica that has a contender's key, and so the idempotency records of its writes. */
+  /** Returns the replica that has a contender's key, and thus its writes' idempotency records. */
   #ownerOf(caller: Caller, key: Uint8Array): ReplicaPort {
     return this.#gate.authorize(caller, [{ verb: "write", ranges: [{ start: key, end: null }] }]);
   }
@@ -365,7 +364,7 @@ export class Locks {
   }
 }
 
-/** Copies the key, which would keep its whole page in memory. */
+/** Builds a queue entry. It copies the key, which would otherwise keep its page in memory. */
 function toEntry({ key, metadata }: KeyOfRange): QueueEntry {
   return { key: new Uint8Array(key), createRevision: metadata.createRevision };
 }
@@ -379,7 +378,7 @@ function queueOf(name: Uint8Array): KeyRange & { readonly end: Uint8Array } {
   return { start, end: prefixEnd(start) };
 }
 
-/** A transaction without operations that tests whether an entry still exists. */
+/** Builds a transaction without operations that tests whether a waiter's key still exists. */
 export function ifCreatedAt({ key, createRevision: operand }: QueueEntry): ClientTransaction {
   return {
     comparisons: [
@@ -390,7 +389,7 @@ export function ifCreatedAt({ key, createRevision: operand }: QueueEntry): Clien
   };
 }
 
-/** The line break keeps these apart from the keys that HTTP clients can send. */
+/** Builds an internal idempotency key. It has a line break, so no HTTP client can send it. */
 function idempotent(name: string): IdempotentRequest {
   return {
     key: `lock\n${name}`,

@@ -3,18 +3,18 @@ import { hash } from "node:crypto";
 import { creatorOf, withCreator } from "../../kv/index.ts";
 import { PrefixSet } from "./prefix-set.ts";
 
-/** Encoded prefixes are Latin-1, so they never contain it. */
+/** Separates the prefixes from the name. Encoded prefixes are Latin-1, so never contain it. */
 const SEPARATOR = "\u241e";
 const NAME_CHARS_MAX = 200;
 
 export interface Owner {
-  /** The prefixes that it could write. */
+  /** The key prefixes that the lease's creator could write. */
   readonly writable: PrefixSet;
-  /** Its subject and address, for people. Empty for an imported lease. */
+  /** The creator's subject and address, for display. Empty for an imported lease. */
   readonly name: string;
 }
 
-/** @param client the `clientKey` of the client whose share of the leases this one counts against */
+/** @param client the `clientKey` of the client whose lease limit this lease counts against */
 export function encodeOwner({ writable, name }: Owner, client: string): string {
   const shortName = name.slice(0, NAME_CHARS_MAX).toWellFormed();
   const creator = hash("sha256", client, "base64");

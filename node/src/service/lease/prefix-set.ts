@@ -1,11 +1,11 @@
 /** A set of key prefixes, such as those that a client may write. Pure. */
 import { prefixEnd } from "../../kv/index.ts";
 
-/** Every lease stores one encoded set. */
+/** Maximum length of an encoded prefix set. Every lease stores one. */
 export const ENCODED_CHARS_MAX = 1024;
 const SEPARATOR = "\0";
 
-/** One character for each byte, so that strings compare as the keys do. */
+/** Converts a key to one character per byte, so that the strings sort like the keys. */
 function toText(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }
@@ -15,7 +15,7 @@ function toBytes(text: string): Uint8Array {
 }
 
 export class PrefixSet {
-  /** In order. None starts with another one. */
+  /** The prefixes, sorted. No prefix starts with another one. */
   readonly #prefixes: string[] = [];
 
   private constructor(prefixes: readonly string[]) {
@@ -29,12 +29,12 @@ export class PrefixSet {
     return new PrefixSet(prefixes.map(toText));
   }
 
-  /** Reverses `encode`. The empty text is the set of all keys. */
+  /** Reverses `encode`. The empty string decodes to the set of all keys. */
   static decode(text: string): PrefixSet {
     return new PrefixSet(text.split(SEPARATOR));
   }
 
-  /** Encodes a set that isn't empty. It shortens prefixes that don't fit, which widens the set. */
+  /** Encodes a non-empty set. Prefixes that don't fit are shortened, which widens the set. */
   encode(): string {
     const whole = this.#prefixes.map((prefix) => prefix.split(SEPARATOR, 1).join(""));
     for (let chars = ENCODED_CHARS_MAX; ; chars >>= 1) {
@@ -43,7 +43,7 @@ export class PrefixSet {
     }
   }
 
-  /** In order, and without overlaps. */
+  /** The prefixes of the set, sorted and without overlaps. */
   get prefixes(): readonly Uint8Array[] {
     return this.#prefixes.map(toBytes);
   }
@@ -56,7 +56,7 @@ export class PrefixSet {
     return this.#find(toText(key)) !== undefined;
   }
 
-  /** The end of the prefix that covers `key`, as `prefixEnd` returns it; null if none does. */
+  /** Returns the `prefixEnd` of the prefix that covers `key`, or null if none covers it. */
   endOf(key: Uint8Array): Uint8Array | null {
     const prefix = this.#find(toText(key));
     return prefix === undefined ? null : prefixEnd(toBytes(prefix));

@@ -40,7 +40,7 @@ test("identities that may write the same keys share a lease", async () => {
   assert.equal((await other.revoke()).deleted, 2);
 });
 
-test("one key outside a client's prefixes keeps it from using an imported lease", async () => {
+test("a client can't use an imported lease that has a key outside the client's prefixes", async () => {
   for (const foreign of ["a", "b", "b0", "c/1", "d0", "z"]) {
     await using api = await makeApi();
     await api.node.memory.propose(
@@ -62,7 +62,7 @@ test("one key outside a client's prefixes keeps it from using an imported lease"
   }
 });
 
-test("a client can't block the creator's renewals with a key of its own", async () => {
+test("a client can't block the lease creator's renewals by attaching a key of its own", async () => {
   await using api = await makeApi();
   const creator = clientOf(api, ["a/", "shared/"]);
   await creator.grant();
@@ -74,7 +74,7 @@ test("a client can't block the creator's renewals with a key of its own", async 
   await creator.renew();
 });
 
-test("a revocation fails if a foreign key is attached after it was authorized", async () => {
+test("a revocation fails if another client's key is attached after the authorization check", async () => {
   await using api = await makeApi();
   const [client, admin] = [clientOf(api, ["a/"]), clientOf(api, [""])];
   await client.grant();
@@ -89,7 +89,7 @@ test("a revocation fails if a foreign key is attached after it was authorized", 
   assert.deepEqual(await admin.keys(), ["a/1", "b/1"]);
 });
 
-test("a renewal reads two keys of a lease that has a thousand", async (t) => {
+test("authorizing a renewal reads only two of the lease's thousand keys", async (t) => {
   await using api = await makeApi("--limits.batchOperationsMax=1000");
   const client = clientOf(api, ["a/"]);
   await client.grant();
@@ -118,7 +118,7 @@ test("any identity reads a lease, and sees only the keys and leases that it may 
   assert.deepEqual(await clientOf(api, [""], ["admin"]).list(2), [6n, lease]);
 });
 
-test("the stored prefixes of a creator are bounded, and never fewer keys than it had", () => {
+test("a lease creator's encoded prefixes are limited in size and cover all original keys", () => {
   const long = Array.from({ length: 256 }, (_, at) => `é/${at}/${"x".repeat(2000)}`);
   const set = PrefixSet.of([...long, "a\0"].map((prefix) => Buffer.from(prefix)));
   assert.ok(set.encode().length <= ENCODED_CHARS_MAX);

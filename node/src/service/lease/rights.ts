@@ -17,7 +17,7 @@ export interface LeaseUse {
   readonly key?: Uint8Array;
 }
 
-/** With two, a lease that has one key takes one read. */
+/** Keys read at a time. Reading two means that a lease with one key needs only one read. */
 const KEYS_PER_SEEK = 2;
 
 /**
@@ -58,11 +58,11 @@ export async function findDenial(
   const { writable, attached } = use;
   if (writable.hasAllKeys) return null;
   const creator = decodeOwner(lease.owner).writable;
-  // This needs no shard with its keys to be up. Only a sharded store keeps the span current.
+  // This check works while the keys' shards are down. Only a sharded store maintains the span.
   if (use.isSharded && isSpanInside(lease, writable) && writable.covers(creator)) return null;
   const keys = await locateKeys(replica, lease.id, writable);
   if (keys === "outside") return NEEDS_ALL_KEYS;
-  // This client could delete every key of the creator anyway.
+  // Allowed, because this client could delete every key of the lease's creator anyway.
   if (writable.covers(creator)) return null;
   if (keys === "none" && !writable.overlaps(creator)) {
     return "the lease has no keys, and its creator writes other prefixes";

@@ -27,7 +27,7 @@ async function statesOf(...tasks: readonly { readonly state: string }[]): Promis
   return tasks.map(({ state }) => state).join();
 }
 
-test("a client's tasks wait in order for its window, and other clients' don't", async () => {
+test("a client's tasks wait in order when its window is full, without delaying other clients", async () => {
   const start = open();
   const tasks = [start("a", 4), start("a", 99), start("b", 4)] as const;
   assert.equal(await statesOf(...tasks), "running,waiting,running");
@@ -35,7 +35,7 @@ test("a client's tasks wait in order for its window, and other clients' don't", 
   assert.equal(await statesOf(tasks[1]), "running");
 });
 
-test("a client can't take all the space for waiting tasks, which time out", async (t) => {
+test("one client can't fill the queue of waiting tasks, and waiting tasks time out", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const start = open();
   const tasks = [start("a", 9), start("a", 40, 5), start("a", 1), start("b", 9), start("b", 9)];
@@ -44,7 +44,7 @@ test("a client can't take all the space for waiting tasks, which time out", asyn
   assert.equal(await statesOf(...tasks.slice(1, 2), start("a", 1)), "DEADLINE_EXCEEDED,waiting");
 });
 
-test("a task whose outcome is unknown stays in the window for a while", async (t) => {
+test("a task with an unknown outcome still counts against its client's window for a while", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const start = open();
   const [first, second] = [start("a", 9), start("a", 9)];

@@ -6,20 +6,20 @@ import { ApiError, toApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { clientKey } from "./clients.ts";
 
-/** A task whose outcome is unknown may still be in the queue, so it counts this much longer. */
+/** How much longer a task with an unknown outcome counts, because it may still be queued. */
 export const UNKNOWN_MS = 1000;
-/** What a client may have waiting for each unit that is free. Alone, it gets four fifths. */
+/** Waiting size allowed per client for each free unit. A lone client gets four fifths. */
 const WAITING_PER_FREE_UNIT = 4;
 
-/** All sizes have the same unit. */
+/** The size limits of client windows. All sizes use the same unit. */
 export interface WindowLimits {
-  /** What the tasks are, for error messages. */
+  /** The name of this kind of task, for error messages. */
   readonly name: string;
-  /** What one client may have running. A larger task runs alone. */
+  /** Maximum total size of one client's running tasks. A larger task runs alone. */
   readonly windowSize: number;
-  /** Added to the size of each running task, which limits their number. */
+  /** Overhead added to the size of each running task, to limit the number of tasks. */
   readonly overheadSize: number;
-  /** What all clients together may have waiting. */
+  /** Maximum total size of the waiting tasks of all clients. */
   readonly waitingSizeMax: number;
 }
 
@@ -39,13 +39,13 @@ interface Window {
   readonly key: string;
   runningSize: number;
   waitingSize: number;
-  /** Oldest first. */
+  /** The client's waiting tasks, oldest first. */
   readonly waiters: Set<Waiter>;
 }
 
 export class ClientWindows {
   readonly #limits: WindowLimits;
-  /** Of the clients that have tasks. */
+  /** The window of each client that has tasks. */
   readonly #windows = new Map<string, Window>();
   #waitingSize = 0;
   #last: { readonly identity: Identity | null; readonly key: string } = { identity: null, key: "" };
@@ -56,7 +56,7 @@ export class ClientWindows {
 
   /**
    * Runs a task as soon as it fits in its client's window. A client's tasks start in order.
-   * @param task gets the time that is left, in ms
+   * @param task receives the time until the deadline, in ms
    * @throws ApiError OVERLOADED, DEADLINE_EXCEEDED; the task doesn't run then
    */
   async run<T>(use: WindowUse, task: (deadlineMs: number) => Promise<T>): Promise<T> {
@@ -80,7 +80,7 @@ export class ClientWindows {
     return runningSize === 0 || runningSize + size <= this.#limits.windowSize;
   }
 
-  /** Resolves with the time that is left once the task counts as running. */
+  /** Waits until the task fits in the window, and returns the time until its deadline. */
   #wait(window: Window, { size, deadlineMs }: WindowUse): Promise<number> {
     const { name, overheadSize, waitingSizeMax } = this.#limits;
     if (window.waitingSize >= WAITING_PER_FREE_UNIT * (waitingSizeMax - this.#waitingSize)) {
@@ -121,7 +121,7 @@ export class ClientWindows {
   }
 
   #windowOf(identity: Identity | null): Window {
-    // Building and hashing the key costs more than the rest of `run`.
+    // Cache the client's key: building and hashing it costs more than the rest of `run`.
     if (this.#last.identity !== identity) {
       this.#last = { identity, key: identity === null ? "" : clientKey(identity) };
     }

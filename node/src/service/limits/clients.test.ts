@@ -50,7 +50,7 @@ function waitOf(act: () => unknown): number | undefined {
   throw new Error("it was let in");
 }
 
-test("a client sends a second's worth at once, and then as much as its rate allows", () => {
+test("a client can burst one second's worth of requests, and is then held to its rate limit", () => {
   for (const requestsPerSecond of [1, 3, 7, 10, 300]) {
     const { clients, clock } = makeClients();
     const flood = identityOf("flood", { requestsPerSecond });
@@ -63,7 +63,7 @@ test("a client sends a second's worth at once, and then as much as its rate allo
   }
 });
 
-test("a rejection says when the next request is let in", () => {
+test("a rate-limit error reports when the next request will be accepted", () => {
   const { clients, clock } = makeClients();
   const flood = identityOf("flood", { requestsPerSecond: 2 });
   countUntilRejected(clients, flood);
@@ -84,7 +84,7 @@ test("all tokens of an identity have one limit, and no other identity shares it"
   clients.enter({ issuer: "her", subject: "ea", limits }, true);
 });
 
-test("bytes count once they are known, and the client waits until they are paid for", () => {
+test("bytes count once their size is known, and a client over its byte rate must wait", () => {
   const { clients, clock } = makeClients();
   const uploader = identityOf("uploader", { bytesPerSecond: 1000 });
   clients.count(clients.enter(uploader, true), 5000);
@@ -93,7 +93,7 @@ test("bytes count once they are known, and the client waits until they are paid 
   clients.leave(clients.enter(uploader, true), true);
 });
 
-test("requests in flight and watches are limited until they end", () => {
+test("requests in flight and watches count against the client's limits until they end", () => {
   const { clients } = makeClients();
   const busy = identityOf("busy", { requestsInFlight: 2, watches: 1 });
   const first = clients.enter(busy, true);
@@ -107,7 +107,7 @@ test("requests in flight and watches are limited until they end", () => {
   clients.openWatch(busy);
 });
 
-test("leases count until they end, and so do those that are being created", async () => {
+test("leases count against the client's limit from the start of the grant until they end", async () => {
   const { clients, clock } = makeClients();
   const holder = identityOf("holder", { leases: 2 });
   const living = new Set<bigint>();
@@ -150,7 +150,7 @@ function granting(grant: () => Promise<bigint>) {
   return { id: 7n, grant };
 }
 
-test("a lease whose grant has an unknown outcome counts until it's found missing", async (t) => {
+test("a lease grant with an unknown outcome counts until a check finds no such lease", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { clients, clock } = makeClients();
   const holder = identityOf("holder", { leases: 1 });
@@ -169,7 +169,7 @@ test("a lease whose grant has an unknown outcome counts until it's found missing
   await assert.rejects(grant([7n]), unknown);
 });
 
-test("a client that has ended a lease itself may have another one at once", async () => {
+test("a client at its lease limit can create a lease right after revoking one", async () => {
   const { clients } = makeClients();
   const holder = identityOf("holder", { leases: 1 });
   for (let lease = 1n; lease <= 9n; lease += 1n) {
@@ -182,7 +182,7 @@ test("a client that has ended a lease itself may have another one at once", asyn
   }
 });
 
-test("leases that have ended are forgotten long before a high limit", async () => {
+test("ended leases are dropped from tracking long before a high lease limit is reached", async () => {
   const { clients, clock } = makeClients();
   const holder = identityOf("holder", { leases: 1_000_000_000 });
   let looks = 0;
@@ -201,7 +201,7 @@ test("leases that have ended are forgotten long before a high limit", async () =
   assert.ok(looks > 8_000, `${looks} leases were looked at`);
 });
 
-test("changed policies count from the next request on", () => {
+test("a policy change applies to a client's limits from its next request", () => {
   const { clients } = makeClients();
   clients.openWatch(identityOf("a", { watches: 1 }));
   clients.openWatch(identityOf("a", { watches: 2 }));
@@ -256,7 +256,7 @@ test("a small response doesn't wait behind a large one, but small ones are limit
   assert.equal(small.indexOf(true), 11);
 });
 
-test("a stream that ends while it waits doesn't use its client's rate", async (t) => {
+test("a stream that ends while it's throttled isn't charged to its client's rate", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { clients, clock } = makeClients();
   const identity = identityOf("streams", { bytesPerSecond: 1000 });
@@ -271,7 +271,7 @@ test("a stream that ends while it waits doesn't use its client's rate", async (t
   clients.enter(identity, true);
 });
 
-test("clients that use nothing are forgotten when there are too many", () => {
+test("idle clients are evicted when too many clients are tracked", () => {
   const { clients, clock } = makeClients();
   const limits = { requestsPerSecond: 1, watches: 1 };
   const watcher = identityOf("watcher", limits);
@@ -319,7 +319,7 @@ test("rejections of a flood are delayed, a limited number at a time", async () =
   assert.notEqual(delayOf("flood"), undefined);
 });
 
-test("a request that is in flight is rejected without a delay", () => {
+test("a request that is already in flight is rejected without a delay", () => {
   const { clients } = makeClients();
   const watch = () => clients.openWatch(identityOf("a", { watches: 1 }));
   watch();

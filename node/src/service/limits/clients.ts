@@ -19,7 +19,7 @@ import { Rate, WAIT_MS_MIN, type Waits } from "./rate.ts";
 
 /** With this many clients in memory, those without requests and watches are evicted. */
 export const CLIENTS_MAX = 16_384;
-/** The burst size is what the rate allows in this time. */
+/** A client's burst size is the amount that its rate limit allows in this time. */
 const BURST_MS = 1000;
 /**
  * Messages up to this size, such as the responses to lease renewals, wait only for each other.
@@ -36,54 +36,54 @@ const REQUESTS_PER_FREE_SLOT = 4;
  * can't keep the node busy with rejecting it.
  */
 export const REJECTIONS_PER_SECOND = 25;
-/** For all clients together. Further rejections are sent at once. */
+/** Maximum number of delayed rejections for all clients. Further ones are sent at once. */
 export const DELAYED_REJECTIONS_MAX = 1024;
 const LEASES_CHECK_MS = 1000;
-/** A few milliseconds' work: each check reads from the store. */
+/** Leases checked per event loop turn. Each check reads the store, so this takes a few ms. */
 const LEASES_PER_TURN = 100;
-/** With fewer leases, a client is only checked at its limit. */
+/** Below this many leases, a client's leases are checked for expiry only at its limit. */
 const LEASES_CHECKED_MIN = 1024;
 const LINES_MAX = 10;
-/** Keeps the response to another member's query below its limit of 1 MiB. */
+/** Maximum name length, so that a response to another member stays below its 1 MiB limit. */
 const NAME_CHARS_MAX = 256;
 
 const noLimits: ClientLimits = {};
 
-/** What one client uses. */
+/** The limits and current resource usage of one client. */
 export interface ClientUsage {
   readonly identity: Identity;
   limits: ClientLimits;
-  /** In flight. */
+  /** The number of the client's requests in flight. */
   requests: number;
-  /** Those, and its open streams. */
+  /** The number of the client's requests in flight plus its open streams. */
   calls: number;
   watches: number;
-  /** Tracked only if the client has a lease limit. Some may have expired. */
+  /** The client's leases, tracked only if it has a lease limit. Some may have expired. */
   readonly leases: Set<bigint>;
-  /** Leases that are being created. */
+  /** The number of leases that are being created. */
   grants: number;
   /** When `leases` was last checked for expired leases. */
   leasesCheckedMs: number;
-  /** The size that triggers the next check, because a limit may exceed what fits in memory. */
+  /** The lease count that triggers the next expiry check. The limit may not fit in memory. */
   leasesCheckedFrom: number;
   readonly requestRate: Rate;
   readonly byteRate: Rate;
   readonly smallMessageRate: Rate;
-  /** Where its work waits for its turn. */
+  /** The client's lane in the fair queue, where its work waits. */
   readonly lane: Lane;
-  /** When its rejections so far would have been sent at their allowed rate. */
+  /** When the client's rejections so far would all have been sent at the allowed rate. */
   rejectionsEndMs: number;
-  /** This and the next two count from when the client was first seen. */
+  /** Totals of requests, bytes and rejections since the client was first seen. */
   requestsServed: number;
   bytesServed: number;
   rejected: number;
 }
 
 export interface ClientsPorts {
-  /** For all clients together. */
+  /** Maximum number of requests in flight for all clients together. */
   readonly requestsInFlightMax: number;
   readonly queue: FairQueue;
-  /** Monotonic. */
+  /** A monotonic clock. */
   readonly nowMs: () => number;
   readonly log: { info(fields: object, message: string): void };
 }
@@ -104,17 +104,17 @@ export class Clients {
     this.#ports = ports;
   }
 
-  /** Clients in memory. */
+  /** The number of clients that are tracked in memory. */
   get size(): number {
     return this.#known.size;
   }
 
-  /** Rejections since start, for each limit. */
+  /** The number of rejections since startup, by limit. */
   get rejected(): ReadonlyMap<ClientLimitName, number> {
     return this.#rejected;
   }
 
-  /** Clients with limits, those that were rejected most first. */
+  /** Returns the clients that have limits, the most often rejected first. */
   limited(): readonly LimitedClient[] {
     return [...this.#known.values()]
       .filter(({ limits }) => Object.keys(limits).length > 0)
@@ -124,9 +124,9 @@ export class Clients {
   }
 
   /**
-   * Admits a call. A rejected one doesn't count against the limits.
-   * @param isInFlight it takes a request slot until it ends
-   * @returns the value to pass to `leave` at its end
+   * Admits a call. A rejected call doesn't count against the limits.
+   * @param isInFlight whether the call takes a request slot until it ends
+   * @returns the value to pass to `leave` when the call ends
    * @throws ApiError LIMIT_REACHED, OVERLOADED
    */
   enter(identity: Identity, isInFlight: boolean): ClientUsage {
@@ -147,7 +147,7 @@ export class Clients {
     return client;
   }
 
-  /** @param isInFlight as it was given to `enter` */
+  /** Ends a call. @param isInFlight the value that was passed to `enter` */
   leave(client: ClientUsage, isInFlight: boolean): void {
     client.calls -= 1;
     if (isInFlight) this.#countInFlight(client, -1);
@@ -159,13 +159,13 @@ export class Clients {
     client.byteRate.add(bytes);
   }
 
-  /** Counts a further request on a stream. Returns a promise to wait for if it's too early. */
+  /** Counts a request on an open stream. Returns a promise to await if over the rate limit. */
   paceRequest(client: ClientUsage, waits: Waits): Promise<void> | undefined {
     client.requestsServed += 1;
     return client.requestRate.take(1, waits);
   }
 
-  /** Counts a message in either direction. Returns a promise to wait for if it's too early. */
+  /** Counts a sent or received message. Returns a promise to await if over the rate limit. */
   paceBytes(client: ClientUsage, bytes: number, waits: Waits): Promise<void> | undefined {
     if (bytes <= SMALL_MESSAGE_BYTES) {
       this.count(client, bytes);
@@ -204,8 +204,8 @@ export class Clients {
   }
 
   /**
-   * Creates a lease, if its client may have another one.
-   * @param id the lease that exists if the outcome of `grant` is unknown
+   * Creates a lease, unless its client has reached the lease limit.
+   * @param id the lease that may exist if the outcome of `grant` is unknown
    * @param findEnded returns those of the given leases that no longer exist
    * @throws ApiError LIMIT_REACHED, or what `grant` throws
    */
@@ -235,12 +235,12 @@ export class Clients {
     }
   }
 
-  /** The client has ended a lease itself, so it may have another one at once. */
+  /** Stops counting a lease that the client has revoked, so it can create another at once. */
   endLease(identity: Identity, lease: bigint): void {
     this.#known.get(clientKey(identity))?.leases.delete(lease);
   }
 
-  /** At most once a second: there can be thousands, and clients that try again and again. */
+  /** Drops ended leases, at most once a second: there can be thousands, and clients retry. */
   async #forgetLeases(client: ClientUsage, findEnded: FindEnded): Promise<void> {
     if (this.#ports.nowMs() - client.leasesCheckedMs < LEASES_CHECK_MS) return;
     client.leasesCheckedMs = this.#ports.nowMs();
@@ -278,13 +278,13 @@ export class Clients {
       this.#ports.log.info(about, "a client has reached its limit");
     }
     const detail = `${subject} may use ${client.limits[name]} ${limitWords[name]} on each node`;
-    // These requests are in flight already. Delayed, they'd take the slots of the client's others.
+    // Watch and lease requests already hold a slot, so a delay would block the client's others.
     const delay = name === "watches" || name === "leases" ? {} : this.#delayRejection(client);
     const extras = { ...(waitMs === undefined ? {} : { waitMs }), ...delay };
     return new ApiError("LIMIT_REACHED", detail, extras);
   }
 
-  /** The delay is at most a second. The client's burst makes up for that time. */
+  /** Delays a rejection by at most a second. The client's burst allowance makes up for it. */
   #delayRejection(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
     const nowMs = this.#ports.nowMs();
     const endMs = Math.max(client.rejectionsEndMs, nowMs) + 1000 / REJECTIONS_PER_SECOND;
@@ -301,7 +301,7 @@ export class Clients {
 
   #find(identity: Identity): ClientUsage {
     const { limits = noLimits } = identity;
-    // Building and hashing the name costs more than the rest of `enter`.
+    // Cache the client's key: building and hashing it costs more than the rest of `enter`.
     if (this.#last?.identity !== identity) this.#last = { identity, name: clientKey(identity) };
     const { name } = this.#last;
     const client = this.#known.get(name) ?? this.#add(name, identity);
@@ -325,7 +325,7 @@ export class Clients {
     return client;
   }
 
-  /** Clients that are rate-limited or have leases are evicted last, because that resets them. */
+  /** Evicts idle clients. Throttled ones and lease holders go last: eviction resets limits. */
   #forget(): void {
     for (const keepsLimited of [true, false]) {
       for (const [name, client] of this.#known) {
@@ -336,7 +336,7 @@ export class Clients {
       }
       if (this.#known.size <= CLIENTS_MAX / 2) break;
     }
-    // Each of the others has a request or a watch, and both are limited.
+    // Each remaining client has a request or a watch, so their number is bounded.
     this.#forgetAt = Math.max(CLIENTS_MAX, 2 * this.#known.size);
   }
 }
@@ -367,7 +367,7 @@ function describe(client: ClientUsage): LimitedClient {
   };
 }
 
-/** Identifies a client. The length keeps clients of different issuers from having the same key. */
+/** Returns a client's unique key. A length prefix prevents collisions between issuers. */
 export function clientKey({ issuer, subject }: Identity): string {
   return `${issuer.length} ${issuer}${subject}`;
 }

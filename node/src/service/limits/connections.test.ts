@@ -35,12 +35,12 @@ function listen(max: number) {
   return { connect, identify, idle, watching };
 }
 
-/** The positions of the sockets that were closed. */
+/** Returns the indexes of the sockets that were closed. */
 function closed(sockets: readonly Socket[]): readonly number[] {
   return sockets.flatMap(({ destroyed }, at) => (destroyed ? at : []));
 }
 
-test("a new connection displaces the oldest anonymous one of the address with the most", () => {
+test("a new connection displaces the oldest anonymous one of the most connected address", () => {
   const { connect } = listen(3);
   const sockets = ["a", "b", "b", "b", "c", "d"].map((address) => connect(address));
   assert.deepEqual(closed(sockets), [0, 1, 2]);
@@ -55,7 +55,7 @@ test("anonymous connections never displace authenticated ones, and stay limited"
   assert.deepEqual(closed(sockets), [2, 3]);
 });
 
-test("an authenticated connection displaces an idle one of the client with the most", () => {
+test("an authenticated connection displaces an idle one of the most connected client", () => {
   const { idle, watching } = listen(4);
   const sockets = [idle("quiet"), watching("greedy"), idle("greedy"), idle("greedy"), idle("new")];
   assert.deepEqual(closed(sockets), [2]);
@@ -69,7 +69,7 @@ test("a client that keeps all its connections busy loses its newest one", () => 
   assert.deepEqual(closed(sockets), [3]);
 });
 
-test("a connection that can displace none counts as anonymous until a place is free", () => {
+test("a connection that can't displace another counts as anonymous until a slot is free", () => {
   const { connect, identify, watching } = listen(2);
   const sockets = ["a", "b", "c", "c"].map(watching);
   assert.deepEqual(closed(sockets), []);

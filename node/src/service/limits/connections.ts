@@ -11,7 +11,7 @@ import type { Identity } from "../authorization.ts";
 import { clientKey } from "./clients.ts";
 import { Groups } from "./groups.ts";
 
-/** Anonymous connections that always fit: a part of the limit, and no fewer than a minimum. */
+/** Anonymous connections always have room: this fraction of the limit, with a minimum. */
 const ANONYMOUS_DIVISOR = 16;
 const ANONYMOUS_MIN = 32;
 
@@ -23,9 +23,9 @@ interface Connection {
   /** The TCP socket, and later the TLS socket on top of it. */
   socket: Socket;
   readonly address: string;
-  /** Of its latest authenticated request. */
+  /** The identity of the connection's latest authenticated request. */
   identity: Identity | null;
-  /** Whose share it counts against. null: it counts as anonymous. */
+  /** The client whose share the connection counts against, or null if it's anonymous. */
   owner: string | null;
   isClosed: boolean;
 }
@@ -59,7 +59,7 @@ class Port {
     connection.identity = identity;
     if (owner === key) return;
     if (owner === null && this.#owned.size >= this.#max) {
-      // A connection that found no place is still served, and gets the next free one.
+      // A connection that got no slot is still served, and takes the next free slot.
       const displaced = isFirst ? this.#displacedBy(key) : undefined;
       if (displaced === undefined) return;
       this.#close(displaced);
@@ -78,8 +78,8 @@ class Port {
   }
 
   /**
-   * Returns an idle connection of a client that has more than `owner`, and over half as many as any
-   * other. Otherwise it returns an idle one of `owner`, or the newest of a client with far more.
+   * Picks a connection to close: an idle one of a client with more than `owner` and over half as
+   * many as any other, else an idle one of `owner`, else the newest of a client with far more.
    */
   #displacedBy(owner: string): Connection | undefined {
     const own = this.#owned.of(owner);
@@ -101,7 +101,7 @@ class Port {
   }
 }
 
-/** A TLS socket has no public link to its TCP socket, but the same addresses. */
+/** Returns a socket's addresses, the only public link from a TLS socket to its TCP socket. */
 function endpointsOf({ localAddress, localPort, remoteAddress, remotePort }: Socket): string {
   return `${localAddress} ${localPort} ${remoteAddress} ${remotePort}`;
 }
@@ -111,7 +111,7 @@ export class Connections {
   readonly #byEndpoints = new Map<string, Connection>();
   readonly #bySocket = new WeakMap<Socket, Connection>();
 
-  /** @param max for each port */
+  /** @param max the maximum number of connections on each port */
   constructor(max: number) {
     this.#max = max;
   }
@@ -122,7 +122,7 @@ export class Connections {
     server.on("connection", (socket: Socket) => this.#accept(port, socket));
   }
 
-  /** Call it for each authenticated request. It may close another connection, and never throws. */
+  /** Records the identity of an authenticated request. May close a connection. Never throws. */
   identified(socket: Socket, identity: Identity): void {
     const connection = this.#bySocket.get(socket) ?? this.#adopt(socket);
     if (connection === undefined || connection.isClosed) return;
@@ -132,7 +132,7 @@ export class Connections {
 
   #accept(port: Port, socket: Socket): void {
     const address = socket.remoteAddress;
-    // Without an address, the client has already reset the connection.
+    // A socket without a remote address has already been reset by the client.
     if (address === undefined || socket.destroyed) {
       socket.destroy();
       return;

@@ -42,13 +42,13 @@ function setUp(t: TestContext) {
   return { queue, clock, pass, createClient };
 }
 
-test("a client that is alone never waits", (t) => {
+test("a client never waits in the fair queue if no other client is active", (t) => {
   const flood = setUp(t).createClient();
   flood.send(10_000);
   assert.equal(flood.started.length, 10_000);
 });
 
-test("a quiet client starts at once, and a flood beside it has a small window", async (t) => {
+test("a quiet client's request starts at once, while a flooding client gets a small window", async (t) => {
   const { pass, createClient } = setUp(t);
   const [quiet, flood] = [createClient(), createClient()];
   quiet.send(1);
@@ -66,7 +66,7 @@ test("a quiet client starts at once, and a flood beside it has a small window", 
   assert.equal(flood.started.length, 1000 - 3 * WINDOW_MIN.besideQuiet, "it's alone again");
 });
 
-test("a flood pauses for a quiet client's request, but only for half of the time", async (t) => {
+test("a flooding client pauses for a quiet client's requests, at most half of the time", async (t) => {
   const { pass, createClient } = setUp(t);
   const [quiet, flood] = [createClient(), createClient()];
   quiet.send(1);
@@ -83,7 +83,7 @@ test("a flood pauses for a quiet client's request, but only for half of the time
   assert.ok(served.slice(50).filter(Boolean).length >= 24);
 });
 
-test("requests that hang don't block their client's others", async (t) => {
+test("hanging requests don't block the same client's other requests", async (t) => {
   const { pass, createClient } = setUp(t);
   const [quiet, busy] = [createClient(), createClient()];
   quiet.send(1);
@@ -125,7 +125,7 @@ test("two busy clients get equal windows, however many requests each has sent", 
   assert.deepEqual(windows, [WINDOW_MIN.amongBusy, WINDOW_MIN.amongBusy]);
 });
 
-test("the slices of two clients' scans alternate", async (t) => {
+test("two clients' scans take turns, one time slice each", async (t) => {
   const { queue, pass, createClient } = setUp(t);
   const [many, few] = [createClient(), createClient()];
   const order: string[] = [];
@@ -157,7 +157,7 @@ test("each turn of the event loop starts only one large request", async (t) => {
   }
 });
 
-test("a flood stays in its window while a quiet client waits for a slow response", async (t) => {
+test("a flooding client stays limited while a quiet client waits for a slow response", async (t) => {
   const { pass, createClient } = setUp(t);
   const [quiet, flood] = [createClient(), createClient()];
   flood.send(1);
@@ -169,7 +169,7 @@ test("a flood stays in its window while a quiet client waits for a slow response
   assert.equal(flood.started.length, WINDOW_MIN.besideQuiet);
 });
 
-test("a client's small messages don't wait for one slice of its scan each", async (t) => {
+test("a client's small messages don't each wait for a time slice of its own scan", async (t) => {
   const { queue } = setUp(t);
   const lane = queue.createLane();
   for (let count = 0; count < 10; count += 1)
@@ -185,7 +185,7 @@ test("a client's small messages don't wait for one slice of its scan each", asyn
   assert.equal(sent, 500);
 });
 
-test("a scan continues if the quiet client that it pauses for is waiting for it", async (t) => {
+test("a scan doesn't pause for a quiet client that is waiting for that scan", async (t) => {
   const { queue, pass, createClient } = setUp(t);
   const [quiet, busy] = [createClient(), createClient()];
   quiet.send(1);

@@ -16,9 +16,9 @@ import { addWait, Rate, type Waits } from "./rate.ts";
 
 /** A client counts as active for this long after its last message. */
 export const ACTIVE_MS = 250;
-/** A quiet client also does while it waits for a response, for up to this long. */
+/** A quiet client also counts as active while it awaits a response, for up to this long. */
 const WAITING_MS_MAX = 2000;
-/** Work is measured in units: one for a message, and one more for each this many bytes. */
+/** Work is measured in units: a message costs one, plus one per this many bytes. */
 const BYTES_PER_UNIT = 8192;
 /**
  * A larger request can have thousands of parts, and take many milliseconds to decode. So it always
@@ -27,25 +27,25 @@ const BYTES_PER_UNIT = 8192;
 export const LARGE_REQUEST_BYTES = 16_384;
 /** A time slice of a scan takes about as long as this many small messages. */
 const SLICE_UNITS = 8;
-/** The units of a slice or a large request. Each turn of the event loop serves one lane's. */
+/** The cost of a scan slice or a large request. Each event loop turn serves one lane's. */
 const LONG = Number.POSITIVE_INFINITY;
-/** A client is quiet below this many units a second. */
+/** A client counts as quiet if it uses fewer than this many work units per second. */
 export const QUIET = { unitsPerSecond: 1000, burstMs: 24, memoryMs: 100 } as const;
-/** The smallest window, and the units of one turn of the event loop. */
+/** The minimum window size, which is also the work units served per event loop turn. */
 export const WINDOW_MIN = { besideQuiet: 8, amongBusy: 128 } as const;
-/** A request leaves the window after this long, because it may be waiting for something else. */
+/** A request stops counting against the window after this long, as it may be blocked. */
 export const WINDOW_MS = 20;
 /** The window is adjusted this often. It grows while the event loop's utilization is low. */
 const GROWTH = { intervalMs: 50, utilizationMax: 0.6, factor: 1.25 } as const;
 export const PAUSE = { msMax: 10, msPerSecond: 500, burstMs: 50 } as const;
 
-/** What the queue remembers of one client. */
+/** The fair queue's state for one client. */
 export interface Lane {
-  /** Counts all of its work. */
+  /** Measures the rate of all of the client's work. */
   readonly rate: Rate;
-  /** The calls in its window, with the times at which they started. */
+  /** The calls in the client's window, with their start times. */
   running: Map<Waits, number> | null;
-  /** The number of the last turn in which it started a slice or a large request. */
+  /** The last turn in which the client started a scan slice or a large request. */
   lastLongTurn: number;
 }
 
@@ -55,14 +55,14 @@ interface Waiter {
   readonly end: () => void;
 }
 
-/** Messages and slices have their own queues, because a full window may be waiting for them. */
+/** A lane's queues. Messages and slices are separate, as a full window may depend on them. */
 type Queues = Readonly<Record<"requests" | "messages" | "slices", Set<Waiter>>>;
 
-/** A lane, and those of its waiters that start next. */
+/** A client's lane in the fair queue, and the waiting calls in it that start next. */
 type Choice = readonly [Lane, Queues, readonly Waiter[]];
 
 export interface FairQueuePorts {
-  /** Monotonic. */
+  /** A monotonic clock. */
   readonly nowMs: () => number;
   /** The total time for which the event loop has been busy. */
   readonly busyMs: () => number;
@@ -72,28 +72,28 @@ function unitsOf(bytes: number): number {
   return 1 + bytes / BYTES_PER_UNIT;
 }
 
-/** Its methods return a promise to wait for, or undefined if it's the client's turn already. */
+/** Schedules clients' work. Methods return a promise to await, or undefined to go ahead. */
 export class FairQueue {
-  /** For all clients without any permission. */
+  /** The lane that all clients without any permission share. */
   readonly anonymous: Lane;
   readonly #ports: FairQueuePorts;
-  /** The first lane is served next. */
+  /** The lanes with waiting work. The first lane is served next. */
   readonly #waiting = new Map<Lane, Queues>();
-  /** The quiet clients whose only request is in progress, with the times at which it started. */
+  /** The quiet clients whose only request is in progress, with that request's start time. */
   readonly #urgent = new Map<Lane, number>();
   readonly #pauses: Rate;
   #pausedAtMs: number | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isDue = false;
   #longTurns = 0;
-  /** The client that was active last, and when it and any other one were. */
+  /** The most recently active client, and when it and any other client were last active. */
   #last: Lane | null = null;
   #lastAtMs = Number.NEGATIVE_INFINITY;
   #otherAtMs = Number.NEGATIVE_INFINITY;
   /** The latest request of each quiet client, and until when that client counts as active. */
   readonly #quiet = new Map<Lane, { readonly call: Waits; untilMs: number }>();
   #window: number = WINDOW_MIN.besideQuiet;
-  /** Since the window was last adjusted. */
+  /** Measurements since the window size was last adjusted. */
   #period = { startMs: 0, busyMs: 0, wasFull: false };
 
   constructor(ports: FairQueuePorts) {
@@ -114,13 +114,13 @@ export class FairQueue {
     return { rate, running: null, lastLongTurn: 0 };
   }
 
-  /** Reports a message of a client whose latency matters. Others now have to share with it. */
+  /** Marks a latency-sensitive client as active, so other clients must share time with it. */
   noteActive(lane: Lane): void {
     if (lane !== this.#last) [this.#last, this.#otherAtMs] = [lane, this.#lastAtMs];
     this.#lastAtMs = this.#ports.nowMs();
   }
 
-  /** Waits until a request may start. It's in its client's window until `endRequest`. */
+  /** Waits until a request may start. It counts against the window until `endRequest`. */
   startRequest(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
     const isLarge = bytes > LARGE_REQUEST_BYTES;
     if (!isLarge && this.#isFree(lane)) return undefined;
@@ -138,7 +138,7 @@ export class FairQueue {
     return undefined;
   }
 
-  /** Does nothing if the call isn't in the window. */
+  /** Removes a call from its client's window. Does nothing if the call isn't in it. */
   endRequest(lane: Lane, call: Waits): void {
     if (this.#urgent.size > 0) this.#urgent.delete(lane);
     const quiet = this.#quiet.get(lane);
@@ -146,7 +146,7 @@ export class FairQueue {
     if (lane.running?.delete(call)) this.#schedule();
   }
 
-  /** Ends the pause for a quiet client, which waits for something that a paused lane may hold. */
+  /** Stops pausing for a quiet client, because it needs something a paused lane may hold. */
   noteBlocked(lane: Lane): void {
     if (this.#urgent.delete(lane)) this.#schedule();
   }
@@ -173,7 +173,7 @@ export class FairQueue {
     return nowMs - (lane === this.#last ? this.#otherAtMs : this.#lastAtMs) >= ACTIVE_MS;
   }
 
-  /** Counts the units, too. A client that has been busy stays so for `QUIET.memoryMs`. */
+  /** Counts work and reports whether a client is quiet. Busy lasts for `QUIET.memoryMs`. */
   #isQuiet(lane: Lane, units: number): boolean {
     const excessMs = lane.rate.waitMs(units);
     if (lane.rate.waitMs() < QUIET.memoryMs) lane.rate.add(Math.min(units, QUIET.memoryMs));
@@ -249,7 +249,7 @@ export class FairQueue {
     this.#adjustWindow(nowMs);
     const blocked: [Lane, Queues][] = [];
     let [units, hasServed] = [0, this.#serveLong(nowMs)];
-    // The iteration also visits a lane that is added again, for another round.
+    // The loop visits a re-added lane again, which gives that lane another round.
     for (const [lane, queues] of this.#waiting) {
       if (units >= this.#windowMinAt(nowMs)) break;
       this.#waiting.delete(lane);
@@ -265,7 +265,7 @@ export class FairQueue {
     return hasServed;
   }
 
-  /** Starts the slice or large request of the lane that has had none for the longest time. */
+  /** Starts a scan slice or large request, from the lane that has gone longest without one. */
   #serveLong(nowMs: number): boolean {
     let next: Choice | null = null;
     for (const [lane, queues] of this.#waiting) {

@@ -1,9 +1,9 @@
-/** Items by a key, such as an address, oldest first. It finds the largest group at once. */
+/** Groups items by a key, such as an address, oldest first. Finds the largest group fast. */
 
 export class Groups<Item> {
   size = 0;
   readonly #groups = new Map<string, Set<Item>>();
-  /** The groups of each size, in the order in which they reached it. */
+  /** The groups by size, each set in the order in which its groups reached that size. */
   readonly #bySize: Set<Set<Item>>[] = [];
 
   get largest(): ReadonlySet<Item> | undefined {

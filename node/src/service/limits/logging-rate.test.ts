@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LineLimit, limitErrorLines } from "./logging-rate.ts";
 
-test("lines beyond the limit are left out and counted on the next line", () => {
+test("log lines beyond the rate limit are suppressed, and the next line reports their count", () => {
   const limit = new LineLimit(2);
   const at = (nowMs: number): number | null => limit.admit(nowMs);
   assert.deepEqual([at(0), at(1), at(2), at(999)], [0, 0, null, null]);

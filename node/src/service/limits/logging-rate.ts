@@ -18,7 +18,7 @@ export class LineLimit {
   #lines = 0;
   #suppressed = 0;
 
-  /** @param linesMax lines per second */
+  /** @param linesMax the maximum number of log lines per second */
   constructor(linesMax: number) {
     this.#linesMax = linesMax;
   }
@@ -40,7 +40,7 @@ export class LineLimit {
   }
 }
 
-/** Each one has a stack trace. */
+/** Maximum error lines per second. It's low because each line has a stack trace. */
 const ERROR_LINES_MAX = 10;
 
 /** Wraps a log so that it writes at most ten error lines per second. */

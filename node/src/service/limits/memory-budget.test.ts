@@ -37,7 +37,7 @@ function usageOf(budget: MemoryBudget, kind: string): MemoryUsage {
   return budget.usage().find((usage) => usage.kind === kind) ?? assert.fail(kind);
 }
 
-/** Reserves until the budget rejects it. Returns how much it got. */
+/** Reserves memory until the budget rejects a reservation. Returns the bytes reserved. */
 function fill(budget: MemoryBudget, kind: Kind, { subject = "a", stepBytes = 1024 } = {}): number {
   const client = kind.startsWith("anonymous") ? null : clientOf(subject);
   let bytes = 0;
@@ -51,14 +51,14 @@ interface Request {
   bytes: number;
 }
 
-/** Makes random calls, and checks the budget's promises against a plain list of requests. */
+/** Makes random calls, and checks the budget's guarantees against a list of requests. */
 class RandomRun {
   readonly seen = { rejected: 0, kindGuarantee: 0, clientGuarantee: 0, alone: 0 };
   readonly budget = makeBudget();
   readonly #random: () => number;
   readonly #clients: readonly MemoryClient[];
   readonly #requests: Request[] = [];
-  /** With large requests, one that is alone in its kind can exceed the budget. */
+  /** The largest request size. A large request that is alone in its kind can exceed the budget. */
   readonly #bytesMax: number;
 
   constructor(seed: number, bytesMax: number) {
@@ -73,7 +73,7 @@ class RandomRun {
     else if (existing !== null && this.#random() < 0.1) this.#reserve(existing);
     else {
       const kind = this.#pick(kinds);
-      // The first clients are much busier than the last ones.
+      // Skew the choice, so that the first clients are much busier than the last ones.
       const client = this.#clients[Math.floor(this.#random() ** 4 * this.#clients.length)] ?? null;
       this.#reserve({ kind, client: kind.startsWith("anonymous") ? null : client, bytes: 0 });
     }
@@ -119,7 +119,7 @@ class RandomRun {
     assert.ok(claims.reduce((a, b) => a + b) <= BUDGET_BYTES, `${kind} took guaranteed memory`);
   }
 
-  /** Why the budget must accept a reservation, whatever the other kinds hold. */
+  /** Returns the guarantee under which the budget must accept a reservation, or null. */
   #promiseFor({ kind, client, bytes: heldBytes }: Request, bytes: number) {
     const { guaranteedBytes } = usageOf(this.budget, kind);
     const usedBytes = this.#bytesOf(kind);
@@ -131,7 +131,7 @@ class RandomRun {
       .reduce((sum, own) => sum + (own <= shareBytes ? own : 0), 0);
     const isLight = this.#bytesOf(kind, client) + bytes <= shareBytes;
     if (isLight && lightBytes + bytes <= guaranteedBytes / 2) return "clientGuarantee";
-    // Any client can have two thirds of the half that isn't set aside.
+    // Any client can use two thirds of the half that isn't set aside for light clients.
     return usedBytes + bytes <= guaranteedBytes / 3 ? "kindGuarantee" : null;
   }
 }
@@ -153,7 +153,7 @@ for (const bytesMax of [MIB, 40 * MIB]) {
   });
 }
 
-test("many clients that fill every kind, in any order, stay within the budget", () => {
+test("many clients that exhaust every kind of memory, in any order, stay within the budget", () => {
   for (const first of kinds) {
     const budget = makeBudget();
     for (const kind of [first, ...kinds]) {
@@ -167,18 +167,18 @@ test("many clients that fill every kind, in any order, stay within the budget", 
   }
 });
 
-test("a client's large uploads leave memory for its small ones, and both for other clients", () => {
+test("a client's large uploads leave memory for its small ones and for other clients", () => {
   const budget = makeBudget();
   const large = fill(budget, "upload", { stepBytes: SMALL_REQUEST_BYTES + 1 });
   const small = fill(budget, "upload", { stepBytes: SMALL_REQUEST_BYTES });
-  // Of 20 MiB, 4 are set aside for light clients.
+  // Of the 20 MiB, 4 MiB are set aside for clients that use little memory.
   const shares = [large, large + small].map((bytes) => (bytes / (16 * MIB)).toFixed(1));
   assert.deepEqual(shares, ["0.7", "0.8"]);
   assert.throws(() => budget.uploads.reserve(clientOf("a"), MIB), { code: "OVERLOADED" });
   budget.uploads.reserve({ issuer: "another", subject: "a" }, 2 * MIB);
 });
 
-test("pages have a quarter of the budget, and one page always fits", async () => {
+test("pages of range reads get a quarter of the memory budget, and one page always fits", async () => {
   for (const [pageBytesMax, slots] of [
     [MIB, 4],
     [100 * MIB, 1],
@@ -193,7 +193,7 @@ test("pages have a quarter of the budget, and one page always fits", async () =>
   }
 });
 
-test("the accounts of idle clients are deleted, and the others are kept", () => {
+test("the memory accounts of idle clients are deleted, and those in use are kept", () => {
   const budget = makeBudget();
   const bytes = fill(budget, "upload");
   for (let n = 0; n < 3 * ACCOUNTS_MAX; n += 1) {

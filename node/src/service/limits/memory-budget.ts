@@ -22,9 +22,9 @@ import { Semaphore } from "./semaphore.ts";
 /** The client that memory is charged to. null: all clients without any permission together. */
 export type MemoryClient = Pick<Identity, "issuer" | "subject"> | null;
 
-/** The current use and the limits of one kind, in bytes. */
+/** The current usage and the limits of one kind of memory use, in bytes. */
 export interface MemoryUsage {
-  /** A key of `SHARES`, or `page`. */
+  /** The kind of memory use: a key of `SHARES`, or `page`. */
   readonly kind: string;
   readonly bytes: number;
   readonly guaranteedBytes: number;
@@ -33,7 +33,7 @@ export interface MemoryUsage {
 
 /** Shares are given in 64ths of the budget, which are mebibytes on the smallest node. */
 const PARTS = 64;
-/** The guaranteed parts, with those of pages, add up to 46. The other 18 can be borrowed. */
+/** Each kind's share of the budget. With pages, 46 parts are guaranteed and 18 borrowable. */
 const SHARES = {
   upload: { guaranteed: 8, max: 20 },
   response: { guaranteed: 8, max: 26 },
@@ -44,20 +44,20 @@ const SHARES = {
   anonymous_response: { guaranteed: 2, max: 2 },
   anonymous_stream: { guaranteed: 1, max: 4 },
 } as const;
-/** Pages don't borrow. One thread builds them, so more at a time wouldn't be faster. */
+/** The fixed share for read pages. One thread builds them, so more wouldn't be faster. */
 const PAGE_PARTS = 16;
-/** More pages of one client at a time would lengthen the garbage collector's pauses. */
+/** Maximum concurrent pages per client. More would lengthen garbage collection pauses. */
 const PAGES_PER_CLIENT_MAX = 4;
-/** For a moment, a page exists as rows, as decrypted values, as text and as bytes. */
+/** Copies of a page briefly in memory: as rows, decrypted values, text and bytes. */
 const PAGE_COPIES = 4;
 
-/** The number of light clients that can use their whole share of a kind at the same time. */
+/** How many low-usage clients can use their whole guaranteed share of a kind at once. */
 export const LIGHT_CLIENTS = 4;
 /**
  * Larger requests are rejected earlier, so that they can't block the small ones of their client.
  */
 export const SMALL_REQUEST_BYTES = 65_536;
-/** Bytes that a client may hold for each free byte: alone, it gets 4/5 or 2/3 of what it could. */
+/** Bytes a client may hold per free byte. A lone client gets 4/5 or 2/3 of the memory. */
 const HELD_PER_FREE_BYTE = { small: 4, large: 2 } as const;
 /** With this many accounts in a pool, the empty ones are deleted. */
 export const ACCOUNTS_MAX = 4096;
@@ -66,12 +66,12 @@ interface Account {
   bytes: number;
 }
 
-/** What is guaranteed to no kind and isn't borrowed. Negative while a lone request exceeds it. */
+/** Memory that is neither guaranteed nor borrowed. Negative if a lone request overdraws it. */
 interface Spare {
   bytes: number;
 }
 
-/** The accounting of one kind, for either authenticated or unauthenticated clients. */
+/** Accounts for one kind of memory use, by either authenticated or unauthenticated clients. */
 class Pool {
   readonly kind: string;
   readonly guaranteedBytes: number;
@@ -80,11 +80,11 @@ class Pool {
   readonly #isAnonymous: boolean;
   bytes = 0;
   readonly #spare: Spare;
-  /** Set aside for light clients: those that hold at most `#clientShareBytes`. */
+  /** Memory set aside for light clients, which hold at most `#clientShareBytes`. */
   readonly #setAsideBytes: number;
   readonly #clientShareBytes: number;
   #lightBytes = 0;
-  /** By issuer, then by subject. Empty accounts stay, so that a request allocates nothing. */
+  /** Accounts by issuer, then subject. Empty ones are kept, so a request allocates nothing. */
   readonly #accounts = new Map<string, Map<string, Account>>();
   readonly #anonymous: Account = { bytes: 0 };
   #accountCount = 0;
@@ -104,7 +104,7 @@ class Pool {
     return this.#accountCount;
   }
 
-  /** What is in use or still set aside. */
+  /** The bytes that are in use or still set aside for light clients. */
   get #committedBytes(): number {
     return this.bytes + Math.max(0, this.#setAsideBytes - this.#lightBytes);
   }
@@ -113,7 +113,7 @@ class Pool {
     return Math.max(0, this.#committedBytes - this.guaranteedBytes);
   }
 
-  /** How much more this pool could commit. Negative if it has too much. */
+  /** The bytes that this pool could still commit. Negative if it's overcommitted. */
   get #freeBytes(): number {
     const borrowableBytes = Math.max(0, this.#spare.bytes + this.#borrowedBytes);
     return Math.min(this.bytesMax, this.guaranteedBytes + borrowableBytes) - this.#committedBytes;
@@ -124,7 +124,7 @@ class Pool {
     const isAlone = this.bytes <= heldBytes;
     const ownBytes = account.bytes;
     this.add(account, bytes);
-    // If no more is committed than before, the memory was set aside for this client.
+    // If the committed total didn't grow, the memory came from the light clients' reserve.
     if (isAlone || this.#committedBytes <= committedBytes) return true;
     const size = heldBytes + bytes <= SMALL_REQUEST_BYTES ? "small" : "large";
     const isExempt = this.#isAnonymous || this.#isLight(account);
@@ -133,7 +133,7 @@ class Pool {
     return false;
   }
 
-  /** @param bytes negative to release */
+  /** Charges memory to an account. @param bytes negative to release memory */
   add(account: Account, bytes: number): void {
     this.#spare.bytes += this.#borrowedBytes;
     if (this.#isLight(account)) this.#lightBytes -= account.bytes;
@@ -168,12 +168,12 @@ class Pool {
       if (subjects.size === 0) this.#accounts.delete(issuer);
       this.#accountCount += subjects.size;
     }
-    // Each remaining account has a request or a stream, and both are limited.
+    // Each remaining account has a request or a stream, so their number is bounded.
     this.#sweepAt = Math.max(ACCOUNTS_MAX, 2 * this.#accountCount);
   }
 }
 
-/** One kind of use of the budget. Only `MemoryBudget` creates these. */
+/** The part of the memory budget for one kind of use. Only `MemoryBudget` creates these. */
 export class MemoryKind {
   readonly #authenticated: Pool;
   readonly #anonymous: Pool;
@@ -201,7 +201,7 @@ export class MemoryKind {
     return this.#poolOf(client).accountOf(client).bytes;
   }
 
-  /** The error for a reservation that has failed. */
+  /** Returns the error for a failed memory reservation. */
   exhausted(client: MemoryClient): ApiError {
     const pool = this.#poolOf(client);
     const what = `not enough memory for this ${this.#authenticated.kind}`;
@@ -235,19 +235,19 @@ export class MemoryKind {
 
 /** A node has one budget. Example: `memory.uploads.reserve(identity, body.length)`. */
 export class MemoryBudget {
-  /** Request bodies, from their first byte until their response. */
+  /** Memory for request bodies, held from their first byte until the response. */
   readonly uploads: MemoryKind;
-  /** Large responses, until their clients have read them. */
+  /** Memory for large responses, held until their clients have read them. */
   readonly responses: MemoryKind;
-  /** Open gRPC streams with their headers, and open watches. */
+  /** Memory for open gRPC streams with their headers, and for open watches. */
   readonly streams: MemoryKind;
-  /** Large watch events, until their clients have read them. Use them through `WatchBuffers`. */
+  /** Memory for large watch events that clients haven't read. Use it through `WatchBuffers`. */
   readonly watches: MemoryKind;
-  /** The rows that running transactions have read. */
+  /** Memory for the rows that running transactions have read. */
   readonly transactions: MemoryKind;
   /** Lists and range reads take a slot here while they build a page. */
   readonly pages: Semaphore;
-  /** A count reads a whole range at once but keeps no rows, so it must not hold up pages. */
+  /** Slots for key counts. A count scans a whole range but keeps no rows, so it has its own. */
   readonly counts: Semaphore;
   /** Sorts that didn't fit in memory take this slot for each further pass over their range. */
   readonly sorts: Semaphore = new Semaphore(1);
@@ -283,7 +283,7 @@ export class MemoryBudget {
     return this.#pools.reduce((sum, pool) => sum + pool.accountCount, 0);
   }
 
-  /** Returns the use of every kind. A page counts with its largest possible size. */
+  /** Returns the usage of every kind of memory. A page counts with its largest possible size. */
   usage(): readonly MemoryUsage[] {
     const pools = this.#pools.map(({ kind, bytes, guaranteedBytes, bytesMax }) => {
       return { kind, bytes, guaranteedBytes, bytesMax };

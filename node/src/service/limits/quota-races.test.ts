@@ -1,4 +1,4 @@
-/** Quotas with the real state machine, while writes overlap or end without a result. */
+/** Tests quotas with the real state machine, while writes overlap or end without a result. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeApi, until } from "../../../testing/api/http/api.ts";
@@ -47,7 +47,7 @@ async function open(quota: { readonly keys?: number; readonly bytes?: number }) 
   };
 }
 
-test("of two batches that count on the same delete, one is rejected", async () => {
+test("if two batches need the quota that the same delete frees, one is rejected", async () => {
   await using store = await open({ keys: 1 });
   await store.set("q/old");
   const rename = (key: string) => () =>
@@ -59,7 +59,7 @@ test("of two batches that count on the same delete, one is rejected", async () =
   assert.equal(store.used()?.keys, 1);
 });
 
-test("of two transactions that count on the same range delete, one is rejected", async () => {
+test("if two transactions need the quota that the same range delete frees, one is rejected", async () => {
   await using store = await open({ keys: 1 });
   await store.set("q/old/1");
   const range = { start: Buffer.from("q/old/"), end: Buffer.from("q/old0") };
@@ -75,7 +75,7 @@ test("of two transactions that count on the same range delete, one is rejected",
   assert.equal(store.used()?.keys, 1);
 });
 
-test("an overwrite can't restore a value whose space another write has taken", async () => {
+test("an overwrite can't recreate a deleted value whose quota another write has taken", async () => {
   await using store = await open({ bytes: 1500 });
   await store.set("q/a", 1000);
   const operations = [put("q/a", 1), put("q/b", 800)];
@@ -83,7 +83,7 @@ test("an overwrite can't restore a value whose space another write has taken", a
   assert.deepEqual(await store.race(move, () => store.set("q/a", 1000)), ["OK", "QUOTA_EXCEEDED"]);
 });
 
-test("overwrites that overlap with each other and a delete succeed on a full quota", async () => {
+test("concurrent overwrites and a delete all succeed when the quota is full", async () => {
   await using store = await open({ keys: 1 });
   await store.set("q/a");
   const drop = () => store.service.keys.write(store.caller, { ...remove("q/a"), condition });
@@ -91,7 +91,7 @@ test("overwrites that overlap with each other and a delete succeed on a full quo
   assert.deepEqual(await store.race(overwrite, overwrite, drop, overwrite), Array(4).fill("OK"));
 });
 
-test("a write that has timed out keeps its space until it can no longer commit", async (t) => {
+test("a timed-out write keeps its quota reservation until it can no longer commit", async (t) => {
   for (const commits of [true, false]) {
     await using store = await open({ keys: 1 });
     const propose = store.memory.propose.bind(store.memory);

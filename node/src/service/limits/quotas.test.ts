@@ -20,13 +20,13 @@ function lone(key: string, value: string): Command {
   };
 }
 
-/** A store with these values; `usage` is what its meter says. */
+/** Creates quotas over a fake store with these values, whose meter reports `usage`. */
 function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage[]) {
   const meter = { countUsage: () => undefined, usage, isLive: true, refresh: async () => {} };
   const quotas = new Quotas(meter);
   const reader = {
     getMany: async (keys: readonly Uint8Array[]) => ({
-      // One at a time, as for large values.
+      // Return one record per call, as the store does for large values.
       records: keys.slice(0, 1).map((key) => {
         const value = values[Buffer.from(key).toString()];
         return value === undefined ? undefined : { value: bytes(value) };
@@ -42,7 +42,7 @@ function exceeded(detail: RegExp) {
     error instanceof ApiError && error.code === "QUOTA_EXCEEDED" && detail.test(error.message);
 }
 
-test("a write that exceeds a quota is rejected with the usage", async () => {
+test("a write that exceeds a quota is rejected with an error that reports the usage", async () => {
   const { quotas, hold } = quotasOver({ "a/1": "12" }, [{ keys: 1, bytes: 5 }]);
   quotas.follow([{ prefix: "a/", keys: 2, bytes: 12 }]);
   const stats = /^the prefix "a\/" has 5 of 12 bytes, and this write adds 8$/;
@@ -76,7 +76,7 @@ test("a write that frees space or needs none is allowed, even above the quota", 
   await hold(swap);
 });
 
-test("writes in flight count until they are in the usage, or have failed", async () => {
+test("writes in flight count against a quota until the usage includes them or they fail", async () => {
   const { quotas, hold } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
   quotas.follow([{ prefix: "", keys: 1 }]);
   const { release } = await hold(lone("a", ""));
@@ -85,7 +85,7 @@ test("writes in flight count until they are in the usage, or have failed", async
   await hold(lone("b", ""));
 });
 
-test("what a write deletes frees no space before it's applied", async () => {
+test("a write's deletes free no quota until the write is applied", async () => {
   const { quotas, hold } = quotasOver({ "a/1": "", "a/2": "" }, [{ keys: 2, bytes: 6 }]);
   quotas.follow([{ prefix: "a/", keys: 2 }]);
   const deletes = ["a/1", "a/2"].map((key) => ({ type: "delete", key: bytes(key) }) as const);
@@ -93,7 +93,7 @@ test("what a write deletes frees no space before it's applied", async () => {
   await assert.rejects(hold(lone("a/4", "")), exceeded(/has 2 of 2 keys/));
 });
 
-test("a write that one quota rejects doesn't count in another", async () => {
+test("a write that one quota rejects isn't charged to another quota", async () => {
   const none = { keys: 0, bytes: 0 };
   const { quotas, hold } = quotasOver({}, [none, none]);
   quotas.follow([
@@ -141,7 +141,7 @@ test("only a write close to a quota waits for what other nodes have written", as
   await assert.rejects(hold(lone("b", "x".repeat(99))), exceeded(/has 950 of 1000 bytes/));
 });
 
-test("a write to another shard counts exactly once before that shard reports it", async () => {
+test("a write to another shard counts against the quota once until that shard reports it", async () => {
   const { quotas, hold, meter } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
   quotas.follow([{ prefix: "", keys: 200 }]);
   let keys = 0;
@@ -153,7 +153,7 @@ test("a write to another shard counts exactly once before that shard reports it"
   await assert.rejects(hold(lone("a", "")), exceeded(/has 200 of 200 keys/));
 });
 
-test("a batch whose parts can fail separately can't count on its own deletes", async () => {
+test("a batch whose parts can fail separately can't use the quota that its own deletes free", async () => {
   const { quotas, hold } = quotasOver({ a: "" }, [{ keys: 1, bytes: 1 }]);
   quotas.follow([{ prefix: "", keys: 1 }]);
   await hold({ type: "batch", operations: [put("a", "new")], isSplit: true });

@@ -32,43 +32,43 @@ interface Amount {
 interface Rule {
   quota: Quota;
   readonly prefix: Uint8Array;
-  /** Its position in the usage. */
+  /** The index of this quota's prefix in the usage list. */
   at: number;
-  /** The sum of all reservations so far, less those that needed no refresh to end. */
+  /** The sum of all reservations so far, minus those released without a usage refresh. */
   reserved: Amount;
-  /** The part of that whose writes have ended. */
+  /** The part of `reserved` whose writes have ended. */
   ended: Amount;
-  /** The part of that which the usage includes for certain. */
+  /** The part of `ended` that the measured usage certainly includes. */
   seen: Amount;
-  /** Writes so far whose outcome was unknown, and how many of them can no longer take effect. */
+  /** The number of writes with an unknown outcome, and how many can no longer take effect. */
   unknown: number;
   flushed: number;
 }
 
-/** What a command needs of one quota. */
+/** The amount of one quota that a command needs. */
 interface Need extends Amount {
   readonly rule: Rule;
 }
 
-/** The space that is reserved for one command. */
+/** The quota that is reserved for one command. */
 export interface Hold {
-  /** Set if the command counts on stored keys. It must then be proposed with these limits. */
+  /** Growth limits to propose with the command. Set if it only fits by replacing stored keys. */
   readonly growthMax: readonly Growth[] | undefined;
-  /** Call it once, when the proposal has ended. */
+  /** Releases the reservation. Call it once, when the proposal has ended. */
   release(outcome: "applied" | "rejected" | "unknown"): void;
 }
 
 export type Proposal = Command & {
   /** The keys that a transaction is expected to delete, which frees space. */
   readonly expectedDeletes?: readonly DeleteOperation[];
-  /** The parts of this batch can fail separately, so none can count on what another one frees. */
+  /** Whether the batch's parts can fail separately, so none can use space that another frees. */
   readonly isSplit?: boolean;
 };
 
 type Reader = Pick<ReplicaPort, "getMany">;
 type Operation = PutOperation | DeleteOperation;
 
-/** A write is admitted by a usage that may be out of date only if it fits this many times. */
+/** A write is admitted without refreshing the usage only if it would fit this many times. */
 const STALE_MARGIN = 64;
 /** Writes that end during a refresh may count twice, so one refresh isn't always enough. */
 const REFRESHES_MAX = 3;
@@ -96,7 +96,7 @@ function atLeast(a: Amount, b: Amount): Amount {
   return { keys: Math.max(a.keys, b.keys), bytes: Math.max(a.bytes, b.bytes) };
 }
 
-/** What an operation stores, if the key is new. */
+/** Returns the amount that an operation stores, assuming that its key is new. */
 function storedBy(operation: Operation): Amount {
   return operation.type === "put"
     ? { keys: 1, bytes: operation.key.length + operation.value.length }
@@ -151,7 +151,7 @@ export class Quotas {
   }
 
   /**
-   * Reserves quota for what a command stores.
+   * Reserves quota for the data that a command stores.
    * @throws ApiError QUOTA_EXCEEDED, OVERLOADED, or ReplicaError
    */
   async hold(reader: Reader, command: Proposal, deadlineMs: number): Promise<Hold> {
@@ -162,7 +162,7 @@ export class Quotas {
     for (let refreshes = 0; ; refreshes += 1) {
       const isCurrent = refreshes > 0;
       if (!stored.every((need) => this.#fits(need))) {
-        // Most of it may replace what is there.
+        // The puts may mostly replace existing values, so compute the actual growth.
         const needs = await growthOf(reader, command, stored);
         const short = needs.find((need) => !this.#fits(need));
         if (short === undefined && (isCurrent || needs.every(isFree))) {
@@ -183,7 +183,7 @@ export class Quotas {
     }
   }
 
-  /** What the puts store under each quota that they touch, if they replace nothing. */
+  /** Returns the amount that the puts add to each affected quota if they replace nothing. */
   #storedBy(operations: readonly Operation[]): readonly Need[] {
     return this.#rules.flatMap((rule) => {
       const own = operations.filter(({ key }) => hasPrefix(key, rule.prefix));
@@ -214,7 +214,7 @@ export class Quotas {
     return { growthMax, release };
   }
 
-  /** Updates the usage, and with that ends the reservations of the writes that have ended. */
+  /** Refreshes the usage, which releases the reservations of the writes that have ended. */
   async #refresh(rules: readonly Rule[], deadlineMs: number): Promise<void> {
     const before = rules.map((rule) => ({ rule, ended: rule.ended, unknown: rule.unknown }));
     const flushes = rules.some(({ unknown, flushed }) => unknown > flushed);
@@ -244,15 +244,15 @@ export class Quotas {
         : [`${used[unit]} of ${max} ${unit}, and this write adds ${need[unit]}`];
     });
     const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
-    // Others may be writing the rest at this moment.
+    // Other writes in flight may be using the rest of the quota.
     const usage = described.join("; ") || "no quota left because of writes in flight";
     return new ApiError("QUOTA_EXCEEDED", `${name} has ${usage}`);
   }
 }
 
 /**
- * What a command adds to the state as it is. It's never negative: what a command deletes frees
- * space for others once it's applied, and it may still fail.
+ * Returns how much a command adds to the current usage. It's never negative: the command may still
+ * fail, so its deletes free space for others only once it's applied.
  */
 async function growthOf(
   reader: Reader,
@@ -260,7 +260,7 @@ async function growthOf(
   stored: readonly Need[],
 ): Promise<readonly Need[]> {
   const changes: (Amount & { readonly key: Uint8Array })[] = [];
-  // In key order, because a read ends at the first key of another shard.
+  // Sort the keys, because a read stops at the first key that belongs to another shard.
   let rest = operationsOf(command)
     .filter(({ key }) => stored.some(({ rule }) => hasPrefix(key, rule.prefix)))
     .sort((a, b) => Buffer.compare(a.key, b.key));
@@ -278,7 +278,7 @@ async function growthOf(
   return stored.map(({ rule, ...all }) => {
     const own = changes.filter(({ key }) => hasPrefix(key, rule.prefix));
     const growth = atLeast(own.reduce(plus, none), none);
-    // A unit without a limit must cause no conflicts.
+    // If keys or bytes have no limit, allow their full growth, so they cause no conflicts.
     const keys = rule.quota.keys === undefined ? all.keys : growth.keys;
     return { rule, keys, bytes: rule.quota.bytes === undefined ? all.bytes : growth.bytes };
   });

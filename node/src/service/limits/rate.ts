@@ -1,20 +1,20 @@
 /**
- * Limits a rate with the generic cell rate algorithm (ITU-T I.371). Of everything that was used, it
- * remembers only when that would have ended at the allowed rate.
+ * Limits a rate with the generic cell rate algorithm (ITU-T I.371). Its only state is the time at
+ * which all usage so far would have ended at the allowed rate.
  */
 
-/** A shorter wait isn't worth a timer or a rejection. */
+/** The minimum wait. A shorter one isn't worth a timer or a rejection. */
 export const WAIT_MS_MIN = 1;
-/** A waiter notices a changed rate after this long. */
+/** Maximum timer delay, so that a waiter notices a changed rate within this time. */
 const TIMER_MS_MAX = 1000;
 
-/** The pending waits of a call. */
+/** The rate-limit and queue waits that a call has pending. */
 export interface Waits {
-  /** Each ends a wait at once, without using its units. null until the first wait. */
+  /** Functions that each cancel a wait without charging for it. null until the first wait. */
   ends: Set<() => void> | null;
 }
 
-/** Adds a waiter to a queue. Its `end` removes it, and resolves the returned promise. */
+/** Adds a waiter to a queue. Calling its `end` removes it and resolves the returned promise. */
 export function addWait<Waiter>(
   queue: Set<Waiter>,
   waits: Waits,
@@ -40,16 +40,16 @@ interface Waiter {
 }
 
 export class Rate {
-  /** Units that may be used in a second. It can be changed at any time. */
+  /** The units allowed per second. The rate can be changed at any time. */
   perSecond: number = Number.POSITIVE_INFINITY;
   readonly #burstMs: number;
   readonly #nowMs: () => number;
   #endMs = 0;
-  /** In order. null while it's empty. */
+  /** The waiting calls, oldest first, or null if there are none. */
   #waiters: Set<Waiter> | null = null;
 
   /**
-   * @param burstMs what the rate allows in this time may be used at once
+   * @param burstMs the burst size, as the amount that the rate allows in this time
    * @param nowMs a monotonic clock
    */
   constructor(burstMs: number, nowMs: () => number) {
@@ -57,27 +57,27 @@ export class Rate {
     this.#nowMs = nowMs;
   }
 
-  /** Whether forgetting it would let its client use more than it may. */
+  /** Whether recent usage still counts, so dropping this limiter would let a client exceed it. */
   get isInUse(): boolean {
     return this.#endMs > this.#nowMs();
   }
 
-  /** How long until these units fit into the burst. Negative if they do now. */
+  /** Returns the time until these units fit in the burst. Negative if they already fit. */
   waitMs(units = 0): number {
     if (this.perSecond === Number.POSITIVE_INFINITY) return -1;
     const nowMs = this.#nowMs();
     return this.#endAfter(units, nowMs) - this.#burstMs - nowMs;
   }
 
-  /** Counts units, even beyond the burst. */
+  /** Counts units against the rate, even if they exceed the burst size. */
   add(units: number): void {
     if (this.perSecond !== Number.POSITIVE_INFINITY)
       this.#endMs = this.#endAfter(units, this.#nowMs());
   }
 
   /**
-   * Counts units as soon as the earlier ones are within the burst.
-   * @returns a promise to wait for, unless that is now
+   * Counts units against the rate as soon as the earlier usage is within the burst size.
+   * @returns a promise to await, or undefined if no wait is needed
    */
   take(units: number, waits: Waits): Promise<void> | undefined {
     if (this.#waiters === null && this.waitMs() < WAIT_MS_MIN) {

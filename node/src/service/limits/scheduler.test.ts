@@ -35,7 +35,7 @@ test("reads that wait for the disk let the event loop continue between them", as
   await ended;
 });
 
-test("work on many items takes several slices, with at least one item in each", async () => {
+test("work on many items spans several time slices, with at least one item in each", async () => {
   const { scheduler, work } = setUp();
   const { reads } = scheduler;
   const iterations = await reads.map([1, 2, QUEUE_MS_MAX, 2 * QUEUE_MS_MAX, 1, 1], work);
@@ -52,7 +52,7 @@ test("work on many items takes several slices, with at least one item in each", 
   );
 });
 
-test("a read waits for one step of each large batch", async () => {
+test("a read waits for only one step of each large batch", async () => {
   const { scheduler, clock, work } = setUp();
   const items = Array.from({ length: 2 * QUEUE_MS_MAX }, () => 1);
   const batches = [1, 2, 3].map(() => scheduler.reads.map(items, work));
@@ -61,7 +61,7 @@ test("a read waits for one step of each large batch", async () => {
   assert.equal(clock.nowMs, 3 * items.length);
 });
 
-test("a client's task waits for one task of a client that has queued many", async () => {
+test("a client's task waits for only one task of a client that has queued many", async () => {
   const { scheduler, clock, work } = setUp();
   const twoSteps = async (): Promise<void> => {
     for (const ms of [QUEUE_MS_MAX, QUEUE_MS_MAX]) await scheduler.reads.run(() => work(ms));

@@ -9,13 +9,13 @@
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 
-/** Any object that stands for one client. null: work that serves many clients, or none. */
+/** An object that identifies one client, or null for work that serves many clients or none. */
 export type TaskOwner = object | null;
 
-/** Tasks are queued far below the API, also by other shards' code, so no parameter carries this. */
+/** The current task owner. Tasks are queued too deep below the API to pass it as a parameter. */
 const owners = new AsyncLocalStorage<TaskOwner>();
 
-/** Runs `work`. The tasks that it queues, also asynchronously, wait for this owner's turn. */
+/** Runs `work`, and assigns all tasks that it queues, even asynchronously, to `owner`. */
 export function onBehalfOf<T>(owner: TaskOwner, work: () => T): T {
   return owners.run(owner, work);
 }
@@ -25,13 +25,13 @@ export function currentOwner(): TaskOwner {
   return owners.getStore() ?? null;
 }
 
-/** For all queues together. Heartbeats are due every 100 ms, and a task can overrun the slice. */
+/** The time slice of all queues together. A task can overrun it; heartbeats are 100 ms apart. */
 export const TIME_SLICE_MS = 20;
-/** The most that one queue gets of a slice. */
+/** The maximum time that one queue gets in a time slice. */
 export const QUEUE_MS_MAX = 10;
-/** What a queue gets even if the others have used up the slice. */
+/** The time that a queue gets even if other queues have used up the time slice. */
 export const QUEUE_GUARANTEED_MS = 2;
-/** `map` yields after this long, so a read waits for one step of each large batch, not for all. */
+/** `map` yields after this long, so a read waits for only one step of each large batch. */
 const STEP_MS = 1;
 
 /** While clients wait for their turns, each queue gets only its guaranteed part of a slice. */
@@ -39,7 +39,7 @@ interface Contention {
   readonly isContended: boolean;
 }
 
-/** What the queues of a scheduler share. */
+/** The current time slice, which all queues of a scheduler share. */
 interface TimeSlice {
   spentMs: number;
   readonly clients: Contention;
@@ -50,9 +50,9 @@ interface TimeSlice {
 
 /** The tasks of one kind of work. Owners are served round-robin, and their tasks in order. */
 export class TaskQueue {
-  /** Of the current slice. Only the scheduler resets it. */
+  /** The time that this queue has used in the current slice. Only the scheduler resets it. */
   spentMs = 0;
-  /** The first owner is served next. */
+  /** The waiting tasks by owner. The first owner is served next. */
   readonly #waiting = new Map<TaskOwner, (() => void)[]>();
   readonly #slice: TimeSlice;
 
@@ -111,7 +111,7 @@ export class TaskQueue {
     this.#slice.requestNext();
   }
 
-  /** Only the scheduler calls this. */
+  /** Runs the next waiting task. Only the scheduler calls this. */
   runNext(): void {
     const [[owner, tasks] = [null, []]] = this.#waiting;
     const task = tasks.shift();
@@ -124,7 +124,7 @@ export class TaskQueue {
   charge(ms: number): void {
     this.spentMs += ms;
     this.#slice.spentMs += ms;
-    // Until then, a slice can span several iterations, which saves a callback in each of them.
+    // A slice with time left spans several loop iterations, which saves a callback in each.
     if (!this.hasTime) this.#slice.requestNext();
   }
 
@@ -140,15 +140,15 @@ export class TaskQueue {
 
 /** A node has one scheduler for all its APIs. */
 export class Scheduler {
-  /** Reads of the store, and the encryption and decryption of their values. */
+  /** The queue for reads of the store, and for encrypting and decrypting values. */
   readonly reads: TaskQueue;
-  /** What watches and backups send. */
+  /** The queue for sending watch events and backups. */
   readonly sends: TaskQueue;
-  /** Encoding and decoding of long bodies, which must not wait behind every busy watch. */
+  /** The queue for encoding and decoding long bodies, which must not wait behind watches. */
   readonly bodies: TaskQueue;
-  /** Requests on gRPC streams, such as lease renewals. */
+  /** The queue for requests on gRPC streams, such as lease renewals. */
   readonly streamRequests: TaskQueue;
-  /** Incoming HTTP/2 frames. */
+  /** The queue for incoming HTTP/2 frames. */
   readonly frames: TaskQueue;
   readonly #queues: readonly TaskQueue[];
   readonly #slice: TimeSlice;
@@ -181,7 +181,7 @@ export class Scheduler {
     if (this.#queues.some(({ isEmpty }) => !isEmpty)) this.#requestNext();
   }
 
-  /** Of the queues that can run a task, the one that has had the least time. */
+  /** Returns the runnable queue that has used the least time. */
   #next(): TaskQueue | null {
     let next: TaskQueue | null = null;
     for (const queue of this.#queues) {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Semaphore } from "./semaphore.ts";
 
-test("a limited number of tasks run at a time, in order, also after a failure", async () => {
+test("a semaphore limits concurrent tasks and starts them in order, even after a failure", async () => {
   const slots = new Semaphore(2);
   const started: number[] = [];
   const ends: (() => void)[] = [];
@@ -27,7 +27,7 @@ test("a limited number of tasks run at a time, in order, also after a failure", 
   assert.equal(await slots.run(null, 60_000, async () => 5), 5);
 });
 
-test("a task whose slot comes after its deadline doesn't run", async () => {
+test("a task doesn't run if its deadline passes before a slot is free", async () => {
   const slots = new Semaphore(1);
   const { promise, resolve } = Promise.withResolvers<void>();
   const first = slots.run(null, 60_000, () => promise);

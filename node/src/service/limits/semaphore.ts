@@ -17,7 +17,7 @@ export class Semaphore {
   #inUse = 0;
   /** The slots in use, by client. */
   readonly #held = new Map<Key, number>();
-  /** By client. The first client is served next. */
+  /** The waiting tasks by client. The first client is served next. */
   readonly #waiting = new Map<Key, (() => void)[]>();
 
   constructor(slots: number, slotsPerClient: number = slots) {
@@ -32,9 +32,9 @@ export class Semaphore {
 
   /**
    * Runs a task as soon as a slot is free.
-   * @param client null: the owner of the running code (`onBehalfOf`), if it has one
+   * @param client null means the current task owner (`onBehalfOf`), if there is one
    * @param deadlineMs milliseconds from now
-   * @throws ApiError DEADLINE_EXCEEDED if the slot comes after the deadline; the task doesn't run
+   * @throws ApiError DEADLINE_EXCEEDED if no slot is free in time; the task doesn't run
    */
   async run<T>(client: Identity | null, deadlineMs: number, task: () => Promise<T>): Promise<T> {
     const startedMs = performance.now();

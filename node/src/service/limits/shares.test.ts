@@ -1,4 +1,4 @@
-/** One client uses all that it can get of a shared limit, and another one is still served. */
+/** Tests that other clients are still served while one uses all it can of a shared limit. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -24,7 +24,7 @@ async function open(...flags: readonly string[]) {
   };
 }
 
-test("one client gets four fifths of the leases, from whichever addresses", async () => {
+test("one client gets at most four fifths of the leases, however many addresses it uses", async () => {
   await using store = await open("--limits.leasesMax=10");
   const { service, greedy, quiet } = store;
   const grant = (id: number) =>
@@ -66,7 +66,7 @@ test("one client's renewals leave space in the replica's queue", async (t) => {
   await Promise.all(renewals);
 });
 
-test("a transaction doesn't wait for another client's that compares the same value", async () => {
+test("a transaction doesn't wait for another client's transaction on the same value", async () => {
   await using store = await open();
   const { service, memory, greedy, quiet } = store;
   const key = Buffer.from("k");
@@ -85,13 +85,13 @@ test("a transaction doesn't wait for another client's that compares the same val
   await slow;
 });
 
-test("one client's failed lock calls don't keep another's key from being removed", async (t) => {
+test("one client's failed lock calls don't block the cleanup of another client's lock key", async (t) => {
   await using store = await open();
   const { service, greedy, quiet } = store;
   const removals = Promise.withResolvers<never>();
   const removers: unknown[] = [];
   const unknown = new ReplicaError("OUTCOME_UNKNOWN", "the deadline has passed");
-  // The join fails, and the removal that follows doesn't end.
+  // Joining the lock's queue fails, and the subsequent removal of the key hangs.
   service.transactions.run = () => Promise.reject(unknown);
   t.mock.method(store.memory, "propose", () => removals.promise);
   const { authorize } = Object(service.gate);
@@ -111,7 +111,7 @@ test("one client's failed lock calls don't keep another's key from being removed
   await Promise.all(calls);
 });
 
-/** Compares all keys under `r/` this many times, and then puts a key. */
+/** Returns a transaction that compares all keys under `r/` `times` times, then puts a key. */
 function comparingRange(times: number) {
   const range = { start: Buffer.from("r/"), end: Buffer.from("r0") };
   const comparison = { range, target: "version", operator: "<", operand: 9 } as const;
@@ -120,7 +120,7 @@ function comparingRange(times: number) {
   return { comparisons: Array(times).fill(comparison), success, failure: [] };
 }
 
-test("one client has only a few writes that scan a range in the log", async (t) => {
+test("one client can have only a few range-scanning writes in the log at a time", async (t) => {
   await using store = await open();
   const { service, memory, greedy, quiet } = store;
   const gate = Promise.withResolvers<void>();
@@ -136,7 +136,7 @@ test("one client has only a few writes that scan a range in the log", async (t) 
   await Promise.all(writes);
 });
 
-test("a transaction can't have keys compared without end", async () => {
+test("the number of keys that a transaction compares is limited", async () => {
   await using store = await open("--limits.batchOperationsMax=1000");
   const { service, greedy } = store;
   const putAll = (names: readonly (number | string)[]) => {

@@ -1,9 +1,9 @@
-/** What the whole store holds under the prefixes with quotas, and how to bring that up to date. */
+/** Reports and refreshes the whole store's usage under the prefixes that have quotas. */
 import type { NodeService, UsageMeter } from "../../replica/index.ts";
 import type { Shards, UsageRefresh } from "../../shards/index.ts";
 
 export interface StoreUsage extends UsageMeter {
-  /** Whether `usage` includes a write of this node as soon as that has a result. */
+  /** Whether `usage` includes each write through this node as soon as the write completes. */
   readonly isLive: boolean;
   /**
    * Makes `usage` include all writes that were acknowledged before the call, through any node.
@@ -12,7 +12,7 @@ export interface StoreUsage extends UsageMeter {
   refresh(request: UsageRefresh): Promise<void>;
 }
 
-/** @param shards returns null if this node doesn't route */
+/** @param shards returns access to the shards, or null if this node doesn't route requests */
 export function storeUsageOf(
   meter: UsageMeter,
   node: NodeService,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VerificationQueue } from "./verification-queue.ts";
 
-test("addresses take turns, and those whose tokens have failed come last", async () => {
+test("token verifications are round-robin by address, and addresses with failures come last", async () => {
   const queue = new VerificationQueue();
   for (const address of ["forger", "other forger"]) queue.charge(address, 8, false);
   assert.ok(queue.isBusy);

@@ -6,12 +6,12 @@
 import { LRUCache } from "lru-cache";
 import { addWait, Rate, type Waits } from "./rate.ts";
 
-/** Verifications may take this much of each second, and 10 ms at once. */
+/** The time allowed for token verification per second, with a burst of 10 ms. */
 const SHARE = { msPerSecond: 200, burstMs: 50 } as const;
 
 export class VerificationQueue {
   readonly #spent = new Rate(SHARE.burstMs, () => performance.now());
-  /** By address. The first one is served next. */
+  /** The waiting verifications by address. The first address is served next. */
   readonly #waiting = new Map<string, Set<() => void>>();
   /** Addresses whose last verified token was invalid, or granted nothing. */
   readonly #failed = new LRUCache<string, true>({ max: 4096 });
@@ -26,7 +26,7 @@ export class VerificationQueue {
     return this.#isServing || this.#spent.waitMs() > 0;
   }
 
-  /** Counts the time of a verification. @param isUseful the token grants something */
+  /** Records a verification's duration. @param isUseful whether the token grants anything */
   charge(address: string, ms: number, isUseful: boolean): void {
     this.#spent.add(ms);
     if (isUseful) this.#failed.delete(address);

@@ -43,7 +43,7 @@ test("the connections that have held memory the longest are closed when it's nee
   assert.equal(buffers.bytes, 0);
 });
 
-test("a connection that closes stops waiting and reserves nothing", async () => {
+test("a closed connection stops waiting for memory and reserves none", async () => {
   const buffers = makeBuffers(() => 0);
   const [first, second] = [makeConnection(), makeConnection()];
   buffers.tryReserve(first, client, 20 * MIB);
@@ -53,7 +53,7 @@ test("a connection that closes stops waiting and reserves nothing", async () => 
   assert.equal(buffers.bytes, 20 * MIB);
 });
 
-test("a client that holds too much can't close the connection of one that holds less", () => {
+test("a client can't free memory by closing the connection of a client that holds less", () => {
   let nowMs = 0;
   const buffers = makeBuffers(() => nowMs);
   const [slow, ...greedy] = Array.from({ length: 40 }, makeConnection);

@@ -9,7 +9,7 @@ import type { MemoryBudget, MemoryClient } from "./memory-budget.ts";
 
 /** A client has at least this long to read an event. */
 const READ_GRACE_MS = 5_000;
-/** How often a waiting watch retries. */
+/** How often a watch that waits for memory retries its reservation. */
 const RETRY_MS = 50;
 
 /** The response or stream that a watch writes to. */
@@ -27,7 +27,7 @@ interface Reservation {
 export class WatchBuffers {
   readonly #budget: MemoryBudget;
   readonly #monotonicMs: () => number;
-  /** One for each connection. The oldest comes first. */
+  /** The memory reservation of each connection, oldest first. */
   readonly #reservations = new Map<Connection, Reservation>();
 
   constructor(budget: MemoryBudget, monotonicMs: () => number = () => performance.now()) {
@@ -35,7 +35,7 @@ export class WatchBuffers {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** Bytes that clients haven't read yet. */
+  /** The total size of the buffered events that clients haven't read yet. */
   get bytes(): number {
     return this.#budget.watches.bytes;
   }
@@ -73,7 +73,7 @@ export class WatchBuffers {
     }
   }
 
-  /** Does nothing if the connection has no reservation. */
+  /** Releases a connection's memory reservation, if it has one. */
   release(connection: Connection): void {
     const reservation = this.#reservations.get(connection);
     if (reservation === undefined) return;

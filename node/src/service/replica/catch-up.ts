@@ -1,4 +1,4 @@
-/** Brings the local replica up to the consistency that a read or a backup asks for. */
+/** Waits until the local replica is as current as a read or a backup requires. */
 
 import type { Consistency, StaleLimit, StateAge } from "../../replica/index.ts";
 import { ReplicaError, type ReplicaService } from "../../replica/index.ts";
@@ -7,8 +7,8 @@ import { ApiError } from "../api-error.ts";
 type Driver = Pick<ReplicaService, "status" | "stalenessMs" | "readBarrier">;
 
 /**
- * Brings the state of this node up to what a read needs.
- * @returns null for a linearizable read
+ * Waits until this node's state is current enough for a read.
+ * @returns the age of the data for a stale read, or null for a linearizable read
  * @throws ReplicaError as readBarrier, ApiError STALENESS_EXCEEDED
  */
 export async function catchUp(
@@ -56,7 +56,7 @@ export async function catchUpForBackup(
   return await catchUp(replica, { revision: null, stale }, deadlineMs);
 }
 
-/** Concurrent reads that need a newer state share one read barrier. */
+/** Enforces a stale read's age limit. Concurrent reads that need newer data share a barrier. */
 async function boundAge(
   replica: Driver,
   { maxAgeMs }: StaleLimit,
@@ -92,7 +92,7 @@ async function refresh(
   }
 }
 
-/** The cluster, not this node, is the reason: another node may have newer data. */
+/** Reports whether an error is caused by the cluster, so another node may have newer data. */
 function isTemporary({ code }: ReplicaError): boolean {
   return code === "NO_LEADER" || code === "OVERLOADED" || code === "DEADLINE_EXCEEDED";
 }

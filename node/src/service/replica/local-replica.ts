@@ -35,7 +35,7 @@ import { ReadBatcher, readCurrent } from "./read-batcher.ts";
 /** Maximum number of keys in one call to the storage engine. */
 const BATCH_KEYS_MAX = 512;
 
-/** Methods that return a promise of the driver or the scheduler aren't `async`: that adds a hop. */
+/** Methods that only pass on a promise aren't `async`, which would add a microtask. */
 export class LocalReplica implements ReplicaPort {
   readonly driver: ReplicaService;
   readonly #tasks: TaskQueue;
@@ -50,7 +50,7 @@ export class LocalReplica implements ReplicaPort {
   }
 
   propose(command: Command, deadlineMs: number): Promise<CommandResult> {
-    // It would bypass both the authorizer and the audit log.
+    // A proposal during a read would bypass both the authorizer and the audit log.
     if (this.#isReadOnly) return Promise.reject(new Error(`a read proposed a ${command.type}`));
     return this.driver.propose(command, deadlineMs);
   }
@@ -105,7 +105,7 @@ export class LocalReplica implements ReplicaPort {
   }
 
   timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number> {
-    // The import would overwrite the renewal.
+    // The running import would overwrite the lease renewal.
     if (request.renews && this.driver.isImporting()) {
       return Promise.reject(rejectionOf("IMPORT_IN_PROGRESS", 0));
     }
@@ -117,7 +117,7 @@ export class LocalReplica implements ReplicaPort {
   }
 
   idempotencyRecord(number: number): Promise<IdempotencyRecord | undefined> {
-    // After an election, thousands of retries may be settled at once.
+    // Use the scheduler: after an election, thousands of retries may be checked at once.
     return this.#tasks.run(() => this.driver.reader.idempotencyRecord(number));
   }
 }

@@ -18,7 +18,7 @@ function makeRemote(t: TestContext): ReadonlySet<string> {
     const local = prototype[name] as Method;
     t.mock.method(prototype, name, async function (this: unknown, ...args: unknown[]) {
       called.add(name);
-      // As between shards, a scan's `defer` stays in its process.
+      // A scan's `defer` callback isn't copied, just as it isn't sent between shards.
       const copyable = name === "scan" ? [{ ...Object(args[0]), defer: undefined }] : args;
       const sent = await setImmediate(structuredClone(copyable));
       return await setImmediate(structuredClone(await local.apply(this, sent)));
@@ -75,7 +75,7 @@ test("the service behaves the same when the port copies and delays every call", 
   assert.deepEqual([...called].sort(), METHODS.toSorted());
 });
 
-test("a port that was authorized for reading rejects proposals", async () => {
+test("a replica port that was authorized only for reading rejects proposals", async () => {
   await using api = await makeApi();
   const gate = api.setup.service.gate as Gate;
   const caller = { identity: gate.authenticate(api.bearer()), deadlineMs: 1000 };

@@ -5,7 +5,7 @@ import { MemoryNode } from "../../../testing/service/memory-node.ts";
 import { Scheduler } from "../limits/scheduler.ts";
 import { ReadBatcher } from "./read-batcher.ts";
 
-test("gets with nearly equal deadlines share a barrier, and none ends early", async (t) => {
+test("gets with nearly equal deadlines share a read barrier, and none times out early", async (t) => {
   const { memory } = new MemoryNode();
   const barriers = t.mock.method(memory, "readBarrier").mock;
   const batcher = new ReadBatcher(memory, new Scheduler().reads, 512);
@@ -15,7 +15,7 @@ test("gets with nearly equal deadlines share a barrier, and none ends early", as
   assert.deepEqual(asked, [4_999.7, 20]);
 });
 
-test("gets gather only after a burst, and never join an earlier barrier", async (t) => {
+test("gets wait to be batched only after a burst, and never join an earlier read barrier", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { memory } = new MemoryNode();
   const barriers = t.mock.method(memory, "readBarrier").mock;

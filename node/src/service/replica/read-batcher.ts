@@ -14,20 +14,20 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** A gRPC client sends the time that it has left, so no two of its deadlines are equal. */
+/** Deadlines are grouped in steps of this size, because those of gRPC clients all differ. */
 const DEADLINE_STEP_MS = 100;
 
-/** With fewer gets in flight, none waits for others. */
+/** With fewer gets than this in flight, no get waits to be batched with others. */
 const GATHER_FROM = 24;
 const GATHER_MS_MAX = 2;
-/** Applied to the peak at each barrier. */
+/** The factor by which the peak number of gets in flight decays at each read barrier. */
 const PEAK_DECAY = 0.9;
 
 function stepOf(deadlineMs: number): number {
   return Math.ceil(deadlineMs / DEADLINE_STEP_MS);
 }
 
-/** Gets with similar deadlines share a barrier, which has the longest of them. */
+/** Gets with similar deadlines. They share a read barrier, which uses the longest deadline. */
 interface Batch {
   deadlineMs: number;
   readonly waiters: Waiter[];
@@ -49,10 +49,10 @@ export class ReadBatcher {
   readonly #tasks: TaskQueue;
   readonly #keysMax: number;
   #pending: Batch[] = [];
-  /** Gets in `#pending`, and gets whose barrier is under way. */
+  /** The number of gets in `#pending`, and the number whose read barrier is in progress. */
   #gathered = 0;
   #waiting = 0;
-  /** The recent maximum of their sum. */
+  /** The recent maximum of `#gathered` plus `#waiting`. */
   #peak = 0;
   #isDue = false;
   #timer: NodeJS.Timeout | undefined;
@@ -95,7 +95,7 @@ export class ReadBatcher {
   }
 
   #flush(): void {
-    // After a burst, a few clients wait only once.
+    // Lower the peak quickly, so that after a burst the few remaining clients wait only once.
     this.#peak = Math.min(this.#peak * PEAK_DECAY, 8 * this.#gathered);
     this.#gathered = 0;
     this.#isDue = false;
@@ -117,7 +117,7 @@ export class ReadBatcher {
     } finally {
       this.#waiting -= waiters.length;
     }
-    // Otherwise one client's large values would hold up the gets of another.
+    // Read each client's keys separately, so that its large values don't delay other clients.
     const byOwner = Map.groupBy(waiters, ({ owner }) => owner);
     await Promise.all(
       Array.from(byOwner, ([owner, own]) => onBehalfOf(owner, () => this.#read(own))),
@@ -133,7 +133,7 @@ export class ReadBatcher {
       const { records, revision } = await this.#tasks.run(() => readCurrent(replica, keys));
       for (const [i, record] of records.entries()) part[i]?.resolve({ record, revision });
       from += records.length;
-      // Large values: their responses must be on their way, or rejected, before more are read.
+      // The values are large, so let their responses be sent or rejected before reading more.
       if (records.length < part.length) await nextTurn();
     }
   }

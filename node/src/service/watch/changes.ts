@@ -15,12 +15,12 @@ export interface ChangePorts {
   readonly events: ReplicaPort["events"];
   /** Reads a change's key from the retained history, at its revision or the one before. */
   readonly read: (change: Change, revision: Revision) => Promise<GetResult>;
-  /** See deleted-records.ts. */
+  /** Finds the record that a delete removed. See deleted-records.ts. */
   readonly deleted: { find(change: Change): Promise<KvRecord | undefined> };
   readonly sealer: Sealer;
 }
 
-/** Strings of bytes sort like the bytes, take less memory, and are compared many times faster. */
+/** Converts a key to a Latin-1 string, which sorts alike but is smaller and compares faster. */
 export function toOrder(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }
@@ -30,7 +30,7 @@ export function fromOrder(order: string): Uint8Array {
   return Buffer.from(order, "latin1");
 }
 
-/** @param revision the oldest one that is left */
+/** Returns a REVISION_COMPACTED error. @param revision the oldest remaining revision */
 export function compacted(revision: number): ApiError {
   return new ApiError("REVISION_COMPACTED", `revisions before ${revision} are compacted`, {
     revision,
@@ -40,19 +40,19 @@ export function compacted(revision: number): ApiError {
 /** A put or delete of one key. All watches that match it share the object. */
 export class Change {
   readonly type: "put" | "delete";
-  /** See `toOrder`. */
+  /** The key as a sortable string. See `toOrder`. */
   readonly order: string;
   readonly revision: Revision;
-  /** Its position within the revision. */
+  /** The change's position within its revision. */
   readonly sub: number;
-  /** The revision of the version that it replaced, or 0. */
+  /** The revision of the key's previous version, or 0 if there was none. */
   readonly previousRevision: Revision;
-  /** A watch also gets the deletes that follow this one, up to this key (see `toOrder`). */
+  /** The key (see `toOrder`) up to which the records of following deletes can be read ahead. */
   readAheadTo = "";
   readonly #ports: ChangePorts;
   #hasPrevious: boolean;
 
-  /** It doesn't keep the event, whose key is a view of a whole block. */
+  /** The event isn't retained, because its key is a view that keeps a whole block in memory. */
   constructor(event: EventPosition & StoredEvent, ports: ChangePorts) {
     this.type = event.type;
     this.order = toOrder(event.key);
@@ -67,22 +67,22 @@ export class Change {
     return fromOrder(this.order);
   }
 
-  /** The key didn't exist before. */
+  /** Whether the change created the key. */
   get created(): boolean {
     return this.type === "put" && this.previousRevision === 0;
   }
 
-  /** As the change left it; null when it was deleted. @throws ApiError REVISION_COMPACTED */
+  /** Returns the key after the change, or null if deleted. @throws ApiError REVISION_COMPACTED */
   async current(): Promise<KeyOfRange | null> {
     if (this.type === "delete") return null;
     const found = await this.#at(this.revision);
     if (found !== "compacted") return found;
     const rest = await this.#ports.events({ revision: this.revision, sub: 0 }, 0);
-    // Another member of a shard may have served this read, and retain more.
+    // Another member of the shard may have served this read, and may retain more history.
     throw compacted(rest.type === "compacted" ? rest.revision : this.revision + 1);
   }
 
-  /** The key before the change; null when it didn't exist, or was compacted. */
+  /** Returns the key before the change, or null if it didn't exist or was compacted. */
   async previous(): Promise<KeyOfRange | null> {
     if (!this.#hasPrevious) return null;
     const record = await this.#ports.deleted.find(this);
@@ -91,7 +91,7 @@ export class Change {
     return found === "compacted" ? null : found;
   }
 
-  /** The same change for a watch that began after what it replaced was compacted. */
+  /** Returns this change without its previous value, for a watch opened after its compaction. */
   withoutPrevious(): Change {
     const change = new Change(this, this.#ports);
     change.#hasPrevious = false;

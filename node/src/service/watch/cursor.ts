@@ -4,19 +4,19 @@ import type { Caller } from "../gate.ts";
 import type { Change } from "./changes.ts";
 import type { WatchedRange } from "./range-index.ts";
 
-/** What a watch matches. */
+/** The keys, start revision and event type of a watch. */
 export interface WatchRequest {
   readonly range: KeyRange;
   /** The revision at which the watch starts. null: after all acknowledged writes. */
   readonly from: number | null;
-  /** null: puts and deletes. */
+  /** The only event type to deliver, or null for both puts and deletes. */
   readonly only: Change["type"] | null;
 }
 
 /** The matching changes since the previous page. */
 export interface WatchPage {
   readonly changes: readonly Change[];
-  /** With this page and its rest, the watch has seen everything up to this revision. */
+  /** The revision up to which the watch is complete after this page and its `rest`. */
   readonly revision: number;
   /**
    * Reads the next changes of a revision that is too long for one page. It can be called again.
@@ -31,28 +31,29 @@ export interface Match {
   readonly first: number;
   readonly firstSub: number;
   last: number;
-  /** Of the range's last event in the revision `first`, if that is long. */
+  /** The position of the range's last event in revision `first`, if `isLong` is set. */
   lastSub: number;
-  /** The revision `first` doesn't fit in a step. */
+  /** Whether revision `first` is too large to read from the history in one step. */
   readonly isLong: boolean;
 }
 
 /**
+ * The state of a watch:
  * - `synced`: it has read all of its events that were dispatched.
  * - `ready`: it probably has events at its cursor, and its consumer should read them.
  * - `behind`: it waits for a sweep of the history to find its next event.
  */
 type WatchState = "synced" | "ready" | "behind" | "closed";
 
-/** What watches and their streams need of the hub. */
+/** The methods of the node's watch hub that watches and their streams use. */
 export interface WatchHub {
   /** Whether watches can be on different shards, whose revisions advance independently. */
   isSharded(): boolean;
-  /** A revision with all acknowledged writes to these watches. null: it can't be known now. */
+  /** Returns a revision with all acknowledged writes to the watched keys, or null if unknown. */
   newest(watches: Iterable<Watch>, caller: Caller): Promise<number | null>;
-  /** Whether their dispatchers have reached a revision. */
+  /** Reports whether the dispatchers of these watches have reached a revision. */
   reach(watches: Iterable<Watch>, revision: number): boolean;
-  /** Open watches on this node. */
+  /** Returns the number of open watches on this node. */
   count(): number;
   /** @throws ApiError FORBIDDEN, STALENESS_EXCEEDED, SHUTTING_DOWN */
   authorize(watch: Watch, caller: Caller): void;
@@ -66,7 +67,7 @@ export interface WatchHub {
   closed(watch: Watch): void;
 }
 
-/** What a watch needs of its `Dispatcher`. */
+/** The methods of `Dispatcher` that a watch uses. */
 export interface WatchSource {
   readonly applied: number;
   readonly dispatched: number;
@@ -75,24 +76,24 @@ export interface WatchSource {
 
 /** An open watch. `Watches.open` creates it, and a `WatchStream` usually drives it. */
 export class Watch {
-  /** The dispatcher sets both. They change when the keys move to another shard. */
+  /** The watch's range and dispatcher. Both change when the keys move to another shard. */
   range: WatchedRange<Watch>;
   dispatcher: WatchSource | null = null;
   readonly identity: Identity;
-  /** The revision that the client asked for. null: it starts after all acknowledged writes. */
+  /** The requested start revision, or null to start after all acknowledged writes. */
   readonly start: number | null;
-  /** The compact revision when it was opened. It can't see what is retained from before. */
+  /** The compact revision when the watch was opened. Older retained history is hidden from it. */
   readonly compactRevision: number;
-  /** It has no unread event before this revision. */
+  /** The cursor: the watch has no unread event before this revision. */
   from: number;
   state: WatchState = "synced";
-  /** Called whenever the state is set. */
+  /** Called whenever the watch's state is set. */
   listener: ((watch: Watch) => void) | null = null;
-  /** No later revision that was dispatched has an event for it. */
+  /** No dispatched revision after this one has an event for the watch. */
   lastMatch = 0;
-  /** Where its events are, if its cursor is at a long revision. */
+  /** The position of the watch's events, if its cursor is at a very large revision. */
   longMatch: Match | null = null;
-  /** Its index in `range.members`. */
+  /** The watch's index in `range.members`. */
   slot = 0;
   readonly #hub: WatchHub;
 
@@ -108,7 +109,7 @@ export class Watch {
     this.from = fields.from;
   }
 
-  /** It has read all of its events up to this revision, which never decreases. */
+  /** The revision up to which the watch has read all of its events. It never decreases. */
   get progress(): number {
     return Math.max(
       this.from - 1,
@@ -116,7 +117,7 @@ export class Watch {
     );
   }
 
-  /** The latest revision that this node knows for its keys. */
+  /** The latest revision that this node knows for the watched keys. */
   get latest(): number {
     return this.dispatcher?.applied ?? 0;
   }
@@ -168,7 +169,7 @@ export class Watch {
   }
 }
 
-/** Yields a page and the pages of its rest. */
+/** Yields a page, and then the pages that continue it through `rest`. */
 export async function* pagesFrom(first: WatchPage): AsyncGenerator<WatchPage, void> {
   for (let page: WatchPage | undefined = first; page; page = await page.rest?.()) yield page;
 }

@@ -17,7 +17,7 @@ const SCAN = {
   window: "retained",
 } as const;
 const CACHE_BYTES_MAX = 2 * 1024 * 1024;
-/** The heap of a cached record without its key and value. */
+/** The heap size of a cached record, excluding its key and value. */
 const RECORD_BYTES = 512;
 
 type ScanPast = (request: ScanRequest & { readonly revision: Revision }) => Promise<ScanResult>;
@@ -29,14 +29,14 @@ export class DeletedRecords {
     maxSize: CACHE_BYTES_MAX,
     sizeCalculation: ({ value }, name) => RECORD_BYTES + name.length + value.length,
   });
-  /** Scans don't pay off for this revision: other keys lie between the deleted ones. */
+  /** A revision for which scans don't pay off, because other keys lie between its deletes. */
   #scattered: Revision | null = null;
 
   constructor(scan: ScanPast) {
     this.#scan = scan;
   }
 
-  /** Returns the record that a change has deleted, or undefined if the caller must get it. */
+  /** Returns the record that a change deleted, or undefined if the caller must read it. */
   async find({ revision, order, readAheadTo }: Change): Promise<KvRecord | undefined> {
     if (readAheadTo <= order || revision === this.#scattered) return undefined;
     const name = `${revision} ${order}`;
@@ -48,7 +48,7 @@ export class DeletedRecords {
       if (page.type === "failed") return undefined;
       if (page.more && page.rows.length === SCAN.limit) this.#scattered = revision;
       for (const { key, record } of page.rows) {
-        // A copy, because the value is a view of its page.
+        // Copy the value, because it's a view that would keep its whole page in memory.
         const own = { ...record, value: new Uint8Array(record.value) };
         this.#records.set(`${revision} ${toOrder(key)}`, own);
       }

@@ -20,28 +20,28 @@ import { SortedChanges } from "./sorted-changes.ts";
 
 /** Watches that a loop updates in one turn of the event loop. Each may start its stream's work. */
 const WATCHES_PER_TURN = 512;
-/** Passing over this many watches takes about as long as waking one. */
+/** Skipping this many watches takes about as long as waking one. */
 const VISITS_PER_WAKE = 16;
-/** The heap of the changes that are matched at once. */
+/** Maximum heap size of the changes that are matched against watches in one batch. */
 const BATCH_BYTES_MAX = 2 * 2 ** 20;
-/** A page ends after this many changes if it can. A client that doesn't read holds one page. */
+/** Target number of changes in a page. A client that doesn't read holds one page in memory. */
 const PAGE_CHANGES = 256;
-/** For fewer deletes, it's cheaper to get each previous value by itself. */
+/** Minimum deletes for a read-ahead. For fewer, reading each previous value is cheaper. */
 const READ_AHEAD_CHANGES_MIN = 32;
 
 const SHARD_RETRY_MS = 100;
 
 type Range = WatchedRange<Watch>;
-/** Whether revisions are read for the first time, or again for a sweep. */
+/** Whether revisions are read for the first time, or again for watches that are behind. */
 type Age = "new" | "old";
 
-/** Consecutive changes that are matched together. */
+/** Consecutive changes that are matched against the watched ranges together. */
 interface Batch extends Pick<Step, "list" | "next"> {
-  /** Its changes of each revision that takes more than one step. */
+  /** The batch's changes in each revision that is too large to read in one step. */
   readonly longRevisions: ReadonlyMap<number, readonly Change[]>;
 }
 
-/** The ranges that have events in some whole revisions. */
+/** The watched ranges that have events in a span of complete revisions. */
 interface Scan {
   readonly matches: ReadonlyMap<Range, Match>;
   readonly upTo: number;
@@ -50,17 +50,17 @@ interface Scan {
 interface DispatcherPorts {
   readonly history: History;
   readonly tasks: TaskQueue;
-  /** The history can't be read. */
+  /** Called when the history can't be read. */
   readonly fail: (error: unknown) => void;
 }
 
 export class Dispatcher {
   readonly ranges: RangeIndex<Watch> = new RangeIndex();
-  /** The state can be read up to this revision. */
+  /** The latest revision that has been applied and can be read. */
   applied = 0;
   /** No synced watch has an unread event up to this revision. */
   dispatched = 0;
-  /** Matching has begun up to this revision, so a new watch must look for these events itself. */
+  /** Matching has begun up to this revision, so a new watch must catch up on those events. */
   #scanned = 0;
   readonly #ports: DispatcherPorts;
   /** The watches that are behind, and wait for the next sweep. */
@@ -76,7 +76,7 @@ export class Dispatcher {
   }
 
   add(watch: Watch): void {
-    // A range is a node of one index.
+    // A range object belongs to one index, so a watch from another dispatcher needs a copy.
     const own =
       watch.dispatcher === null
         ? watch.range
@@ -132,11 +132,11 @@ export class Dispatcher {
           : await this.#readRevisions(range, from);
     } catch (error) {
       if (!isShardDown(error)) throw error;
-      // A sweep waits for the shard, so the other watches of the stream needn't.
+      // Let a history sweep wait for the shard, so the stream's other watches aren't blocked.
       if (watch.range === range) this.#settle(watch, false);
       return nothing;
     }
-    // Its keys have moved meanwhile, and the page lacks the events of their new shard.
+    // The watched keys moved during the read, so the page lacks the new shard's events.
     if (watch.range !== range) return nothing;
     watch.from = Math.max(from, page.revision + 1);
     this.#settle(watch, page.changes.length > 0 || this.#ports.history.isRecent(watch.from));
@@ -145,7 +145,7 @@ export class Dispatcher {
 
   async #readRevisions(range: Range, from: number): Promise<WatchPage> {
     const { list, next } = await this.#ports.history.read(startOf(from));
-    // A long revision is left to a sweep, which searches it once for all watches.
+    // Leave a very large revision to a history sweep, which searches it once for all watches.
     if (next.sub > 0) return { changes: [], revision: from - 1, rest: null };
     return await this.#ports.tasks.run(() => {
       const found = list.filter((change) => change.revision >= from && range.matches(change));
@@ -155,7 +155,7 @@ export class Dispatcher {
     });
   }
 
-  /** Reads a page of a long revision, from the event `sub` on. */
+  /** Reads one page of a very large revision, starting at the event position `sub`. */
   async #readPart(range: Range, match: Match, sub: number): Promise<WatchPage> {
     const { revision } = startOf(match.first);
     const { list, next } = await this.#ports.history.read({ revision, sub });
@@ -174,7 +174,7 @@ export class Dispatcher {
     return { changes, revision, rest: last.sub < match.lastSub ? rest : null };
   }
 
-  /** @param readsOn its next step is cheap to read, or probably has events for it */
+  /** Updates a watch's state. @param readsOn its next read is cheap or likely to find events */
   #settle(watch: Watch, readsOn: boolean): void {
     if (watch.isClosed) return;
     if (watch.from > watch.lastMatch) watch.become("synced");
@@ -217,7 +217,7 @@ export class Dispatcher {
     }
   }
 
-  /** Moves each watch to its next event, or past the history, and takes it out of the set. */
+  /** Advances each watch to its next event or the history's end, and removes it from the set. */
   async #sweep(watches: Set<Watch>): Promise<void> {
     let from = Number.POSITIVE_INFINITY;
     for (const watch of watches) from = Math.min(from, watch.from);
@@ -234,7 +234,7 @@ export class Dispatcher {
     }
   }
 
-  /** Matches one batch against the index, and more if that ends within a long revision. */
+  /** Matches one batch against the range index, and continues if it ends within a revision. */
   async #scan(from: number, age: Age): Promise<Scan> {
     const matches = new Map<Range, Match>();
     let at = startOf(from);
@@ -251,7 +251,7 @@ export class Dispatcher {
         return { matches: new Map(), upTo: from - 1 };
       }
       if (!(error instanceof ApiError && error.code === "REVISION_COMPACTED")) throw error;
-      // Any range may have had events there. Each watch gets the error when it reads them.
+      // Any range may have had compacted events. Each watch gets the error on its next read.
       const upTo = (error.extras.revision ?? 0) - 1;
       const lost = { first: from, last: upTo, firstSub: 0, lastSub: 0, isLong: false };
       for (const range of this.ranges.all()) matches.set(range, lost);
@@ -277,7 +277,7 @@ export class Dispatcher {
         longRevisions.set(next.revision, (longRevisions.get(next.revision) ?? []).concat(changes));
       for (const { order } of changes) bytes += CHANGE_BYTES + order.length;
       [list, next] = [list.concat(changes), step.next];
-      // A batch that completes a long revision ends there, so that its scan does.
+      // A batch that starts within a revision stops at its end, so that the scan can finish.
       const end = from.sub > 0 ? from.revision : age === "new" ? this.applied : this.#scanned;
       const isEnough = list.length >= this.#matchedRanges || bytes >= BATCH_BYTES_MAX;
       if (revision > end || isEnough || changes.length === 0) return { list, longRevisions, next };
@@ -316,7 +316,7 @@ export class Dispatcher {
 async function wakeMatching(scan: Scan, choose: (watch: Watch, match: Match) => boolean) {
   let work = 0;
   for (const [range, match] of scan.matches) {
-    // A copy, because a watch that closes meanwhile moves another one.
+    // Iterate over a copy, because closing a watch meanwhile reorders the members.
     for (const watch of range.members.slice()) {
       const isChosen = watch.range === range && watch.from <= match.last && choose(watch, match);
       if (isChosen) wake(watch, match);
@@ -334,7 +334,7 @@ function wake(watch: Watch, match: Match): void {
   watch.become("ready");
 }
 
-/** Only a read from another shard fails like this. */
+/** Reports whether an error means that another shard is unavailable. */
 function isShardDown(error: unknown): boolean {
   return error instanceof ReplicaError;
 }

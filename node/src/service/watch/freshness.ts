@@ -29,7 +29,7 @@ export class Freshness {
     this.#checkMs = raft.electionTimeoutMs / 4;
   }
 
-  /** This node is a member and knows no leader. */
+  /** Whether this node is a member that knows no leader. */
   get isLeaderless(): boolean {
     return this.#node.replica()?.status().raft.leader === null;
   }
@@ -39,7 +39,7 @@ export class Freshness {
     return (this.#node.replica()?.stalenessMs() ?? null) !== null;
   }
 
-  /** Why this node can't serve streams now: STALENESS_EXCEEDED. null: it can. */
+  /** Returns STALENESS_EXCEEDED if this node is too stale to serve streams, or else null. */
   problem(): ApiError | null {
     const ageMs = this.#node.replica()?.stalenessMs() ?? 0;
     if (ageMs <= this.#ageMsMax) return null;

@@ -5,15 +5,15 @@ import { onBehalfOf } from "../limits/scheduler.ts";
 import { Semaphore } from "../limits/semaphore.ts";
 import { Change, type ChangePorts, compacted } from "./changes.ts";
 
-/** Stored events after which a step ends. */
+/** The size of stored events after which one read step of the history ends. */
 const STEP_BYTES = 64 * 1024;
-/** The latest changes that stay in memory. */
+/** The number of recent changes that are kept in memory. */
 export const RECENT_MAX = 1024;
-/** Recent steps are joined until they have this many changes. */
+/** Recent read steps are merged until they have this many changes. */
 const JOINED_MAX = 64;
-/** Older steps in memory. Each read searches all of them. */
+/** Maximum number of older read steps in the cache. Each read searches all of them. */
 const OLDER_STEPS_MAX = 256;
-/** The heap of a change without its key. */
+/** The heap size of a change, excluding its key. */
 export const CHANGE_BYTES = 128;
 
 /** Consecutive changes: either whole revisions, or a part of one long revision. */
@@ -24,14 +24,14 @@ export interface Step {
   readonly list: readonly Change[];
 }
 
-/** Every read throws ApiError REVISION_COMPACTED if the events are gone. */
+/** Reads and caches events. Reads throw ApiError REVISION_COMPACTED for compacted events. */
 export class History {
   readonly #ports: ChangePorts;
-  /** The latest whole revisions, without gaps. */
+  /** The cached steps of the latest complete revisions, without gaps. */
   #recent: Step[] = [];
   #recentChanges = 0;
   readonly #older: LRUCache<Step, Step>;
-  /** One read at a time, because its step often serves the next ones, too. */
+  /** Allows one history read at a time, because its result often serves the next reads too. */
   readonly #reads = new Semaphore(1);
 
   constructor(ports: ChangePorts, cacheBytes: number) {
@@ -54,7 +54,7 @@ export class History {
     }
     this.#recent.push(step);
     this.#recentChanges += step.list.length;
-    // A step has no changes if the revision only advanced.
+    // Limit the number of steps too: a revision can advance without any changes.
     const recent = this.#recent;
     while (Math.max(this.#recentChanges, recent.length) > RECENT_MAX && recent.length > 1) {
       this.#recentChanges -= this.#recent.shift()?.list.length ?? 0;
@@ -62,7 +62,7 @@ export class History {
     return step;
   }
 
-  /** Returns a step that contains a position. It may begin earlier. */
+  /** Returns a run of changes that contains a position. The run may begin before it. */
   async read(at: EventPosition): Promise<Step> {
     const load = async (): Promise<Step> => {
       const step = this.#findOlder(at) ?? (await this.#load(at));

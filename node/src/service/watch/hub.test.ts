@@ -66,7 +66,7 @@ function showAll({ changes }: WatchPage): Promise<string[]> {
   return Promise.all(changes.map(show));
 }
 
-/** Pages until one reaches `revision`. */
+/** Reads a watch's pages until one reaches `revision`, and returns their changes. */
 async function readUpTo(watch: Watch, caller: Caller, revision: number): Promise<Change[]> {
   const changes: Change[] = [];
   for (;;) {
@@ -76,7 +76,7 @@ async function readUpTo(watch: Watch, caller: Caller, revision: number): Promise
   }
 }
 
-test("a watch reports what happens next, with values and what was there before", async () => {
+test("a watch reports new changes with their current and previous values", async () => {
   await using store = await open();
   await store.put("a/1", "old");
   const watch = await store.open({ range: under("a") });
@@ -94,7 +94,7 @@ test("a watch reports what happens next, with values and what was there before",
   assert.deepEqual(store.service.watches.stats(), { open: 0, changesSent: 3 });
 });
 
-test("a watch from an earlier revision reports the past first, then the present", async () => {
+test("a watch from an earlier revision reports past changes first, then new ones", async () => {
   await using store = await open();
   const from = await store.put("a", "1");
   await store.put("a", "2");
@@ -109,7 +109,7 @@ test("a watch from an earlier revision reports the past first, then the present"
   assert.deepEqual(await showAll(await next), [`${from + 2} a 3 was 2`]);
 });
 
-test("a watch can begin in the middle of what others have just received", async () => {
+test("a watch can start in the middle of a batch that other watches have just received", async () => {
   await using store = await open();
   const other = (await store.open()).next(store.caller);
   const puts = await Promise.all(["1", "2", "3", "4"].map((value) => store.put("a", value)));
@@ -122,7 +122,7 @@ test("a watch can begin in the middle of what others have just received", async 
   );
 });
 
-test("watches that were busy at the same time share what they missed", async () => {
+test("watches that fell behind at the same time share the reads of the missed events", async () => {
   await using store = await open();
   const { reader } = store.api.node.memory;
   const events = reader.events.bind(reader);
@@ -145,7 +145,7 @@ test("watches that were busy at the same time share what they missed", async () 
   assert.equal(shared.size, 3, "each change is one object, so its text is made once");
 });
 
-test("many changes are dispatched in slices, and no watch misses them", async () => {
+test("many changes are dispatched in several time slices, and no watch misses any", async () => {
   await using store = await open();
   const watches = await Promise.all(Array.from({ length: 2000 }, () => store.open()));
   const ready = (): number => watches.filter(({ state }) => state === "ready").length;
@@ -169,7 +169,7 @@ test("a watch from a future revision reports nothing before it", async () => {
   assert.deepEqual(await showAll(await next), [`${now + 3} a 4 was 3`]);
 });
 
-test("a quiet watch from a future revision never reports an earlier one", async () => {
+test("an idle watch from a future revision never reports an earlier revision as progress", async () => {
   await using store = await open();
   const from = (await store.put("a", "1")) + 10;
   const watch = await store.open({ from });
@@ -177,7 +177,7 @@ test("a quiet watch from a future revision never reports an earlier one", async 
   assert.equal(revision, from - 1);
 });
 
-test("what is compacted before it was dispatched fails only those who waited for it", async () => {
+test("compacting undispatched events fails only the watches that needed those events", async () => {
   await using store = await open();
   const now = await store.put("a", "1");
   const [missed, later] = [await store.open(), await store.open({ from: now + 3 })];
@@ -186,14 +186,14 @@ test("what is compacted before it was dispatched fails only those who waited for
     extras: { revision: now + 2 },
   });
   const next = later.next(store.caller);
-  // At once, as when a snapshot is installed.
+  // Write and compact in one step, as when a snapshot is installed.
   await Promise.all([store.put("a", "2"), store.put("a", "3"), store.compact(now + 2)]);
   await failing;
   await store.put("a", "4");
   assert.deepEqual(await showAll(await next), [`${now + 3} a 4 was 3`]);
 });
 
-test("a value that is compacted before it is read ends a watch with what is left", async () => {
+test("reading an event's compacted value fails with the oldest remaining revision", async () => {
   await using store = await open();
   const from = await store.put("a", "1");
   const watch = await store.open({ from });
@@ -231,7 +231,7 @@ test("a watch that is closed while it waits ends at once", async () => {
   assert.equal(store.service.watches.count, 0);
 });
 
-test("a watch that begins before the compacted revision fails, one at it doesn't", async () => {
+test("a watch fails if it starts before the compact revision, but not if it starts at it", async () => {
   await using store = await open();
   const first = await store.put("a", "1");
   await store.remove("a");
@@ -250,7 +250,7 @@ test("a watch that begins before the compacted revision fails, one at it doesn't
   ]);
 });
 
-test("a quiet watch reports its progress, which is never ahead of its changes", async () => {
+test("an idle watch reports its progress, which is never ahead of its changes", async () => {
   await using store = await open();
   const watch = await store.open({ range: under("a") });
   const revision = await store.put("b", "1");
@@ -293,7 +293,7 @@ for (const flag of ["--limits.watchesMax=100", "--limits.memoryBudgetBytes=41943
   });
 }
 
-test("no more watches are open than allowed", async () => {
+test("the number of open watches is limited", async () => {
   await using store = await open("--limits.watchesMax=2");
   const [first] = [await store.open(), await store.open()];
   await assert.rejects(store.open(), { code: "OVERLOADED" });
@@ -302,8 +302,8 @@ test("no more watches are open than allowed", async () => {
 });
 
 /**
- * The properties of a watch: ordered, unique, atomic, resumable, reliable. Watchers stop at random,
- * fall behind by more than is kept in memory, and begin again where they were.
+ * Checks that watches are ordered, unique, atomic, resumable and reliable. Watchers stop at random,
+ * fall behind by more than is kept in memory, and resume where they stopped.
  */
 test("each watcher gets every event that matches exactly once, in order", async () => {
   const draw = drawFrom(seededRandom(7));
@@ -359,7 +359,7 @@ test("each watcher gets every event that matches exactly once, in order", async 
   }
 });
 
-test("the bounds of a watch are limited in length", async () => {
+test("the start and end keys of a watch are limited in length", async () => {
   await using store = await open("--limits.keyBytesMax=8");
   const long = bytes("a".repeat(8 + 257));
   for (const range of [
@@ -371,7 +371,7 @@ test("the bounds of a watch are limited in length", async () => {
   assert.equal(store.service.watches.count, 0);
 });
 
-test("overlapping watches get all of their events from a backlog of long revisions", async () => {
+test("overlapping watches get all of their events from a backlog of very large revisions", async () => {
   await using store = await open();
   const keyOf = (at: number): string => `${100 + at}`.padEnd(4000, "k");
   const ends = Array.from({ length: 60 }, (_, at) => at + 1);

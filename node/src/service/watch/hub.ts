@@ -28,9 +28,9 @@ import { ShardFeeds } from "./shard-feeds.ts";
 import { type WatchClient, WatchStream } from "./stream.ts";
 import { groupWatches } from "./watch-groups.ts";
 
-/** The heap of a watch on a stream, without its keys. many-watches.test.ts measures it. */
+/** The heap size of a streamed watch, excluding its keys. many-watches.test.ts measures it. */
 export const WATCH_BYTES = 704;
-/** Watches that a client may have for each free one: alone, it gets four fifths. */
+/** Watches allowed per client for each free watch slot. A lone client gets four fifths. */
 const WATCHES_PER_FREE_WATCH = 4;
 /** The size of the history's cache, relative to the memory budget. */
 const CACHE_SHARE = 1 / 32;
@@ -38,7 +38,7 @@ const CACHE_SHARE = 1 / 32;
 /** Counters for the metrics. */
 export interface WatchStats {
   readonly open: number;
-  /** Since the start. A change counts once for each watch that gets it. */
+  /** Changes sent since startup. A change counts once for each watch that receives it. */
   readonly changesSent: number;
 }
 
@@ -58,7 +58,7 @@ interface WatchPorts {
 export class Watches {
   readonly #ports: WatchPorts;
   readonly #dispatcher: Dispatcher;
-  /** Replaces that dispatcher on a node that routes. */
+  /** The per-shard feeds, which replace `#dispatcher` on a node that routes requests. */
   #feeds: ShardFeeds | null = null;
   readonly #failureListeners = new Set<(error: unknown) => void>();
   /** The read barriers that begin in the next turn of the event loop, by their deadline. */
@@ -66,9 +66,9 @@ export class Watches {
   #open = 0;
   #changesSent = 0;
   #isClosed = false;
-  /** The replica that the open watches were authorized for. */
+  /** The replica port through which the open watches were authorized. */
   #replica: ReplicaPort | null = null;
-  /** Set while watches are open. */
+  /** Stops the staleness monitor. Set only while watches are open. */
   #stopMonitor: (() => void) | null = null;
   readonly #hub: WatchHub = {
     isSharded: () => this.#feeds?.isSharded === true,
@@ -113,7 +113,7 @@ export class Watches {
     ports.applied.add((revision) => this.#dispatcher.onApplied(revision));
   }
 
-  /** Watches that are open. */
+  /** The number of open watches. */
   get count(): number {
     return this.#open;
   }
@@ -122,7 +122,7 @@ export class Watches {
     return { open: this.#open, changesSent: this.#changesSent };
   }
 
-  /** Who watches what, and how far behind they are. */
+  /** Returns the open watches grouped by client and keys, with how far behind they are. */
   groups(): readonly WatchGroup[] {
     const dispatchers = this.#feeds?.dispatchers ?? [this.#dispatcher];
     const stride = this.#hub.isSharded() ? SHARDS_MAX : 1;
@@ -151,8 +151,8 @@ export class Watches {
     this.#feeds ??= this.#createFeeds();
     this.#admit(identity, range);
     try {
-      // The next revision is the one after all that were acknowledged before. A node that has just
-      // started doesn't know yet whether it can reach its cluster.
+      // A watch without a start revision must begin after all acknowledged writes. And a node that
+      // has just started must first check that it can reach its cluster.
       if (request.from === null || !freshness.isKnown) await this.#barrier(replica, caller);
       if (request.from !== null && this.#feeds) await this.#feeds.prepare(range, request.from - 1);
       const { revision, compactRevision } = await replica.summary();
@@ -223,7 +223,7 @@ export class Watches {
 
   /** Watches that are opened together share a barrier, so they can't fill the queue of reads. */
   #barrier(replica: ReplicaPort, { deadlineMs }: Caller): Promise<unknown> {
-    // The router shares them by shard.
+    // In a sharded store, the router already shares read barriers for each shard.
     if (this.#feeds !== null) return replica.readBarrier(deadlineMs);
     const barrier =
       this.#barriers.get(deadlineMs) ??
@@ -254,8 +254,8 @@ export class Watches {
   }
 
   /**
-   * Counts a page and its rest, and hides the values that were compacted before the watch began.
-   * @param position the last event that was counted, because a rest can be read twice
+   * Counts a page's changes, and hides the values that were compacted before the watch began.
+   * @param position the last event that was counted, because a page's `rest` can be read twice
    */
   #prepare(page: WatchPage, watch: Watch, position: { counted: number }): WatchPage {
     const { changes, revision, rest } = page;

@@ -7,7 +7,7 @@ import { toOrder } from "./changes.ts";
 import { RangeIndex, WatchedRange } from "./range-index.ts";
 import { SortedChanges } from "./sorted-changes.ts";
 
-test("the index finds the same first and last events as a linear search", () => {
+test("the range index finds the same first and last events as a linear search", () => {
   const draw = drawFrom(seededRandom(seed));
   const key = () => Buffer.from(Array.from({ length: draw(4) }, () => 85 * draw(4)));
   const index = new RangeIndex();
@@ -35,7 +35,7 @@ test("the index finds the same first and last events as a linear search", () => 
   }
 });
 
-test("a key is compared with a few of 20,000 unrelated prefixes", (t) => {
+test("a key is compared with only a few of 20,000 unrelated watched prefixes", (t) => {
   const index = new RangeIndex();
   for (let n = 10_000; n < 30_000; n += 1) {
     index.intern(
@@ -47,7 +47,7 @@ test("a key is compared with a few of 20,000 unrelated prefixes", (t) => {
   assert.ok(mock.callCount() <= 20, `${mock.callCount()} comparisons`);
 });
 
-test("each of many overlapping ranges is compared with one key, however many it contains", (t) => {
+test("each overlapping range is compared with only one key, however many it contains", (t) => {
   const index = new RangeIndex();
   for (let n = 0; n < 500; n += 1)
     index.intern(new WatchedRange({ start: Buffer.from("a"), end: Buffer.from(`z${n}`) }, null));

@@ -7,7 +7,7 @@
 import type { KeyRange } from "../authorization.ts";
 import { type Change, fromOrder, toOrder } from "./changes.ts";
 
-/** Sorts after every key, whose characters are bytes. */
+/** An end bound that sorts after every key, because key characters are single bytes. */
 const NO_END = "\u0100";
 
 type Event = Pick<Change, "type" | "order">;
@@ -15,9 +15,9 @@ type Tree<Member> = WatchedRange<Member> | null;
 
 /** A key range and an event filter, shared by all watches that have the same ones. */
 export class WatchedRange<Member> {
-  /** See `toOrder`. */
+  /** The first key of the range, as a sortable string. See `toOrder`. */
   readonly start: string;
-  /** Exclusive. null: only the key `start`. */
+  /** The end of the range, exclusive, or null if the range is only the key `start`. */
   readonly end: string | null;
   readonly only: Change["type"] | null;
   members: Member[] = [];
@@ -56,7 +56,7 @@ export class RangeIndex<Member> {
     return this.#root === null;
   }
 
-  /** Returns the equal range in the index. If there's none, it adds and returns this one. */
+  /** Returns the equal range in the index. If there's none, adds and returns the given range. */
   intern(range: WatchedRange<Member>): WatchedRange<Member> {
     for (let node = this.#root; node !== null; ) {
       const order = compare(range, node);
@@ -73,7 +73,7 @@ export class RangeIndex<Member> {
     range.right = null;
   }
 
-  /** Returns each range that contains any of the keys, once. They must be in ascending order. */
+  /** Returns each range that contains any of the keys, once. The keys must be sorted. */
   containing(keys: readonly string[]): readonly WatchedRange<Member>[] {
     const found: WatchedRange<Member>[] = [];
     const search = (node: Tree<Member>, from: number): void => {

@@ -1,6 +1,6 @@
 /**
- * Reads the values of a page's changes from other shards, many with one call. A watch encodes its
- * events one by one, so without this, each would take a round trip.
+ * Reads the values for a page of watch events from other shards, many in one call. A watch encodes
+ * its events one by one, so each value would otherwise take a round trip.
  */
 import { LRUCache } from "lru-cache";
 import { type Revision, toRevision } from "../../kv/index.ts";
@@ -10,12 +10,12 @@ import { type Change, toOrder } from "./changes.ts";
 
 const READS_MAX = 128;
 const CACHE_BYTES_MAX = 4 * 1024 * 1024;
-/** The heap of a cached result without its key and value. */
+/** The heap size of a cached result, excluding its key and value. */
 const RESULT_BYTES = 512;
 
 export class ValueReadAhead {
   readonly #reads: Shards["reads"];
-  /** The page in which a watch last got a change. */
+  /** For each change, the page in which a watch most recently received it. */
   readonly #pages = new WeakMap<Change, WeakRef<readonly Change[]>>();
   readonly #loading = new Map<string, Promise<GetResult>>();
   readonly #results = new LRUCache<string, GetResult>({
@@ -28,14 +28,14 @@ export class ValueReadAhead {
     this.#reads = reads;
   }
 
-  /** A watch is about to read the values of these changes, in order. */
+  /** Announces that a watch is about to read the values of these changes, in order. */
   expect(page: readonly Change[]): void {
     if (page.length < 2) return;
     const reference = new WeakRef(page);
     for (const change of page) this.#pages.set(change, reference);
   }
 
-  /** See `ChangePorts.read`. */
+  /** Reads a change's key at a revision. See `ChangePorts.read`. */
   async read(change: Change, revision: Revision): Promise<GetResult> {
     const name = `${revision} ${change.order}`;
     const known = this.#results.get(name) ?? this.#loading.get(name);
@@ -56,7 +56,7 @@ export class ValueReadAhead {
       .map((one) => ({ key: one.key, revision: toRevision(one.revision - back) }));
     const results = await this.#reads.getSome([own, ...ahead]);
     for (const [read, result] of results) {
-      // A copy, because the value is a view of its frame.
+      // Copy the value, because it's a view that would keep its whole frame in memory.
       const copy =
         result.type === "found"
           ? { ...result, record: { ...result.record, value: new Uint8Array(result.record.value) } }

@@ -14,7 +14,7 @@ function makeShard() {
   return { followers, follow, position: { revision: 1 } };
 }
 
-test("a watch follows a shard's successor, even if this node has missed the removal", () => {
+test("a watch follows a shard's replacement, even if this node missed the shard's removal", () => {
   const [removed, successor] = [makeShard(), makeShard()];
   const topology = {
     shards: [makeShard(), removed],

@@ -1,9 +1,9 @@
 /**
- * Watches in a sharded store. Those that need the same set of shards share one feed and its
- * dispatcher, so a shard that is down stalls only its own watches.
+ * Serves watches in a sharded store. Watches that need the same set of shards share one event feed
+ * and its dispatcher, so a shard that is down stalls only its own watches.
  *
- * When a range moves, its watches change to a feed that also has the target, before their feed can
- * pass the release. Once they have passed it, they change to a feed without the source.
+ * When a range moves, its watches switch to a feed that includes the target shard before they pass
+ * the revision of the handover. After that revision, they switch to a feed without the source.
  */
 
 import { type Interval, keyInterval, overlaps } from "../../kv/index.ts";
@@ -18,7 +18,7 @@ import { History } from "./history.ts";
 import type { WatchedRange } from "./range-index.ts";
 import { ValueReadAhead } from "./read-ahead.ts";
 
-/** With this many feeds, further sets of several shards share the feed of all shards. */
+/** The feed limit. Beyond it, watches on a new set of several shards use the all-shards feed. */
 const FEEDS_MAX = 48;
 const NARROW_MS = 100;
 
@@ -26,7 +26,7 @@ interface FeedPorts {
   readonly shards: Shards;
   readonly tasks: TaskQueue;
   readonly sealer: Sealer;
-  /** For each feed's history. */
+  /** The size of each feed's history cache. */
   readonly cacheBytes: number;
   readonly fail: (error: unknown) => void;
 }
@@ -87,8 +87,8 @@ export class ShardFeeds {
   }
 
   /**
-   * Advances a range's shards to a revision that a client may have got from another one. Otherwise,
-   * their next writes could fall before the watch's start. A shard that is down is left alone.
+   * Advances a range's shards to a revision that a client may have received from another shard.
+   * Otherwise, their next writes could fall before the watch's start. Skips shards that are down.
    */
   async prepare(range: WatchedRange<Watch>, revision: number): Promise<void> {
     const { topology, reads } = this.#ports.shards;
@@ -97,11 +97,11 @@ export class ShardFeeds {
     if (!this.isSharded || holders.every(({ position }) => position.revision >= revision)) return;
     if (!(await reads.exists(revision).catch(tolerate))) return;
     await Promise.all(holders.map((shard) => shard.advanceTo(revision).catch(tolerate)));
-    // Their responses may have reported a release.
+    // The shards' responses may have revealed that the range has moved, so check again.
     if (topology.holders(intervalOf(range)) !== set) await this.prepare(range, revision);
   }
 
-  /** A revision with all acknowledged writes to these watches. null: a shard is down. */
+  /** Returns a revision with all acknowledged writes to the watched keys, or null on an outage. */
   newest(watches: Iterable<Watch>, deadlineMs: number): Promise<number | null> {
     const { topology, reads } = this.#ports.shards;
     const set = this.#feedsOf(watches).reduce((all, [one]) => all | one, 0);
@@ -109,7 +109,7 @@ export class ShardFeeds {
     return reads.snapshot(shards, topology.deadline(deadlineMs)).catch(tolerate);
   }
 
-  /** Whether their feeds have dispatched a revision that some shard has. If not, they soon will. */
+  /** Reports whether the watches' feeds have dispatched a revision. If not, advances them. */
   reach(watches: Iterable<Watch>, revision: number): boolean {
     const late = this.#feedsOf(watches).filter(([, one]) => one.dispatcher.dispatched < revision);
     const set = late.reduce((all, [one]) => all | one, 0);
@@ -154,8 +154,8 @@ export class ShardFeeds {
 
   #onMoved(moved: readonly Interval[]): void {
     if (moved.length === 0) return;
-    // Another cluster may have a removed shard's number by now. No watch wants a negative set, so
-    // all of them leave such a feed below.
+    // A new cluster may reuse a removed shard's number, so store outdated feeds under a negative
+    // key. No watch asks for such a key, so the code below moves all watches off those feeds.
     for (const [set, open] of [...this.#open].filter(([, { feed }]) => feed.isOutdated)) {
       this.#open.delete(set);
       this.#open.set(-set, open);

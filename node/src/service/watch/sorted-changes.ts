@@ -7,7 +7,7 @@ import { lowerBound, type WatchedRange } from "./range-index.ts";
 
 /** Finds the minimum of any slice of a list of numbers. */
 class SegmentTree {
-  /** The values are the second half. Each other node is the minimum of nodes 2i and 2i + 1. */
+  /** The tree. Its second half holds the values, and node i is the minimum of 2i and 2i + 1. */
   readonly #nodes: number[];
 
   constructor(values: readonly number[]) {
@@ -16,7 +16,7 @@ class SegmentTree {
       this.#nodes[at] = Math.min(this.#at(2 * at), this.#at(2 * at + 1));
   }
 
-  /** Returns Infinity for an empty slice. */
+  /** Returns the minimum of a slice, or Infinity if the slice is empty. */
   min(start: number, end: number): number {
     const size = this.#nodes.length / 2;
     let min = Number.POSITIVE_INFINITY;
@@ -35,7 +35,7 @@ class SegmentTree {
 type Event = Pick<Change, "type" | "order">;
 
 export class SortedChanges<T extends Event> {
-  /** In ascending order. See `toOrder`. */
+  /** The changed keys in ascending order, as sortable strings. See `toOrder`. */
   readonly keys: readonly string[];
   readonly #changes: readonly T[];
   readonly #sorted: readonly { readonly change: T; readonly index: number }[];

@@ -52,7 +52,7 @@ function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
   return { caller, connection, stream, encoder, sent, control, add, deliver };
 }
 
-/** Each string is one revision, with a key for each letter. */
+/** Writes one revision for each string, with one key for each of its letters. */
 async function write(api: TestApi, ...revisions: readonly string[]): Promise<void> {
   for (const keys of revisions) {
     const operations = [...keys].map((key) => ({ type: "put", key, value: "" }));
@@ -61,7 +61,7 @@ async function write(api: TestApi, ...revisions: readonly string[]): Promise<voi
   }
 }
 
-test("progress doesn't overtake the events that a slow client hasn't read", async () => {
+test("a progress notification doesn't overtake events that a slow client hasn't read", async () => {
   await using api = await makeApi();
   await write(api, "ab", "cd");
   const { stream, sent, control, deliver } = makeStream(api);
@@ -79,7 +79,7 @@ test("progress doesn't overtake the events that a slow client hasn't read", asyn
   await delivering;
 });
 
-test("events aren't kept beside their encoded copy while the client doesn't read", async () => {
+test("only the encoded copy of events stays in memory while the client doesn't read", async () => {
   await using api = await makeApi();
   await write(api, "ab", "c");
   const { stream, encoder, sent, control, deliver } = makeStream(api);

@@ -17,14 +17,14 @@ import { pagesFrom, type Watch, type WatchHub, type WatchPage } from "./cursor.t
 
 /** How often an idle watch reports its progress and has its client's credentials checked. */
 export const PROGRESS_INTERVAL_MS = 5_000;
-/** On a node with many watches, streams with more than this many are checked less often. */
+/** On a node with many watches, streams with more watches than this are checked less often. */
 const FEW_WATCHES = 16;
 const INTERVAL_MS_PER_WATCH = 0.3;
 const INTERVAL_MS_MAX = 30_000;
 /** How long a progress request waits for the stream's watches to catch up. */
 const CATCH_UP_MS = 1_000;
 
-/** A promise to wait for if the client doesn't keep up. It also resolves if the client leaves. */
+/** A promise to await if the client is slow. It also resolves if the client disconnects. */
 type Written = Promise<void> | undefined;
 
 /** The receiving end of a stream. */
@@ -37,26 +37,26 @@ export interface WatchClient {
    * @throws ApiError if they're no longer valid
    */
   authenticate(): Caller;
-  /** Waits until the client may have a message of this size. */
+  /** Waits until the client's limits allow a message of this size to be sent. */
   nextResponse(bytes: number): Written;
 }
 
-/** The events of one write. `events[i]` encodes `changes[first + i]`. */
+/** The events that are sent in one write. `events[i]` encodes `changes[first + i]`. */
 export interface EventBatch<Event> {
   readonly events: Event[];
   readonly changes: readonly Change[];
   readonly first: number;
   /** The revision of the last event. */
   readonly revision: number;
-  /** The previous batch has events of the first revision. */
+  /** Whether this batch's first revision began in the previous batch. */
   readonly isContinued: boolean;
-  /** The next batch has more events of that revision. */
+  /** Whether this batch's last revision continues in the next batch. */
   readonly isPartial: boolean;
 }
 
-/** Events that don't fit in memory together. */
+/** A source of events that are too large to hold in memory all at once. */
 export interface EventSource<Event> {
-  /** Reads the events anew, and passes them to `visit` one batch at a time. */
+  /** Reads the events again, and passes them to `visit` one batch at a time. */
   read(purpose: "measure" | "send", visit: (events: Event[]) => Written): Promise<void>;
 }
 
@@ -78,9 +78,9 @@ export interface WatchEncoder<Event> {
   addEvent(events: Event[], change: Change): Promise<number>;
   /** Confirms that the watch is open. It precedes all other messages of the watch. */
   sendCreated(): Written;
-  /** Must encode the events before it returns: the stream then empties their list. */
+  /** Sends a batch. It must encode the events before it returns, as their list is then emptied. */
   sendEvents(batch: EventBatch<Event>): Written;
-  /** The watch is idle, and all of its events up to `revision` have been sent. */
+  /** Tells the client of an idle watch that all events up to `revision` have been sent. */
   sendProgress(revision: number): Written;
   /** Reports why the stream has closed the watch. Throws the error to end the whole stream. */
   sendFailure(error: unknown): Written;
@@ -99,12 +99,12 @@ export class WatchStream {
   readonly #client: WatchClient;
   readonly #owner = currentOwner();
   readonly #watches = new Map<Watch, Encoder>();
-  /** The watches in these states. The ready ones are served round-robin, a page at a time. */
+  /** The stream's watches by state. Ready ones are served round-robin, a page at a time. */
   readonly #ready = new Set<Watch>();
   readonly #behind = new Set<Watch>();
   /** Watches that may start at a future revision. */
   readonly #future = new Set<Watch>();
-  /** The watch whose cursor may be ahead of what was sent. */
+  /** The watch that is being delivered. Its cursor may be ahead of what was sent. */
   #current: Watch | null = null;
   readonly #ended = Promise.withResolvers<void>();
   readonly #unsubscribe: () => void = ignore;
@@ -112,13 +112,13 @@ export class WatchStream {
   /** The identity with which the current page was authorized. */
   #authorized: Caller["identity"] = null;
   #isClosed = false;
-  /** A part of a revision has been sent. Any other message now would make clients lose events. */
+  /** Whether a revision is partly sent. Any other message now would make clients lose events. */
   #isInRevision = false;
-  /** The last task of `inOrder`. It never rejects. */
+  /** The promise of the last task passed to `inOrder`. It never rejects. */
   #sending: Promise<void> = Promise.resolve();
-  /** See `report`. */
+  /** The highest revision that a message has reported to the client. See `report`. */
   #reportedRevision = 0;
-  /** Progress requests that have no response yet. */
+  /** The number of progress requests that have no response yet. */
   #progressRequests = 0;
 
   constructor(ports: WatchStreamPorts, client: WatchClient) {
@@ -164,8 +164,8 @@ export class WatchStream {
   }
 
   /**
-   * Runs a task that sends something, after those before it. So it never falls between the parts of
-   * a revision, and only one watch has events in memory while the client doesn't read.
+   * Runs a sending task after all earlier ones. So no message falls between the parts of a
+   * revision, and only one watch has events in memory while the client doesn't read.
    */
   inOrder(task: () => Written): Promise<void> {
     const done = this.#sending.then(task);
@@ -174,16 +174,16 @@ export class WatchStream {
   }
 
   /**
-   * For formats whose watches share one revision, like the header of etcd's responses. Records that
-   * a message reports `revision`, and returns the highest one so far. No progress notification and
-   * no new watch goes back behind it.
+   * Records that a message reports `revision`, and returns the highest one so far. It's for formats
+   * whose watches share one revision, like etcd's response header. No later progress notification
+   * or new watch uses a lower revision.
    */
   report(revision: number): number {
     this.#reportedRevision = Math.max(this.#reportedRevision, revision);
     return Math.max(revision, this.#sharedRevision);
   }
 
-  /** With shards, each watch has its own revision: another one's could skip its next events. */
+  /** The revision that all watches share. 0 with shards, where sharing could skip events. */
   get #sharedRevision(): number {
     return this.#ports.hub.isSharded() ? 0 : this.#reportedRevision;
   }
@@ -211,7 +211,7 @@ export class WatchStream {
     while (performance.now() < endsAtMs && this.#isOpen) {
       const wanted = Math.max(revision, this.#reportedRevision);
       for (const watch of this.#future) {
-        // A client that reconnects would resume all watches here, also those that start later.
+        // Send no progress: on a reconnect, even watches that start later would resume from it.
         if ((watch.start ?? 0) > wanted + 1) return;
         this.#future.delete(watch);
       }
@@ -249,7 +249,7 @@ export class WatchStream {
   };
 
   async #deliverAll(): Promise<void> {
-    // The iteration includes the watches that become ready meanwhile.
+    // The loop also visits the watches that become ready while it runs.
     for (const watch of this.#ready) {
       const encoder = this.#watches.get(watch);
       if (!this.#isOpen || encoder === undefined) break;
@@ -314,7 +314,7 @@ export class WatchStream {
     return !this.#isClosed && !this.#client.connection.destroyed;
   }
 
-  /** A revision that is partly sent is finished even if its watch has been closed. */
+  /** Reports whether to keep sending. A partly sent revision is finished even after a close. */
   #continues(watch: Watch): boolean {
     if (this.#isInRevision) return !this.#client.connection.destroyed;
     return this.#isOpen && !watch.isClosed;
@@ -327,7 +327,7 @@ export class WatchStream {
     this.#authorized = caller.identity;
   }
 
-  /** Sends a page and its rest. */
+  /** Sends a page, and then the pages that continue it through `rest`. */
   async #sendPages(watch: Watch, encoder: Encoder, first: WatchPage): Promise<void> {
     const { connection } = this.#client;
     try {
@@ -337,13 +337,13 @@ export class WatchStream {
         page = this.#isInRevision ? await page.rest?.() : undefined;
       }
     } finally {
-      // The client discards the parts that it has, and resumes at that revision.
+      // Disconnect, so that the client discards the partial revision and resumes at its start.
       if (this.#isInRevision) connection.destroy();
       this.#ports.buffers.release(connection);
     }
   }
 
-  /** Sends a page in batches: the values before a range delete can exceed this node's memory. */
+  /** Sends a page in batches, because a range delete's previous values may not fit in memory. */
   async #sendPage(watch: Watch, encoder: Encoder, page: WatchPage): Promise<void> {
     const { changes } = page;
     for (let first = 0; first < changes.length && this.#continues(watch); ) {
@@ -396,7 +396,7 @@ export class WatchStream {
       bytes += await encoder.addEvent(events, change);
       at += 1;
       if (bytes > unreservedBytesMax && !buffers.tryReserve(connection, owner, bytes)) {
-        // Hundreds of clients may wait for memory, so they drop their events and read them again.
+        // Hundreds of clients may be waiting for memory, so drop the events and reread them later.
         events.length = 0;
         await buffers.reserve(connection, owner, bytes);
         for (const one of changes.slice(first, at)) await encoder.addEvent(events, one);
@@ -414,13 +414,13 @@ export class WatchStream {
       this.#reauthorize(watch);
       const written = encoder.sendEvents(batch);
       this.#isInRevision = batch.isPartial;
-      // The reservation covers one copy, and the connection now has it.
+      // Drop the events: the reservation covers only one copy, which the connection now holds.
       batch.events.length = 0;
       return written;
     });
   }
 
-  /** Sends a page and its rest as one message, with one batch in memory at a time. */
+  /** Sends a page and its `rest` as one message, with one batch in memory at a time. */
   async #sendLong(watch: Watch, encoder: Encoder, page: WatchPage): Promise<void> {
     if (!this.#continues(watch)) return;
     const read: EventSource<unknown>["read"] = async (purpose, visit) => {

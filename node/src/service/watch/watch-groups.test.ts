@@ -20,7 +20,7 @@ function behind(revision: number) {
   return ({ progress }: { readonly progress: number }): number => revision - progress;
 }
 
-test("watches of a client for the same keys are one group, as far behind as the slowest", () => {
+test("a client's watches on the same keys form one group with the slowest watch's lag", () => {
   const one: KeyRange = { start: bytes("flags/"), end: null };
   const rest: KeyRange = { start: bytes("b"), end: bytes("") };
   const watches = [watch(flags, 11, 4), watch(one, 11), watch(rest, 10)];
@@ -31,7 +31,7 @@ test("watches of a client for the same keys are one group, as far behind as the 
   ]);
 });
 
-test("a watch of the future is not behind, and the furthest behind survive the limit", () => {
+test("a watch from a future revision has no lag, and a truncated list keeps the slowest", () => {
   const many = Array.from({ length: WATCH_GROUPS_MAX + 1 }, (_, at) =>
     watch({ start: bytes(`${at}`), end: null }, at + 2),
   );
@@ -41,7 +41,7 @@ test("a watch of the future is not behind, and the furthest behind survive the l
   assert.deepEqual(groupWatches(many, behind(WATCH_GROUPS_MAX + 1))[0]?.start, { key: "0" });
 });
 
-test("long keys make no response that other members would reject", () => {
+test("long keys don't make the watch report too large for other members to accept", () => {
   const many = Array.from({ length: WATCH_GROUPS_MAX }, (_, at) => {
     const start = Buffer.alloc(4096, 1);
     start.writeUInt16BE(at);

@@ -14,7 +14,7 @@ interface Watched<M> {
   readonly members: readonly M[];
 }
 
-/** Total size of the groups. It must fit in the response to a query between members. */
+/** Maximum total size of the watch groups, which must fit in a response to another member. */
 const REPORT_BYTES_MAX = 512 * 1024;
 
 function describeKeys({ start, end }: KeyRange): Pick<WatchGroup, "keys" | "start" | "end"> {
@@ -56,7 +56,7 @@ function slowest<T extends { readonly behind: number }>(items: T[]): T[] {
   return items.sort((a, b) => b.behind - a.behind).slice(0, WATCH_GROUPS_MAX);
 }
 
-/** @param lagOf the number of writes that a watch is behind */
+/** @param lagOf returns the number of writes that a watch is behind */
 export function groupWatches<M extends Member>(
   ranges: readonly Watched<M>[],
   lagOf: (member: M) => number,

@@ -8,7 +8,7 @@ import { Deadline } from "../tasks.ts";
 import { Backups } from "./backups.ts";
 import { OPEN_SNAPSHOTS_MAX, OpenSnapshots, SNAPSHOT_IDLE_MS } from "./open-snapshots.ts";
 
-/** Two shards that are called directly, on a clock that only the test and sleeps advance. */
+/** Creates two directly called shards, on a clock that only the test and sleeps advance. */
 function makeStore() {
   const world = {
     nowMs: 0,
@@ -54,7 +54,7 @@ function makeStore() {
   return { world, home, backups: new Backups(setup, topology as unknown as Topology) };
 }
 
-test("a pause ends by itself, and its backup discards the snapshots and starts over", async () => {
+test("a shard's backup pause times out, and the backup discards its snapshots and restarts", async () => {
   const { world, home, backups } = makeStore();
   world.beforeOpen = async () => {
     if (world.opened > 1) return;
@@ -66,7 +66,7 @@ test("a pause ends by itself, and its backup discards the snapshots and starts o
   assert.deepEqual([world.opened, world.closed, home.position.state.pausedAt], [4, 2, 0]);
 });
 
-test("a member repeats a lost chunk, limits its snapshots, and closes abandoned ones", async () => {
+test("a member resends a lost chunk, limits open snapshots, and closes abandoned ones", async () => {
   const { world, home } = makeStore();
   const { snapshots } = home;
   for (let pause = 0; pause < OPEN_SNAPSHOTS_MAX; pause += 1) await snapshots.open(pause);
@@ -80,7 +80,7 @@ test("a member repeats a lost chunk, limits its snapshots, and closes abandoned 
   assert.equal(world.closed, OPEN_SNAPSHOTS_MAX - 1);
 });
 
-test("slow shards get longer pauses until a backup succeeds, and short ones later", async () => {
+test("backup pauses get longer until slow shards finish a backup, and later shrink again", async () => {
   const { world, backups } = makeStore();
   world.beforeOpen = async () => {
     if (world.opened % 2 === 0) return;

@@ -13,25 +13,25 @@ import type { ShardClient } from "../rpc/shard-client.ts";
 import { codeOf, type Deadline, sleep, TICK_MS, tolerate } from "../tasks.ts";
 import { RemoteSnapshot } from "./remote-snapshot.ts";
 
-/** After an overdue pause, the next may last twice as long, so that slow shards get a backup. */
+/** How often the backup pause limit may double after timeouts, so slow shards get a backup. */
 const PAUSE_DOUBLINGS_MAX = 3;
-/** The limit returns to its first value after this long without an overdue pause. */
+/** The backup pause limit is reset after this long without a pause that timed out. */
 const DOUBLED_MS = 60_000;
 
 /** The open snapshots of all shards. The caller must close each part. */
 export interface StoreSnapshot {
-  /** The ID and the log position are those of shard 0. */
+  /** The cluster ID of shard 0. The log position is also that of shard 0. */
   readonly clusterId: string;
   readonly index: number;
   readonly term: number;
-  /** The highest of any shard. */
+  /** The highest revision of any shard. */
   readonly revision: number;
-  /** Both by shard number. */
+  /** The shards' states and snapshot parts, both indexed by shard number. */
   readonly states: readonly ShardState[];
   readonly parts: readonly Pick<RemoteSnapshot, "next" | "close">[];
 }
 
-/** What an attempt must undo. */
+/** The pauses and snapshots that one backup attempt must undo. */
 interface Attempt {
   readonly pauses: Map<ShardClient, number>;
   readonly parts: RemoteSnapshot[];
@@ -41,9 +41,9 @@ interface Attempt {
 export class Backups {
   readonly #setup: ShardsSetup;
   readonly #topology: Topology;
-  /** This shard's present pause, and when this node first saw it. */
+  /** This shard's current backup pause, and when this node first saw it. */
   #paused = { revision: 0, seenMs: 0 };
-  /** The recent pauses that this node has ended, and when it ended the last. */
+  /** How many overdue backup pauses this node has recently ended, and when it last did. */
   #overdue = { count: 0, atMs: 0 };
 
   constructor(setup: ShardsSetup, topology: Topology) {
@@ -51,7 +51,7 @@ export class Backups {
     this.#topology = topology;
   }
 
-  /** Whether the local replica's state, as it is now, has the whole store. */
+  /** Reports whether the local replica currently holds all of the store's data. */
   hasWholeStore(): boolean {
     const { own } = this.#topology;
     own.refresh();
@@ -70,14 +70,14 @@ export class Backups {
       const { own, shards } = topology;
       if (!shards.includes(own))
         throw new ReplicaError("NOT_BOOTSTRAPPED", `shard ${own.number} isn't part of a store`);
-      // No shard pauses for a backup that a missing one would fail.
+      // Check that all shards are up first, so that none pauses for a backup that must fail.
       await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
       const startedMs = runtime.monotonicMs();
       try {
         return await this.#attempt(deadline);
       } catch (error) {
         tolerate(error);
-        // Writes get at least half of the time.
+        // Wait as long as the attempt took, so that writes are paused at most half of the time.
         const restMs = Math.max(TICK_MS, runtime.monotonicMs() - startedMs);
         if (deadline.leftMs < 2 * restMs) throw error;
         await sleep(runtime, restMs);
@@ -86,7 +86,7 @@ export class Backups {
     return null;
   }
 
-  /** A task of each leader. It reports whether it has changed anything. */
+  /** Ends this leader's overdue backup pause. Returns whether it changed anything. */
   async endOverduePause(): Promise<boolean> {
     const { own } = this.#topology;
     const nowMs = this.#setup.runtime.monotonicMs();
@@ -116,7 +116,7 @@ export class Backups {
 
   async #pauseAndOpen(attempt: Attempt): Promise<StoreSnapshot> {
     const { home } = this.#topology;
-    // Shard 0 goes first: its pause keeps out other backups, and fixes the set of shards.
+    // Pause shard 0 first: that excludes other backups and keeps the set of shards fixed.
     await this.#pause(home, attempt);
     const { shards } = this.#topology;
     const pausing = shards.slice(1).map((shard) => this.#pause(shard, attempt));
@@ -133,7 +133,7 @@ export class Backups {
 
   async #pause(shard: ShardClient, { pauses, deadline }: Attempt): Promise<void> {
     const result = await shard.step({ type: "pause" }, deadline).catch((error: unknown) => {
-      // A pause ends by itself, so the client must not hear of an unknown outcome.
+      // A pause times out by itself, so don't report an unknown outcome to the client.
       throw codeOf(error) === "OUTCOME_UNKNOWN" ? shard.unavailable("it didn't pause") : error;
     });
     if (result.type === "failed") throw busy();
@@ -145,7 +145,7 @@ function busy(): ReplicaError {
   return new ReplicaError("OVERLOADED", "another backup is starting");
 }
 
-/** @returns whether the pause is known to have lasted until this step */
+/** Resumes a shard. @returns whether its pause is known to have lasted until now */
 async function resume(shard: ShardClient, revision: number): Promise<boolean> {
   const result = await shard.step({ type: "resume", revision }).catch(tolerate);
   return result?.type === "settings";

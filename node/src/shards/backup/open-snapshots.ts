@@ -1,20 +1,20 @@
 /**
- * The snapshots that this member streams to the coordinators of backups. Each is named by the
- * revision of its pause. One whose coordinator has gone silent is closed.
+ * The snapshots that this member streams to the nodes that coordinate backups. Each is identified
+ * by the revision at which its shard paused, and is closed if its coordinator stops reading.
  */
 import { ReplicaError, type SnapshotSource } from "../../replica/index.ts";
 import type { ShardsSetup } from "../ports.ts";
 import type { RequestOf, ResponseOf } from "../rpc/calls.ts";
 import { tolerate } from "../tasks.ts";
 
-/** Each keeps old data on the disk, and one chunk in memory. */
+/** Maximum open snapshots. Each keeps old data on disk and one chunk in memory. */
 export const OPEN_SNAPSHOTS_MAX = 8;
 export const SNAPSHOT_IDLE_MS = 120_000;
 
 interface OpenSnapshot {
   readonly source: Promise<SnapshotSource>;
   usedAtMs: number;
-  /** The latest read, which is repeated if its response was lost. */
+  /** The most recently read chunk, which is sent again if its response was lost. */
   last: { readonly sequence: number; readonly chunk: Promise<Uint8Array | null> } | null;
 }
 

@@ -1,4 +1,4 @@
-/** One shard's part of a backup. It stays with one member, even if the leader changes. */
+/** Reads one shard's part of a backup from a single member, even if the leader changes. */
 import { ReplicaError, type Runtime } from "../../replica/index.ts";
 import { type Method, RETRY, type RequestOf, type ResponseOf } from "../rpc/calls.ts";
 import { CallError, type Link } from "../rpc/link.ts";
@@ -10,7 +10,7 @@ export class RemoteSnapshot {
   readonly #shard: ShardClient;
   readonly #link: Link | undefined;
   readonly #pause: number;
-  /** Includes the pause. */
+  /** The log index that the member must have applied. It includes the backup's pause. */
   readonly #minIndex: number;
   #sequence = 0;
 
@@ -24,7 +24,7 @@ export class RemoteSnapshot {
     this.#minIndex = shard.position.index;
   }
 
-  /** Call `close` even if this fails. */
+  /** Opens the snapshot on the member. Call `close` even if this fails. */
   open(deadline: Deadline): Promise<ResponseOf<"openSnapshot">> {
     return this.#call("openSnapshot", this.#pause, deadline);
   }

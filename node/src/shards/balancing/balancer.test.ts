@@ -28,7 +28,7 @@ import { loadIn, type Survey, sizeIn } from "./survey.ts";
 const MIB = 1024 * 1024;
 const SETTLED = { since: 0, source: 0, restsUntilMs: 0 };
 
-/** Partitions with a steady size and load, all on shard 0 at first. No range ever rests. */
+/** A model store with steady partitions, all on shard 0 at first, and no cooldown after moves. */
 class World {
   readonly owned: (readonly Tenure[])[];
   readonly partitions: readonly { key: string; bytes: number; perSecond: number }[];
@@ -73,7 +73,7 @@ class World {
     return this.facts.surveys.map((one) => Math.round(sizeIn(one, ALL_KEYS).bytes / MIB));
   }
 
-  /** Applies moves until there's none. */
+  /** Applies the proposed moves until no more are proposed, and returns them. */
   settle(choose: (facts: BalanceFacts) => Proposal | null): readonly Proposal[] {
     const moves: Proposal[] = [];
     for (let move = choose(this.facts); move !== null; move = choose(this.facts)) {
@@ -100,7 +100,7 @@ function uniform(count: number, mebibytes: number, load: number) {
   return Array.from({ length: count }, () => [mebibytes, load] as const);
 }
 
-test("balancing comes to rest, also if bytes and requests pull in different directions", () => {
+test("balancing converges, even if data size and request load call for opposite moves", () => {
   for (let seed = 1; seed <= 60; seed += 1) {
     const random = seededRandom(seed);
     const skewed = (max: number): number => max * random() ** (1 + (seed % 8));
@@ -112,19 +112,19 @@ test("balancing comes to rest, also if bytes and requests pull in different dire
   }
 });
 
-test("bytes end within the tolerance", () => {
+test("balancing brings every shard's data size within the tolerance", () => {
   const world = new World(3, uniform(150, 10, 0));
   world.settle(rebalance);
   assert.ok(Math.max(...world.mebibytes) <= 1.3 * 500, `${world.mebibytes}`);
 });
 
-test("requests end within the tolerance", () => {
+test("balancing brings every shard's request load within the tolerance", () => {
   const world = new World(3, uniform(90, 0.1, 100));
   world.settle(rebalance);
   for (const one of world.facts.surveys) assert.ok(loadIn(one, ALL_KEYS) <= 1.3 * 3000);
 });
 
-test("nothing moves in a small store, from a resting range, or to a full disk", () => {
+test("the balancer skips small stores, ranges in cooldown, and targets with a full disk", () => {
   assert.equal(rebalance(new World(2, uniform(10, 1, 10)).facts), null);
   const resting = new World(2, uniform(10, 100, 0));
   resting.owned[0] = [{ ...ALL_KEYS, ...SETTLED, restsUntilMs: 2 }];
@@ -134,7 +134,7 @@ test("nothing moves in a small store, from a resting range, or to a full disk", 
   assert.equal(rebalance(full.facts), null);
 });
 
-test("a partition that no move can help is reported", () => {
+test("a partition that no move can balance is reported as a hotspot", () => {
   const world = new World(3, [...uniform(5, 1, 1), [900, 1], [1, 9000]]);
   world.settle(rebalance);
   const found = findHotspots(world.facts).map(
@@ -143,7 +143,7 @@ test("a partition that no move can help is reported", () => {
   assert.deepEqual(found.sort(), ["hot 100006/", "large 100005/"]);
 });
 
-test("new shards get equal shares in one range each, and a draining one keeps nothing", () => {
+test("new shards each get an equal share in one range, and a draining shard keeps nothing", () => {
   const world = new World(3, uniform(30, 1, 0));
   world.fillAll();
   assert.deepEqual(world.mebibytes, [10, 10, 10]);
@@ -153,7 +153,7 @@ test("new shards get equal shares in one range each, and a draining one keeps no
   assert.deepEqual(world.owned[2], []);
 });
 
-test("an empty store is split by the alphabet", () => {
+test("an empty store is split among its shards alphabetically", () => {
   const world = new World(3, []);
   world.fillAll();
   assert.deepEqual(
@@ -162,7 +162,7 @@ test("an empty store is split by the alphabet", () => {
   );
 });
 
-test("a census of many partitions has few chunks, and singles out a large partition", () => {
+test("a size census of many partitions has few chunks, and a large partition gets its own", () => {
   const { chunks } = new World(1, [
     ...uniform(9000, 0.01, 0),
     [50, 0],
@@ -184,7 +184,7 @@ test("doubling the shards of an empty store leaves none without a range", () => 
   );
 });
 
-test("removing a prefix doesn't gather the partitions of a prefix within it", () => {
+test("removing a prefix doesn't move a nested prefix's partitions back to shard 0", () => {
   const leftAfter = (prefixes: readonly string[], wantedPrefixes: readonly string[]) => {
     const world = new World(2, []);
     world.fillAll();
@@ -197,7 +197,7 @@ test("removing a prefix doesn't gather the partitions of a prefix within it", ()
   assert.deepEqual(leftAfter(["", "p/"], [""]), ["n p/", "p0 {"]);
 });
 
-test("finding that no move is allowed doesn't stall the leader of shard 0", () => {
+test("the balancer quickly finds that no move is allowed, without stalling shard 0's leader", () => {
   const world = new World(8, [...uniform(3000, 4, 1), ...uniform(5000, 1, 10)]);
   for (const shard of world.owned.keys())
     world.owned[shard] = [{ start: `${100 + shard}`, end: `${101 + shard}`, ...SETTLED }];

@@ -23,14 +23,14 @@ import { loadIn, type Survey, sizeIn } from "./survey.ts";
 
 /** A shard is out of balance above this multiple of the mean. */
 const TOLERANCE = 1.3;
-/** Below these, a shard needs no relief. */
+/** The size and request rate below which a shard is never considered overloaded. */
 const SIGNIFICANT = { bytes: 64 * 1024 * 1024, requests: 200 };
 export const MOVE_BYTES_MAX: number = 256 * 1024 * 1024;
-/** A shard with this many ranges gets no more, except from one that must give them up. */
+/** A shard with this many ranges gets no more, except from a shard that must give them up. */
 export const RANGES_MAX = 256;
-/** A new shard is filled up to this part of the mean. */
+/** A new shard is filled up to this fraction of the mean shard size. */
 const FILLED = 0.8;
-/** The log and RocksDB's compactions need space for the copy, too. */
+/** A move needs this multiple of its size in free space, for the log and RocksDB compactions. */
 const DISK_FACTOR = 3;
 
 export type Proposal = Omit<Move, "id" | "startedAtMs">;
@@ -38,7 +38,7 @@ type Metric = keyof typeof SIGNIFICANT;
 
 export interface BalanceFacts {
   readonly map: Pick<ShardMap, "shards" | "prefixes" | "wantedPrefixes" | "goal">;
-  /** By shard number. */
+  /** The size and load of each shard, indexed by shard number. */
   readonly surveys: readonly Survey[];
   readonly nowMs: number;
 }
@@ -51,7 +51,7 @@ function measure(metric: Metric, shard: Survey, interval: Interval = ALL_KEYS): 
   return metric === "bytes" ? sizeIn(shard, interval).bytes : loadIn(shard, interval);
 }
 
-/** The shards that stay, the least loaded first. */
+/** Returns the shards that aren't being removed, the least loaded first. */
 function ranked({ map, surveys }: BalanceFacts, metric: Metric): readonly Survey[] {
   const staying = surveys.filter(({ shard }) => map.shards[shard]?.phase !== "draining");
   return staying.sort((one, other) => measure(metric, one) - measure(metric, other));
@@ -74,7 +74,7 @@ function propose(
   return { start, end, from: source.shard, size: sizeIn(source, { start, end }), ...rest };
 }
 
-/** The first run of adjacent tenures that a shard has within `bounds`. */
+/** Returns the first contiguous key range that a shard owns within `bounds`. */
 function firstRange({ owned }: Survey, bounds: Interval): Interval | null {
   const [head, ...rest] = clip(owned, bounds);
   if (head === undefined) return null;
@@ -84,7 +84,7 @@ function firstRange({ owned }: Survey, bounds: Interval): Interval | null {
   };
 }
 
-/** The next move that brings an interval to one shard. null: it's all there. */
+/** Returns the next move that brings a key interval to one shard, or null if it's all there. */
 export function gather(
   surveys: readonly Survey[],
   interval: Interval,
@@ -97,7 +97,7 @@ export function gather(
   return null;
 }
 
-/** The next move off a shard that is draining. null: none is left, or no shard has the space. */
+/** Returns the next move off a draining shard, or null if it's empty or no shard has space. */
 export function drain(facts: BalanceFacts): Proposal | null {
   const { map, surveys } = facts;
   const source = surveys.findLast(
@@ -124,7 +124,7 @@ export function drain(facts: BalanceFacts): Proposal | null {
   return null;
 }
 
-/** The next move to a new shard. null: it has its share. */
+/** Returns the next move that fills a new shard, or null if it already has its share. */
 export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
   const isShort = measure("bytes", target) < FILLED * meanOf(facts, "bytes");
   for (const source of isShort ? ranked(facts, "bytes").toReversed() : []) {
@@ -132,13 +132,13 @@ export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
     const range = chooseRange(facts, offer, target);
     if (range !== null) return propose(source, range, { to: target.shard, reason: "fill" });
   }
-  // The new shards' parts of the alphabet can be all that an older shard had.
+  // An alphabetical split for the new shards may have left an older shard without a range.
   const older = facts.surveys.filter(({ shard }) => facts.map.shards[shard]?.phase === "active");
   const empty = [target, ...older].find(({ owned }) => owned.length === 0);
   return empty === undefined ? null : presplit(facts, empty);
 }
 
-/** Without data to go by, a new shard gets its share of the names from a to z. */
+/** Assigns a new shard its share of the names from a to z, when there's no data to measure. */
 function presplit({ map, surveys }: BalanceFacts, target: Survey): Proposal | null {
   const [prefix] = map.prefixes;
   const letter = (shard: number): string =>
@@ -154,7 +154,7 @@ function presplit({ map, surveys }: BalanceFacts, target: Survey): Proposal | nu
   return isCheap ? move : null;
 }
 
-/** A move that relieves an overloaded shard. null: none is overloaded, or no move helps. */
+/** Returns a move that relieves an overloaded shard, or null if none is needed or helps. */
 export function rebalance(facts: BalanceFacts): Proposal | null {
   for (const metric of ["bytes", "requests"] as const) {
     const shards = ranked(facts, metric);
@@ -174,12 +174,12 @@ interface Run extends Interval {
   readonly weight: number;
 }
 
-/** What a source could give to any target. */
+/** The partitions that a source shard could move to any target. */
 interface Offer {
   readonly metric: Metric;
   readonly source: Survey;
   readonly isFill: boolean;
-  /** Any neighbors within one group can move together. */
+  /** The movable partitions in groups. Adjacent partitions in one group can move together. */
   readonly groups: readonly (readonly Run[])[];
 }
 
@@ -201,7 +201,7 @@ function offerOf({ map, nowMs }: BalanceFacts, terms: Omit<Offer, "groups">): Of
   return { ...terms, groups };
 }
 
-/** The neighboring partitions that bring the source and the target closest to the mean. */
+/** Chooses the adjacent partitions whose move brings both shards closest to the mean. */
 function chooseRange(facts: BalanceFacts, offer: Offer, target: Survey): Interval | null {
   const { metric, source, isFill, groups } = offer;
   const [high, low, mean] = [
@@ -218,7 +218,7 @@ function chooseRange(facts: BalanceFacts, offer: Offer, target: Survey): Interva
     if (!hasSpaceFor(target, bytes)) return false;
     return isFill || (bytes <= MOVE_BYTES_MAX && measure(other, source, run) <= headroom);
   };
-  // Among equal runs, the last one comes first: it tends to leave the source's range in one piece.
+  // Among equally good runs, prefer the last: it tends to leave the source's range in one piece.
   const error = ({ weight }: Run): number => Math.round((20 * Math.abs(weight - wanted)) / wanted);
   const runs = [wanted, wanted / 4].flatMap((weight) =>
     groups.flatMap((one) => runsOf(one, weight)),
@@ -232,7 +232,7 @@ function chooseRange(facts: BalanceFacts, offer: Offer, target: Survey): Interva
   );
 }
 
-/** For each item, the longest run that ends with it and stays within `weightMax`, or it alone. */
+/** Returns for each item the longest run that ends with it within `weightMax`, or the item. */
 function runsOf(items: readonly Run[], weightMax: number): readonly Run[] {
   const runs: Run[] = [];
   const window: Run[] = [];
@@ -280,7 +280,7 @@ export function findHotspots(facts: BalanceFacts): readonly Hotspot[] {
   });
 }
 
-/** The next move that gathers on shard 0 the partitions that end with a removed prefix. */
+/** Returns the next move that brings a removed prefix's partitions back to shard 0. */
 export function gatherRemoved({ map, surveys }: BalanceFacts): Proposal | null {
   const { prefixes, wantedPrefixes } = map;
   for (const removed of prefixes.filter((one) => !wantedPrefixes.includes(one))) {

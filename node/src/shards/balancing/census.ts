@@ -1,4 +1,4 @@
-/** Measures how a shard's bytes are spread over its ranges, with a slow walk of its keys. */
+/** Measures how a shard's bytes are spread over its ranges, by scanning its keys slowly. */
 import {
   byStart,
   clip,
@@ -15,15 +15,15 @@ import type { ShardsSetup } from "../ports.ts";
 import type { Census, Chunk } from "../rpc/calls.ts";
 import { sleep } from "../tasks.ts";
 
-/** No range has a longer bound, because every shard state contains the bounds. */
+/** Maximum length of a range's bound. It's limited because every shard state stores bounds. */
 export const BOUND_LENGTH_MAX = 512;
 
 const KEYS_PER_STEP = 512;
-/** With twice as many chunks, small neighbors are joined. */
+/** Target number of chunks in a census. At twice this number, small neighbors are merged. */
 const CHUNKS = 512;
-/** While it walks, it takes a quarter of the time. Walks for unchanged ranges take a fiftieth. */
+/** Pauses, so that a scan runs 1/4 of the time, and rescans of unchanged ranges take 1/50. */
 const REST_FACTOR = { step: 3, walk: 50 };
-/** A caller waits this long for a walk, and otherwise gets the previous result. */
+/** How long a caller waits for a key scan before it gets the previous result instead. */
 const WAIT_MS = 500;
 
 export class CensusTaker {
@@ -82,7 +82,7 @@ function layoutOf({ owned, map }: ShardState): string {
   return JSON.stringify([owned, map.prefixes]);
 }
 
-/** A shard's tenures, cut at the bounds of the declared prefixes. */
+/** Returns the ranges that a shard owns, split at the bounds of the declared prefixes. */
 function regionsOf({ owned, map }: ShardState): readonly Interval[] {
   const intervals = [...owned, ...map.prefixes.map(prefixInterval)];
   const bounds = intervals.flatMap(({ start, end }) => [start, end]).sort();
@@ -93,7 +93,7 @@ function regionsOf({ owned, map }: ShardState): readonly Interval[] {
     .sort(byStart);
 }
 
-/** Builds a bounded number of chunks from keys in order. A large partition keeps its own. */
+/** Groups sorted keys into a bounded number of chunks. A large partition gets its own chunk. */
 export class Chunks {
   list: { -readonly [Name in keyof Chunk]: Chunk[Name] }[] = [];
   readonly #prefixes: readonly string[];
@@ -105,7 +105,7 @@ export class Chunks {
     this.#prefixes = prefixes;
   }
 
-  /** No chunk crosses the bounds of a region. */
+  /** Starts a new region of keys. No chunk crosses the bounds of a region. */
   begin({ start, end }: Interval): void {
     this.#regionStarts.add(start);
     this.list.push({ start, end, keys: 0, bytes: 0, onlyIn: null });
@@ -132,7 +132,7 @@ export class Chunks {
     last.bytes += bytes;
   }
 
-  /** Afterwards, any two neighbors exceed the limit together. The last chunk stays as it is. */
+  /** Merges adjacent chunks while they fit in the size limit. The last chunk is left unchanged. */
   #join(): void {
     const bytesMax = (2 * this.#bytes) / CHUNKS;
     const all = this.list;

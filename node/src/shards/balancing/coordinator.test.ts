@@ -11,7 +11,7 @@ const GOAL = { ...prefixInterval("m/"), to: 1 };
 const size = { keys: 0, bytes: 0 };
 const move: Move = { ...GOAL, id: 2, from: 0, reason: "manual", size, startedAtMs: 0 };
 
-/** The request that remains when the canceled move has ended. */
+/** Returns the requested move that remains in the shard map after a canceled move ends. */
 async function goalAfter(cancelReason: string, goal: ShardMap["goal"]): Promise<ShardMap["goal"]> {
   const shard = new ShardMachine(0);
   const map = { ...shard.state.map, version: 2, move, goal, cancelReason };
@@ -25,7 +25,7 @@ async function goalAfter(cancelReason: string, goal: ShardMap["goal"]): Promise<
   return shard.state.map.goal;
 }
 
-test("the end of a canceled move drops its own request, but no later one", async () => {
+test("ending a canceled move removes its own request from the map, but not a later request", async () => {
   const other = { ...prefixInterval("x/"), to: 1 };
   assert.equal(await goalAfter("the disk is full", GOAL), null);
   assert.deepEqual(await goalAfter("the disk is full", other), other);

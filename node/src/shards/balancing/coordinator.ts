@@ -1,6 +1,6 @@
 /**
- * Runs on the leader of shard 0. It starts one move at a time, notes its end, and removes drained
- * shards. Each decision is a compare-and-swap of the map, so a deposed leader's has no effect.
+ * Coordinates moves on the leader of shard 0. It starts one move at a time, records its end, and
+ * removes drained shards. Each decision is a compare-and-swap, so a deposed leader has no effect.
  */
 
 import {
@@ -31,16 +31,16 @@ import {
 } from "./balancer.ts";
 import { survey } from "./survey.ts";
 
-/** How often it surveys the shards: while the map asks for moves, and otherwise. */
+/** How often the shards are measured while the shard map calls for moves, and otherwise. */
 const SURVEY_MS = { busy: 500, idle: 10_000 };
-/** After a move for requests, the load meters must show its effect before the next one. */
+/** The wait after a load-balancing move, so that the load meters can show its effect. */
 const SETTLE_MS = 30_000;
-/** After a canceled move, it starts none by itself for this long. */
+/** After a canceled move, no automatic move starts for this long. */
 const BACKOFF_MS = 30_000;
 
 type Change = Partial<ShardMap> | null;
 
-/** Whether the map asks for no further move. */
+/** Reports whether the shard map calls for no further move. */
 export function isSettled(map: ShardMap): boolean {
   const isActive = map.shards.every(({ phase }) => phase === "active");
   return isActive && map.move === null && map.goal === null && !hasNewPrefixes(map);
@@ -60,14 +60,14 @@ function areSameMembers(one: readonly ShardMember[], other: readonly ShardMember
   return one.length === other.length && one.every(isSame);
 }
 
-/** The request, unless it's the one of this canceled move. An administrator removes that first. */
+/** Returns the requested move to keep after a cancellation. An admin's cancel clears its own. */
 function laterGoal({ goal, cancelReason }: ShardMap, move: Move): ShardMap["goal"] {
   const isSame = goal?.to === move.to && encloses(goal, move);
   return isSame && cancelReason !== CANCELED_BY_ADMIN ? null : goal;
 }
 
 export class Coordinator {
-  /** As of the last survey. */
+  /** The hotspots that the last survey of the shards found. */
   hotspots: readonly Hotspot[] = [];
   readonly #setup: ShardsSetup;
   readonly #topology: Topology;
@@ -81,10 +81,10 @@ export class Coordinator {
     this.#topology = topology;
   }
 
-  /** Takes one step, and reports whether it has changed the map. */
+  /** Takes one coordination step, and reports whether it changed the shard map. */
   async step(): Promise<boolean> {
     const { map, home, shards } = this.#topology;
-    // After a recovery of shard 0, the others can't find it by themselves.
+    // After a recovery of shard 0, the other shards don't know its address, so send them the map.
     const stray = shards.find((one) => one.leader !== null && hasFormerHome(one, home));
     await stray?.step({ type: "configure", shard: stray.number, map });
     const change =
@@ -120,12 +120,12 @@ export class Coordinator {
     return null;
   }
 
-  /** A canceled move ends without its target, which may be the reason. */
+  /** Ends a move. A canceled move doesn't wait for its target, which may be down. */
   #finish(map: ShardMap, move: Move): Change {
     const source = this.#topology.shards[move.from];
     if (source === undefined) throw new Error(`move ${move.id} has no source`);
     const { decided, garbage } = stateOf(source);
-    // The source purges only after the adoption.
+    // The source purges its copy only after the target adopts the range, so wait for the purge.
     if (decided.move !== move.id || garbage.some((one) => one.move === move.id)) return null;
     const ended = { move: null, cancelReason: "" };
     this.#movedAtMs = this.#setup.runtime.monotonicMs();
@@ -206,7 +206,7 @@ export class Coordinator {
     return move && { move: { ...move, id: version + 1, startedAtMs } };
   }
 
-  /** The shard's history leaves with it, so the others first compact up to its last release. */
+  /** Removes a drained shard. Its history is lost, so all shards first compact to its last move. */
   async #removeDrained(map: ShardMap): Promise<Change> {
     const { shards } = this.#topology;
     const states = shards.map(stateOf);
@@ -217,7 +217,7 @@ export class Coordinator {
     if (this.#setup.runtime.wallMs() < last.decided.atMs + map.retainMs) return null;
     const revision = Math.max(last.floor, ...last.past.map(({ until }) => until));
     await Promise.all(shards.map((shard) => shard.step({ type: "forget", revision })));
-    // Clients may have seen the shard's latest revision.
+    // Advance shard 0, because clients may have seen the removed shard's latest revision.
     await this.#topology.home.advanceTo(this.#topology.revision);
     return { shards: map.shards.slice(0, -1) };
   }

@@ -32,7 +32,7 @@ export class LoadMeter {
     this.recent();
   }
 
-  /** The load in the last complete window. */
+  /** Returns the request load in the last complete measurement window. */
   recent(): Load {
     const elapsedMs = this.#runtime.monotonicMs() - this.#startedMs;
     if (elapsedMs < WINDOW_MS) return this.#last;

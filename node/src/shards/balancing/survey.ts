@@ -20,13 +20,13 @@ export interface PartitionLoad extends Interval {
   readonly perSecond: number;
 }
 
-/** If the shard is down, it has no chunks and isn't current. */
+/** A shard's measured size and load. If the shard is down, it has no chunks and isn't current. */
 export interface Survey extends Census {
   readonly shard: number;
   readonly owned: readonly Tenure[];
-  /** In key order. */
+  /** The request load of each partition, in key order. */
   readonly load: readonly PartitionLoad[];
-  /** Of the member with the least. */
+  /** The free disk space of the member that has the least. */
   readonly freeBytes: number;
 }
 
@@ -65,10 +65,10 @@ export async function survey(topology: Topology, shard: ShardClient): Promise<Su
   };
 }
 
-/** The balancer measures thousands of ranges for each pair of shards, on the event loop. */
+/** Cached totals: the balancer measures thousands of ranges per shard pair on the event loop. */
 const runningTotals = new WeakMap<Survey["chunks"], readonly (Interval & Size)[]>();
 
-/** Where each chunk has its keys, with the size of all chunks up to and including it. */
+/** Returns each chunk's key interval, with the cumulative size up to and including that chunk. */
 function totalsOf(chunks: Survey["chunks"]): readonly (Interval & Size)[] {
   let [keys, bytes] = [0, 0];
   const totals =
@@ -83,7 +83,7 @@ function totalsOf(chunks: Survey["chunks"]): readonly (Interval & Size)[] {
   return totals;
 }
 
-/** A binary search for the number of leading items that pass a test. */
+/** Returns the number of leading items that pass a test, by binary search. */
 function countLeading<T>(sorted: readonly T[], passes: (item: T) => boolean): number {
   let low = 0;
   for (let high = sorted.length; low < high; ) {
@@ -95,7 +95,7 @@ function countLeading<T>(sorted: readonly T[], passes: (item: T) => boolean): nu
   return low;
 }
 
-/** An upper bound on what a shard has in an interval. */
+/** Returns an upper bound on the size of a shard's data in a key interval. */
 export function sizeIn({ chunks }: Pick<Survey, "chunks">, interval: Interval): Size {
   const totals = totalsOf(chunks);
   const sizeOf = (count: number): Size => totals[count - 1] ?? { keys: 0, bytes: 0 };
@@ -104,7 +104,7 @@ export function sizeIn({ chunks }: Pick<Survey, "chunks">, interval: Interval): 
   return { keys: through.keys - before.keys, bytes: through.bytes - before.bytes };
 }
 
-/** Requests per second. */
+/** Returns a shard's requests per second in a key interval. */
 export function loadIn({ load }: Pick<Survey, "load">, interval: Interval): number {
   const from = countLeading(load, ({ start }) => start < interval.start);
   const to = countLeading(load, ({ end }) => end <= interval.end);

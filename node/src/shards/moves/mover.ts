@@ -6,18 +6,18 @@ import { stateOf, type Topology } from "../routing/topology.ts";
 import { BACKGROUND_MS, sleep, TICK_MS } from "../tasks.ts";
 import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
 
-/** The first pause of writes while the target is slow or down, unless elections take longer. */
+/** Initial limit on a move's write freeze if the target is slow, unless elections take longer. */
 const FREEZE_MS_MAX = 500;
-/** Each further freeze of a move may last twice as long, so that slow shards can finish it. */
+/** How often a move's write freeze limit may double, so that slow shards can finish the move. */
 const FREEZE_DOUBLINGS_MAX = 3;
-/** After a freeze that timed out, the range takes writes for this many times as long. */
+/** After a write freeze times out, the range accepts writes for this multiple of its length. */
 const THAWED_FACTOR = 4;
-/** How often an idle shard follows the revisions of the others. */
+/** How often an idle shard advances its revision to match the other shards. */
 const CLOCK_MS = 1000;
-/** Longer than any read keeps compacted history. */
+/** How long compacted history is remembered. It's longer than any read can retain it. */
 const FORGET_MS = 120_000;
 
-/** How long a move or a backup may keep writes waiting. */
+/** Returns how long a move or a backup may keep writes waiting. */
 export function freezeMsOf({ electionTimeoutMs }: ShardsSetup): number {
   return Math.max(FREEZE_MS_MAX, electionTimeoutMs / 2);
 }
@@ -27,11 +27,11 @@ export class Mover {
   readonly #setup: ShardsSetup;
   readonly #topology: Topology;
   readonly #freezeMs: number;
-  /** As the source: the present freeze, and when this node first saw it. */
+  /** On a move's source: the current write freeze, and when this node first saw it. */
   #frozen = { revision: 0, seenMs: 0 };
-  /** As the target: the last freeze that this node has asked for. */
+  /** On a move's target: the last write freeze that this node requested. */
   #lastFreeze = { move: 0, atMs: 0 };
-  /** The freezes of the running move that this node has seen, and the latest one's revision. */
+  /** How many write freezes of the running move this node has seen, and the latest's revision. */
   #freezes = { move: 0, count: 0, revision: 0 };
   #compaction = { revision: 0, seenMs: 0, forgotten: 0 };
 
@@ -70,7 +70,7 @@ export class Mover {
       ...facts,
       isFreezeOverdue: nowMs - this.#frozen.seenMs > this.#freezeLimitMs(facts),
       forgottenRevision: this.#compaction.forgotten,
-      // A minute early, so that the state machine agrees even if this clock is set back.
+      // Subtract a minute, so that the state machine agrees even if this clock is set back.
       nowMs: runtime.wallMs() - 60_000,
     });
     if (step === null) return false;
@@ -79,7 +79,7 @@ export class Mover {
     return hasSucceeded(result);
   }
 
-  /** Follows the revisions and compactions of the other shards. An idle store writes nothing. */
+  /** Catches up with other shards' revisions and compactions. An idle store writes nothing. */
   async followClock(): Promise<boolean> {
     const topology = this.#topology;
     const { own, shards } = topology;
@@ -95,7 +95,7 @@ export class Mover {
     return false;
   }
 
-  /** Counts the freezes of the running move, and returns how long the latest one may last. */
+  /** Counts the running move's write freezes, and returns how long the latest one may last. */
   #freezeLimitMs({ map: { move }, states }: Facts): number {
     if (move === null) return this.#freezeMs;
     if (move.id !== this.#freezes.move) this.#freezes = { move: move.id, count: 0, revision: 0 };
@@ -147,7 +147,7 @@ export class Mover {
     return false;
   }
 
-  /** The throttle: bulk work gets half of the time, so it slows down on a busy shard. */
+  /** Throttles bulk work to half of the time, so that it slows down on a busy shard. */
   #restAfter(startedMs: number): Promise<void> {
     const { runtime } = this.#setup;
     return sleep(runtime, Math.min(this.#freezeMs, runtime.monotonicMs() - startedMs));

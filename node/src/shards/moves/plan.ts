@@ -1,7 +1,7 @@
 /**
- * The next step of a shard's leader. Pure: it depends only on replicated states, so a new leader
- * continues where the last one stopped. The states may be outdated, because every step checks its
- * own precondition when it's applied (kv/apply/shard.ts).
+ * Plans the next move step of a shard's leader. It's pure and depends only on replicated states, so
+ * a new leader continues where the last one stopped. The states may be outdated, because every step
+ * checks its own precondition when it's applied (kv/apply/shard.ts).
  */
 import {
   type Incoming,
@@ -12,20 +12,20 @@ import {
   tenuresFrom,
 } from "../../kv/index.ts";
 
-/** Beyond this many past tenures, a shard compacts the older half. */
+/** With more formerly owned ranges than this, a shard compacts the older half of them. */
 const PAST_TENURES_MAX = 256;
 
 export interface Facts {
   readonly map: ShardMap;
   readonly own: ShardState;
-  /** By shard number. */
+  /** The state of each shard, indexed by shard number. */
   readonly states: readonly ShardState[];
 }
 
 export interface TargetFacts extends Facts {
-  /** The target's revision, as of `own`. */
+  /** The target shard's revision at the time of its state `own`. */
   readonly revision: number;
-  /** False for a while after a freeze, so that a slow move can't keep writes out. */
+  /** False for a while after a write freeze, so that a slow move can't block writes forever. */
   readonly mayFreeze: boolean;
 }
 
@@ -34,15 +34,15 @@ export type TargetAction =
   | { readonly type: "copy"; readonly incoming: Incoming };
 
 /**
- * A shard takes part in a move only after it has stored the map with it. A node that restarts has
- * no other map, and takes a shard that is missing there for removed: it would discard its copy of
- * a released range.
+ * Reports whether a shard has stored the map with this move, which it must do to take part. A
+ * restarted node has no other map, and treats a shard that is missing there as removed: it would
+ * discard its copy of a released range.
  */
 function hasStored({ map }: ShardState, move: Move): boolean {
   return map.version >= move.id;
 }
 
-/** The target drives a move: begin, copy, freeze, copy, release, adopt. */
+/** Returns the target shard's next move step: begin, copy, freeze, copy, release, adopt. */
 export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   const { map, own, states } = facts;
   const at = (shard: number, step: ShardStep): TargetAction => ({ type: "propose", shard, step });
@@ -55,7 +55,7 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   }
   const { move, cursor, keys, bytes } = incoming;
   const source = states[move.from];
-  // Only the source decides. After a release, it decides no other move before the adoption.
+  // Only the source decides a move's outcome, and no other until a released range is adopted.
   if (source === undefined || source.decided.move >= move.id) {
     const until = source?.decided.move === move.id ? source.decided.until : null;
     return at(
@@ -81,14 +81,14 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
 }
 
 export interface OwnFacts extends Facts {
-  /** The present freeze has lasted too long. */
+  /** Whether the current write freeze has lasted too long. */
   readonly isFreezeOverdue: boolean;
   /** A compact revision whose grace period is over. */
   readonly forgottenRevision: number;
   readonly nowMs: number;
 }
 
-/** What a leader does for its own shard. None of it waits for another one. */
+/** Returns a leader's next step for its own shard. No such step waits for another shard. */
 export function nextOwnStep(facts: OwnFacts): ShardStep | null {
   const { map, own, states } = facts;
   if (own.frozen !== null && facts.isFreezeOverdue)

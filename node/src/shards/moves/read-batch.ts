@@ -23,7 +23,7 @@ import {
 import type { ReplicaPort, StateReader } from "../../replica/index.ts";
 import type { RequestOf } from "../rpc/calls.ts";
 
-/** The limits of a batch, which is one log entry. It can exceed the sizes by one record each. */
+/** The limits of a move's batch, which is one log entry. Each may be exceeded by one record. */
 const BATCH = {
   eventBytes: 128 * 1024,
   changedBytes: 1024 * 1024,
@@ -41,7 +41,7 @@ const DELETED = {
   value: new Uint8Array(0),
 };
 
-/** Call it after a read barrier, so that no record is older than in an earlier batch. */
+/** Reads a move's next batch. Call it after a read barrier, so that records never get older. */
 export async function readBatch(
   port: ReplicaPort,
   reader: StateReader,
@@ -55,7 +55,7 @@ export async function readBatch(
   const rest = { start: cursor.key, end: range.end };
   const page = isCurrent ? await readPage(port, rest) : { changes: [], next: cursor.key };
   const { records, next: record, more } = reader.idempotencyRecords(cursor.record, BATCH.records);
-  // After the release, the purge deletes these keys.
+  // Check that this shard still owns the range: after releasing it, the shard purges its keys.
   const { state } = reader.position();
   if (state === null || !owns(state, range)) return null;
   const isCaughtUp = isCurrent && page.next === range.end && !more;
@@ -116,7 +116,7 @@ async function readPage(port: ReplicaPort, { start, end }: Interval): Promise<Pa
   };
 }
 
-/** An extra record does no harm. A missing one would let a retry take effect twice. */
+/** Whether to copy an idempotency record. Extras are harmless; a missing one can repeat a write. */
 function belongsTo(range: Interval, { key }: IdempotencyRecord): boolean {
   if (key === undefined) return true;
   return key.length < RECORD_KEY_LENGTH_MAX

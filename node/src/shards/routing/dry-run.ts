@@ -4,7 +4,7 @@
  */
 import type { ShardsSetup } from "../ports.ts";
 
-/** Further clients replace the one that was seen longest ago. */
+/** Maximum clients tracked. A further client replaces the least recently seen one. */
 export const DRY_RUN_CLIENTS_MAX = 32;
 const NAME_CHARACTERS_MAX = 253;
 
@@ -12,7 +12,7 @@ export interface DryRunClient {
   readonly subject: string;
   readonly issuer: string;
   readonly requests: number;
-  /** Two partitions of its latest request, in words. */
+  /** A description of two partitions that the client's latest request spanned. */
   readonly partitions: string;
   readonly lastSeenMs: number;
 }
@@ -26,7 +26,7 @@ export class DryRun {
     this.#setup = setup;
   }
 
-  /** The clients since the node started, or since the prefixes changed. */
+  /** Returns the clients with cross-partition requests since startup or the last prefix change. */
   clients(prefixes: readonly string[]): readonly DryRunClient[] {
     this.#follow(prefixes);
     return [...this.#clients.values()];

@@ -11,7 +11,7 @@ import { highestRevision, type ShardSet, type Topology } from "./topology.ts";
 export class Feed {
   readonly #topology: Topology;
   readonly #shards: readonly ShardClient[];
-  /** The topology's when the feed was opened. */
+  /** The value of `Topology.floor` when the feed was opened. */
   readonly #floor: number;
   readonly #stops: readonly (() => void)[];
   readonly #advancing = new Set<ShardClient>();
@@ -30,18 +30,18 @@ export class Feed {
     this.#align();
   }
 
-  /** All events up to this one can be read. */
+  /** The revision up to which all events can be read. */
   get revision(): number {
     return Math.min(...this.#shards.map(({ position }) => position.revision));
   }
 
-  /** Whether a shard has left the store: one of its own, or one whose watches would now use it. */
+  /** Whether a shard that affects this feed's watches has been removed since it was opened. */
   get isOutdated(): boolean {
     const { floor, shards } = this.#topology;
     return floor > this.#floor || this.#shards.some((shard) => !shards.includes(shard));
   }
 
-  /** See `ReplicaPort.events`. @param from at most `revision` */
+  /** Reads events like `ReplicaPort.events`. @param from a position at or before `revision` */
   async events(from: EventPosition, bytesMax: number): Promise<EventsResult> {
     if (from.revision < this.#floor)
       return { type: "compacted", revision: toRevision(this.#floor) };
@@ -80,7 +80,7 @@ function byPosition(one: EventPosition, other: EventPosition): number {
   return one.revision - other.revision || one.sub - other.sub;
 }
 
-/** Keeps the contract of its inputs: either whole revisions, or a part of a single one. */
+/** Merges shards' events. Like each input, the result is whole revisions or part of one. */
 export function mergeEvents(results: readonly EventsResult[]): EventsResult {
   const compacted = results.filter((one) => one.type === "compacted");
   if (compacted.length > 0) return compacted.reduce((a, b) => (a.revision > b.revision ? a : b));

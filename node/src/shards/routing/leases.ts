@@ -39,7 +39,7 @@ export class ShardedLeases {
     this.#reads = reads;
   }
 
-  /** A guest on shard 0 is a lease that has ended. */
+  /** Reads leases from shard 0. A guest row there is left from an ended lease, and is skipped. */
   async get(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {
     const rows = await this.#topology.home.call("getLeases", ids, this.#topology.deadline(READ_MS));
     return rows.map((row) =>
@@ -60,7 +60,7 @@ export class ShardedLeases {
     return alive.concat(await this.list(last.id + 1n, max - alive.length));
   }
 
-  /** See `OtherShards.remainingMs`. */
+  /** Returns a lease's remaining time. See `OtherShards.remainingMs`. */
   async remainingMs(lease: bigint): Promise<number> {
     const { home } = this.#topology;
     const deadline = this.#topology.deadline(BACKGROUND_MS);
@@ -79,7 +79,7 @@ export class ShardedLeases {
     const deadline = this.#topology.deadline(BACKGROUND_MS);
     return await this.#reads.atOwners(span, deadline, async (pieces) => {
       const parts = pieces.map(async ({ shard, start, end }) => {
-        // The caller has passed a barrier on shard 0.
+        // The caller has already passed a read barrier on shard 0.
         if (shard.number > 0) await shard.readBarrier(deadline);
         const keys = await shard.call("leasedKeys", { id, from: fromBound(start), max }, deadline);
         return keys.filter((key) => toBound(key) < end);
@@ -88,7 +88,7 @@ export class ShardedLeases {
     });
   }
 
-  /** Widens the spans of leases to the keys that are about to be attached. */
+  /** Extends each lease's span, its recorded key ranges, to the keys about to be attached. */
   async prepare(puts: ReturnType<typeof leasedPuts>, deadline: Deadline): Promise<void> {
     const { home, map } = this.#topology;
     const wanted = new Map<bigint, Interval>();
@@ -141,14 +141,14 @@ export class ShardedLeases {
       : { ...result, count, revision: toRevision(Math.max(...revisions)) };
   }
 
-  /** Before an ID is used again: deletes what its last lease has left on running shards. */
+  /** Before a lease ID is reused, deletes what its previous lease left on running shards. */
   async clear(lease: bigint, deadlineMs: number): Promise<void> {
     const deadline = this.#topology.deadline(deadlineMs / 4);
     const shards = this.#topology.shards.filter(({ leader }) => leader !== null);
     await this.#endGuests(shards, { lease, deletions: [] }, deadline).catch(tolerate);
   }
 
-  /** @returns whether a guest is left that must end */
+  /** Ends a lease's guest records on other shards. @returns whether one still has to be ended */
   async #endGuests(
     shards: readonly ShardClient[],
     { lease, deletions }: { readonly lease: bigint; readonly deletions: Deleted[] },
@@ -157,7 +157,7 @@ export class ShardedLeases {
     const left = shards.map(async (shard) => {
       await shard.readBarrier(deadline);
       const [guest] = await shard.call("getLeases", [lease], deadline);
-      // In this order: the ID may have been granted again, and the guest may have new keys.
+      // Read the guest before checking the lease: the ID may have been reused, with new keys.
       if (guest === undefined || !isGuest(guest) || (await this.remainingMs(lease)) > 0)
         return false;
       const result = await shard.step(

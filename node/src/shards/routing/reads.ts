@@ -1,4 +1,4 @@
-/** Reads of keys on whichever shards have them. A read that meets a move is repeated. */
+/** Reads keys from whichever shards own them. A read that overlaps with a move is retried. */
 import {
   clip,
   fromBound,
@@ -38,8 +38,8 @@ export class Reads {
   }
 
   /**
-   * Runs `read` on the owners of an interval, until they owned it throughout.
-   * @param read must call each of them: a shard reports a release only with a response
+   * Runs `read` on the shards that own an interval, and retries if ownership changed meanwhile.
+   * @param read must call each of them, because a shard reports a handover only in a response
    */
   async atOwners<T>(
     interval: Interval,
@@ -138,7 +138,7 @@ export class Reads {
     });
   }
 
-  /** A shard checks such a read against its fence, so only a failure can be due to a move. */
+  /** Reads at a past revision. Shards check ownership themselves, so only failures are rerouted. */
   async #inPast<T extends GetResult | ScanResult>(
     interval: Interval,
     revision: number,
@@ -163,11 +163,11 @@ export class Reads {
   }
 }
 
-/** The request that continues a page in the next piece. null: that piece can add nothing. */
+/** Returns the request that continues a page in the next shard's range, or null if needless. */
 function continuation(request: ScanRequest, page: Page, piece: Piece): ScanRequest | null {
   const { rows, groups, more, revision } = page;
   const countMax = request.countMax - page.count;
-  // A group can span several shards.
+  // A group of keys with a common prefix can span several shards.
   const group = groups.at(-1);
   const afterGroup = group === undefined ? "" : prefixInterval(toBound(group)).end;
   const [rest] = clip([piece], { start: afterGroup, end: LAST });

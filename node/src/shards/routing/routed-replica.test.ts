@@ -1,4 +1,4 @@
-/** The revision that a request reports if its keys move while it runs. */
+/** Tests which revision a request reports if its keys move to another shard while it runs. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reads } from "./reads.ts";
@@ -10,7 +10,7 @@ function shardAt(revision: number) {
   return { position: { revision, compactRevision: 0 }, readBarrier: done, advanceTo: done };
 }
 
-/** A request for a key on a shard at revision 500. `move` gives the key to one at 401. */
+/** Creates a request for a key on a shard at revision 500. `move` moves it to a shard at 401. */
 function makeRequest() {
   const shards = [shardAt(500), shardAt(401)] as const;
   const topology = {
@@ -31,7 +31,7 @@ function makeRequest() {
   return { replica: new RoutedReplica(router as unknown as Router, request), move };
 }
 
-test("a new watch doesn't start at a revision that only a former owner has reached", async () => {
+test("a new watch doesn't start at a revision that only its key's former shard has reached", async () => {
   const { replica, move } = makeRequest();
   const barrier = replica.readBarrier(1000);
   move();
@@ -39,7 +39,7 @@ test("a new watch doesn't start at a revision that only a former owner has reach
   assert.equal((await replica.summary()).revision, 401);
 });
 
-test("a release after the barrier doesn't lower the latest revision of a past read", async () => {
+test("a move after the read barrier doesn't lower the revision a historical read reports", async () => {
   const { replica, move } = makeRequest();
   await replica.catchUp({ revision: 7, stale: null }, 1000);
   move();

@@ -63,17 +63,17 @@ export interface Router {
 }
 
 export interface RoutedRequest {
-  /** None: the request is about leases or the whole store, and goes to shard 0. */
+  /** The request's keys. If empty, it concerns leases or the whole store, and goes to shard 0. */
   readonly ranges: readonly KeySpan[];
   /** Only `read` and `splitWrite` may span partitions, and only writes may propose. */
   readonly access: "read" | "atomicRead" | "write" | "splitWrite";
-  /** The client whose disk allowance its proposals count against. */
+  /** The client whose disk allowance the request's proposals count against. */
   readonly writer: ClientIdentity | null;
-  /** Who sent it, for the dry run. */
+  /** The client that sent the request, for the sharding dry run. */
   readonly client?: Pick<ClientIdentity, "subject" | "issuer"> | null;
 }
 
-/** A partition's name, for messages. */
+/** Returns a partition's name for use in messages. */
 export function describePartition({ start, isDefault }: Partition): string {
   if (isDefault) return "the keys outside the declared prefixes";
   return JSON.stringify(new TextDecoder().decode(fromBound(start.slice(0, 200))));
@@ -84,15 +84,15 @@ export class RoutedReplica implements ReplicaPort {
   readonly #topology: Topology;
   readonly #request: RoutedRequest;
   readonly #intervals: readonly Interval[];
-  /** The keys whose owners serve the request. null: shard 0 does. */
+  /** The keys whose owning shards serve the request, or null if shard 0 serves it. */
   #scope: Interval | null = null;
-  /** The map that `#scope` was derived from. */
+  /** The shard map that `#scope` was derived from. */
   #map: ShardMap | null = null;
-  /** A revision that includes everything that this port has waited for. */
+  /** A revision that includes all writes that this request has waited for. */
   #floor = 0;
-  /** Reads must be at `#floor`, which other shards than the key's have reached, too. */
+  /** Whether reads must use `#floor`, a revision that all of the request's shards have reached. */
   #isPinned = false;
-  /** Where the last proposal was applied. */
+  /** The shard that applied the last proposal. */
   #applier: ShardClient;
 
   /** @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
@@ -107,7 +107,7 @@ export class RoutedReplica implements ReplicaPort {
 
   async propose(command: Command, deadlineMs: number): Promise<CommandResult> {
     const { access, writer } = this.#request;
-    // It would bypass both the authorizer and the audit log.
+    // A proposal during a read would bypass both the authorizer and the audit log.
     if (access !== "write" && access !== "splitWrite") {
       throw new Error(`a read proposed a ${command.type}`);
     }
@@ -144,14 +144,14 @@ export class RoutedReplica implements ReplicaPort {
     const deadline = this.#topology.deadline(deadlineMs);
     let floor = 0;
     const catchUp = async (shards: readonly ShardClient[]): Promise<StateAge | null> => {
-      // Only the last attempt counts: the new owner may still write below a former one's revision.
+      // Reset on each attempt: the keys' new shard may still write below the old shard's revision.
       floor = 0;
       if (stale !== null && shards.length === 1) {
         return (await first(shards).call("boundAge", stale, deadline)) ?? "unknown";
       }
       if (revision === null) floor = await reads.snapshot(shards, deadline);
       else {
-        // A read at a revision must only learn of compactions.
+        // A read at a given revision needs the barriers only to learn of compactions.
         await Promise.all(shards.map((one) => one.readBarrier(deadline)));
         floor = Math.min(...shards.map(({ position }) => position.revision));
       }
@@ -218,7 +218,7 @@ export class RoutedReplica implements ReplicaPort {
     return Promise.reject(new Error("in a sharded store, events are read from a feed"));
   }
 
-  /** Its revision is one that all owners have reached, so a watch can start after it. */
+  /** Returns a summary at a revision that all the keys' shards reached, where a watch can start. */
   async summary(): Promise<ReplicaSummary> {
     const topology = this.#topology;
     const shards = topology.membersOf(this.#scope === null ? 1 : topology.holders(this.#scope));
@@ -257,7 +257,7 @@ export class RoutedReplica implements ReplicaPort {
       number,
       this.#topology.deadline(READ_MS),
     );
-    // The request was executed before, so no error may say that it had no effect.
+    // The request was already executed, so ignore errors, which would imply it had no effect.
     return (await reading.catch(tolerate)) ?? undefined;
   }
 
@@ -278,7 +278,7 @@ export class RoutedReplica implements ReplicaPort {
       if (client != null) this.#router.dryRun.note(map.prefixes, client, names);
     }
     const [one = keyInterval(head.start)] = intervals;
-    // Other partitions lie between the keys of the default one.
+    // The default partition isn't contiguous: other partitions lie between its keys.
     const isScattered = isSharded && isAtomic && partitionOf(map.prefixes, one.start).isDefault;
     this.#scope = isKey || isScattered ? one : intervals.reduce(hull, one);
     this.#map = map;
@@ -292,7 +292,7 @@ export class RoutedReplica implements ReplicaPort {
     return this.#router.reads.atOwners(this.#scope, deadline, (pieces) => read(shardsOf(pieces)));
   }
 
-  /** One shard reads at its own latest revision. Several read at a common one. */
+  /** Reads the latest data: from one shard at its own revision, or several at a common one. */
   async #readLatest<T extends GetResult | ScanResult>(
     fromOne: (shard: ShardClient, deadline: Deadline) => Promise<T>,
     atRevision: (revision: Revision) => Promise<T>,
@@ -305,7 +305,7 @@ export class RoutedReplica implements ReplicaPort {
           : floor || highestRevision(shards),
       );
       const result = typeof read === "number" ? await atRevision(toRevision(read)) : read;
-      // A compaction can overtake the common revision.
+      // Retry if a compaction has passed the common revision in the meantime.
       if (result.type !== "failed" || floor === this.#topology.revision) return result;
     }
   }
@@ -323,7 +323,7 @@ export class RoutedReplica implements ReplicaPort {
     return new SplitWrite(whole, { topology: this.#topology, deadline, propose }).run();
   }
 
-  /** Reads the keys up to the first one that has another owner. */
+  /** Reads the keys up to the first one that belongs to another shard. */
   #getLeading(keys: readonly Uint8Array[], deadline: Deadline): Promise<CurrentRecords> {
     const intervalOf = (key: Uint8Array): Interval => keyInterval(toBound(key));
     return this.#router.reads.atOwners(intervalOf(first(keys)), deadline, (pieces) => {
@@ -342,14 +342,14 @@ export class RoutedReplica implements ReplicaPort {
     return acceptsWrites(stateOf(shard), this.#scope) ? shard : null;
   }
 
-  /** The shards switch to a new encryption key within a moment, but not at the same one. */
+  /** Reports whether to retry an error. Shards don't switch encryption keys simultaneously. */
   #isRetried(code: string, before: ShardClient["report"]): boolean {
     if (code !== "SEALING_KEY_REPLACED") return code === "WRONG_SHARD";
     const { sealingKey } = this.#router.setup.driver().status().state.settings;
     return !isSameKey(sealingKey, before?.sealingKey ?? null);
   }
 
-  /** One shard is enough: those that miss the compaction follow it later by themselves. */
+  /** Compacts all shards. One success is enough, because the others catch up by themselves. */
   async #compact(revision: Revision, deadline: Deadline): Promise<CommandResult> {
     const { reads } = this.#router;
     if (!(await reads.exists(revision))) {

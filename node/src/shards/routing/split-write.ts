@@ -32,7 +32,7 @@ interface Item extends Interval {
 export interface SplitPorts {
   readonly topology: Topology;
   readonly deadline: Deadline;
-  /** Returns null if the command had no effect, and must be routed again. */
+  /** Proposes one shard's part. Returns null if it had no effect and must be routed again. */
   readonly propose: (shard: ShardClient, command: Command) => Promise<CommandResult | null>;
 }
 
@@ -49,7 +49,7 @@ export class SplitWrite {
   }
 
   /**
-   * The result has the highest revision of the parts.
+   * Executes all parts, and returns a result with the highest of their revisions.
    * @throws ReplicaError OUTCOME_UNKNOWN for any failure after a part has changed something
    */
   async run(): Promise<CommandResult> {
@@ -84,7 +84,7 @@ export class SplitWrite {
     }
   }
 
-  /** Never throws: the other parts must end before the response. @returns what to route again */
+  /** Applies one part. Never throws, so that all parts finish. @returns the items to reroute */
   async #apply(shard: ShardClient, part: readonly Item[]): Promise<readonly Item[]> {
     try {
       const result = await this.#ports.propose(shard, commandFor(this.#command, part));
@@ -106,7 +106,7 @@ export class SplitWrite {
     total.deletes += result.deletes;
   }
 
-  /** Every other error than OUTCOME_UNKNOWN promises that nothing has changed. */
+  /** Reports the write's failure. Any error but OUTCOME_UNKNOWN promises that nothing changed. */
   #failure(): Failed {
     const isUncertain = (error: unknown): boolean =>
       !(error instanceof ReplicaError) || error.code === "OUTCOME_UNKNOWN";
@@ -119,7 +119,7 @@ export class SplitWrite {
       const done = `the request was partly applied (changed keys: at least ${changes})`;
       throw new ReplicaError("OUTCOME_UNKNOWN", `${done}; another part failed with ${why}`);
     }
-    // The late outcome of one part isn't that of the request.
+    // One part's late outcome must not be reported as the outcome of the whole request.
     if (error instanceof ReplicaError) error.late = null;
     if (error !== undefined || this.#failed === null) throw error;
     return this.#failed;
@@ -132,7 +132,7 @@ function itemsOf(command: Splittable): readonly Item[] {
     : [toInterval(command)];
 }
 
-/** @returns each shard's part, or a key that can't be written now, so that nothing is begun */
+/** Splits the items by shard, or returns a key that can't be written now, so no part starts. */
 function byOwner(
   topology: Topology,
   items: readonly Item[],
@@ -156,7 +156,7 @@ function commandFor(whole: Splittable, part: readonly Item[]): Command {
   if (whole.type === "batch") {
     return { ...whole, operations: part.flatMap(({ operation }) => operation ?? []) };
   }
-  // A transaction, because the default partition can have several ranges.
+  // Use a transaction, because the default partition can have several ranges.
   const success = part.map(({ start, end }) => {
     const range = { start: fromBound(start), end: fromBound(end) };
     return { type: "delete", range, returnsPrevious: false } as const;

@@ -1,7 +1,7 @@
 /**
- * Which shard has which keys at which revisions, as far as this node knows. It's the union of the
- * states that the shards report themselves, so it needs no particular shard to be up. It may be
- * outdated: the fences make that cost a retry.
+ * Tracks which shard owns which keys at which revisions, as far as this node knows. It combines the
+ * states that the shards report themselves, so it needs no particular shard to be up. If it's
+ * outdated, a shard rejects the request, which only costs a retry.
  */
 import {
   ALL_KEYS,
@@ -22,7 +22,7 @@ import type { ShardsSetup } from "../ports.ts";
 import { ShardClient } from "../rpc/shard-client.ts";
 import { Deadline, Signal, TICK_MS } from "../tasks.ts";
 
-/** The part of an interval that one tenure covers. */
+/** The part of a key interval that lies within one range that a shard owns or owned. */
 export interface Piece extends Interval {
   readonly shard: ShardClient;
   readonly since: number;
@@ -44,32 +44,32 @@ export const NO_MAP: ShardMap = {
   last: null,
 };
 const FIRST_STATES = { home: firstShardState(0, NO_MAP), other: firstShardState(1, NO_MAP) };
-/** Longer than it takes to reconnect to a shard that has come back. */
+/** How long until a shard counts as cut off. It's longer than a reconnect takes. */
 const CUT_OFF_MS = 6000;
 const LATEST = Number.POSITIVE_INFINITY;
 
-/** A shard's state. One that hasn't reported yet owns nothing. */
+/** Returns a shard's state. A shard that hasn't reported yet owns nothing. */
 export function stateOf({ number, position }: ShardClient): ShardState {
   return position.state ?? FIRST_STATES[number === 0 && position.index > 0 ? "home" : "other"];
 }
 
 export class Topology {
-  /** This node's shard, even if the map doesn't have it. */
+  /** This node's shard, even if it isn't in the shard map. */
   readonly own: ShardClient;
-  /** By number. Empty on a further shard that hasn't joined a store. */
+  /** The shards by number. Empty if this node's shard isn't shard 0 and hasn't joined a store. */
   shards: readonly ShardClient[] = [];
-  /** The newest one that any shard has. */
+  /** The newest shard map that any shard has reported. */
   map: ShardMap = NO_MAP;
-  /** Grows whenever a tenure begins or ends. */
+  /** A counter that increases whenever a shard gains or loses a range. */
   layout = 0;
   /**
-   * Earlier events may be on a shard that has left. Each shard rejects such reads itself, but the
-   * replica that this node reads can lag behind the one that reported the map.
+   * The revision before which events may be on a removed shard. Each shard rejects such reads
+   * itself, but the replica that this node reads can lag behind the one that reported the map.
    */
   floor = 0;
   /** Notified when any shard's state changes, and at each tick. */
   readonly changed: Signal = new Signal();
-  /** Called with the keys that have changed hands, before any later revision is used. */
+  /** Called with the keys that have moved between shards, before any later revision is used. */
   readonly listeners: Set<(moved: readonly Interval[]) => void> = new Set();
   readonly #setup: ShardsSetup;
   readonly #host: Host;
@@ -86,12 +86,12 @@ export class Topology {
     return this.shards.length > 1;
   }
 
-  /** The map doesn't name this node's cluster: it's new, removed or salvaged. */
+  /** Whether this node's cluster is missing from the shard map: it's new, removed or salvaged. */
   get isDetached(): boolean {
     return !this.shards.includes(this.own);
   }
 
-  /** Shard 0. @throws ReplicaError NOT_BOOTSTRAPPED */
+  /** The client for shard 0. @throws ReplicaError NOT_BOOTSTRAPPED */
   get home(): ShardClient {
     const [home] = this.shards;
     if (home !== undefined) return home;
@@ -121,12 +121,12 @@ export class Topology {
     this.changed.notify();
   }
 
-  /** Finds a shard of the set that is down only for this node: others reach its leader. */
+  /** Finds a shard in the set whose leader other nodes can reach, but this node can't. */
   findCutOff(set: ShardSet): ShardClient | undefined {
     return this.membersOf(set).find(({ number }) => (this.#cutOffMs.get(number) ?? 0) > CUT_OFF_MS);
   }
 
-  /** Follows the map's shards and their members. */
+  /** Updates the connections to match the shards and members in the shard map. */
   connect(): void {
     if (this.#isClosed) return;
     const { own } = this;
@@ -154,8 +154,8 @@ export class Topology {
   }
 
   /**
-   * Splits an interval among its tenures at a revision, by default the current ones.
-   * @returns the pieces in order, or the first key that no known tenure covers
+   * Splits an interval among the shards that own it at a revision, by default the current one.
+   * @returns the pieces in order, or the first key that has no known owner
    */
   route({ start, end }: Interval, revision: number = LATEST): readonly Piece[] | string {
     const pieces: Piece[] = [];
@@ -168,7 +168,7 @@ export class Topology {
     return pieces;
   }
 
-  /** Whether a key's history at a revision, for which `route` found no tenure, no longer exists. */
+  /** Reports whether a key's history at a revision with no known owner has been discarded. */
   isForgotten(key: string, revision: number): boolean {
     const later = this.#tenuresOf(key).find(({ since }) => since > revision);
     if (later === undefined) return false;
@@ -176,7 +176,7 @@ export class Topology {
   }
 
   /**
-   * Waits for news about a key that can't be served now, as between a release and its adoption.
+   * Waits for an update on a key that has no owner now, as during a handover between shards.
    * @throws ReplicaError SHARD_UNAVAILABLE if the shard that it waits for is down, or too slow
    */
   async awaitOwner(key: string, deadline: Deadline): Promise<void> {
@@ -192,7 +192,7 @@ export class Topology {
     await this.changed.wait();
   }
 
-  /** Like `awaitOwner`, for a revision that isn't forgotten. */
+  /** Like `awaitOwner`, but for a past revision whose history still exists. */
   async awaitHistory(key: string, revision: number, deadline: Deadline): Promise<void> {
     const later = this.#tenuresOf(key).find(({ since }) => since > revision);
     const source = later && this.shards[later.source];
@@ -200,7 +200,7 @@ export class Topology {
     await this.awaitOwner(key, deadline);
   }
 
-  /** The shards that may have events in an interval from a revision on. */
+  /** Returns the shards that may have events in a key interval from a revision on. */
   holders(interval: Interval, from: number = LATEST): ShardSet {
     const all = (1 << this.shards.length) - 1;
     const placed: Interval[] = [];
@@ -229,7 +229,7 @@ export class Topology {
     return this.shards.filter(({ number }) => set & (1 << number));
   }
 
-  /** Of two claims, the later one wins: the earlier one's shard just hasn't reported its end. */
+  /** Finds an interval's first piece. If two shards claim it, the earlier claim is outdated. */
   #pieceAt({ start, end }: Interval, revision: number): Piece | null {
     let found: Piece | null = null;
     for (const shard of this.shards) {
@@ -246,7 +246,7 @@ export class Topology {
     return found;
   }
 
-  /** Oldest first, each with the shard that has the key now or got it next. */
+  /** Returns a key's ownership periods, oldest first, each with its current or next shard. */
   #tenuresOf(key: string): readonly (Tenure & { readonly holder: number })[] {
     const tenures = this.shards.flatMap((shard) => {
       const { owned, past } = stateOf(shard);
@@ -275,7 +275,7 @@ export class Topology {
       this.map = now.map;
       this.connect();
     }
-    // A shard that was out of reach may have released a range and forgotten it since.
+    // An unreachable shard may have released a range and since dropped its record of that.
     if (
       before === null ||
       this.floor > floor ||
@@ -294,7 +294,7 @@ export class Topology {
   }
 }
 
-/** The highest floor, if a state names a cluster that the newest map doesn't; else 0. */
+/** Returns the shards' highest `floor` if any state still lists a removed shard, or else 0. */
 export function removalFloor(states: readonly ShardState[]): number {
   const { shards } = states.reduce((a, b) => (b.map.version > a.map.version ? b : a)).map;
   const isLagging = ({ map }: ShardState): boolean =>

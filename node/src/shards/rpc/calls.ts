@@ -68,51 +68,51 @@ import type {
 } from "../../replica/index.ts";
 import type { QuotaUsage, Renewal, RenewalPage } from "../ports.ts";
 
-/** What a member regularly tells every router about itself. */
+/** The status that a member regularly reports to every router. */
 export interface Report {
-  /** Its setting `sharding.shard`. */
+  /** The member's `sharding.shard` setting. */
   readonly shard: number;
   readonly term: number;
   readonly role: "leader" | "follower" | "leaderless";
   readonly members: readonly ShardMember[];
   readonly announcement: Announcement;
   readonly sealingKey: SealingKey | null;
-  /** Nothing that can be read there needs another key than the sealing key. */
+  /** Whether all data that is readable on the member is encrypted with the current key. */
   readonly isReencrypted: boolean;
   readonly freeBytes: number;
-  /** Only the leader reports it. */
+  /** The shard's quota usage. Only the leader reports it. */
   readonly usage: readonly QuotaUsage[];
-  /** The latest move that it had decided when it counted that. */
+  /** The latest move that the shard had committed or canceled when it measured `usage`. */
   readonly decidedMove: number;
-  /** The shards whose leaders it's connected to. */
+  /** The shards whose leaders the member is connected to. */
   readonly reaches: readonly number[];
 }
 
 export interface Trailer {
-  /** Its `state` is null if the connection has carried that state before. */
+  /** The shard's position. Its `state` is null if this connection has already carried it. */
   readonly position: ShardPosition;
   readonly report: Report | null;
   /** The member's monotonic clock. */
   readonly clockMs: number;
 }
 
-/** Neighboring partitions of one shard. */
+/** A run of adjacent partitions on one shard, with their total size. */
 export interface Chunk extends Interval, Size {
-  /** The first key, if all keys are in one partition. */
+  /** The chunk's first key if all of its keys are in one partition, or else null. */
   readonly onlyIn: string | null;
 }
 
 export interface Census {
-  /** In order. They tile the shard's ranges. */
+  /** The chunks in key order. They cover the shard's ranges without gaps or overlaps. */
   readonly chunks: readonly Chunk[];
-  /** False if the shard's ranges or the prefixes have changed since. */
+  /** False if the shard's ranges or the prefixes have changed since the measurement. */
   readonly isCurrent: boolean;
 }
 
 /** The recent requests that one member has served. */
 export interface Load {
   readonly perSecond: number;
-  /** A uniform sample of their keys. */
+  /** A uniform sample of the requests' keys. */
   readonly keys: readonly string[];
 }
 
@@ -125,20 +125,20 @@ export interface KeyAt {
 interface Methods {
   propose: [{ readonly command: Command; readonly writer: ClientIdentity | null }, CommandResult];
   readBarrier: [null, null];
-  /** Responds with the state's age in ms, if it's known. */
+  /** Bounds a stale read's age. Responds with the state's age in ms, if it's known. */
   boundAge: [StaleLimit, number | null];
   get: [Uint8Array, CurrentRecord];
   getMany: [readonly Uint8Array[], CurrentRecords];
-  /** Responds to the first of the reads: to one at least. */
+  /** Reads keys at past revisions. The response covers the leading reads, at least one. */
   getAt: [
     { readonly reads: readonly KeyAt[]; readonly window: HistoryWindow },
     readonly GetResult[],
   ];
   scan: [Omit<ScanRequest, "defer">, ScanResult];
   events: [{ readonly from: EventPosition; readonly bytesMax: number }, EventsResult];
-  /** The revision must be one that some shard has reached. */
+  /** Advances the shard to a revision, which some shard must already have reached. */
   advance: [number, null];
-  /** Responds when the revision is higher, or after a short time. */
+  /** Responds once the shard has passed the given revision, or after a short timeout. */
   awaitRevision: [number, null];
   getLeases: [readonly bigint[], readonly (LeaseRow | undefined)[]];
   listLeases: [{ readonly from: bigint; readonly max: number }, readonly LeaseRow[]];
@@ -149,22 +149,22 @@ interface Methods {
   ];
   timeToLive: [LeaseQuery, number];
   idempotencyRecord: [number, IdempotencyRecord | undefined];
-  /** null: the cursor is compacted, or the shard no longer owns the range. */
+  /** Reads a move's batch. null if the cursor is compacted or the range is no longer owned. */
   readBatch: [{ readonly range: Interval; readonly cursor: CopyCursor }, CopiedBatch | null];
   census: [null, Census];
   load: [null, Load];
-  /** The current values of these fields of its report. */
+  /** Responds with the current values of these two fields of the member's report. */
   usage: [null, Pick<Report, "usage" | "decidedMove">];
-  /** These three go to one member, and name a backup's snapshot by the revision of its pause. */
+  /** The three snapshot calls go to one member, and identify a snapshot by its pause revision. */
   openSnapshot: [number, Readonly<Record<"revision" | "index" | "term", number>>];
   readSnapshot: [{ readonly pause: number; readonly sequence: number }, Uint8Array | null];
   closeSnapshot: [number, null];
   /** An administrator's request about this shard's members. Only the service can decode it. */
   adminRead: [Uint8Array, Uint8Array];
   adminChange: [Uint8Array, Uint8Array];
-  /** An action of continuous backups, which is safe to repeat, and its report as JSON. */
+  /** Runs a continuous backup action, which is safe to repeat, and responds with JSON. */
   backup: [string, string];
-  /** The renewals of login tokens since a cursor. */
+  /** Responds with the renewals of login tokens since a cursor. */
   logins: [string, RenewalPage];
 }
 
@@ -172,7 +172,7 @@ export type Method = keyof Methods;
 export type RequestOf<M extends Method> = Methods[M][0];
 export type ResponseOf<M extends Method> = Methods[M][1];
 
-/** Executes calls. */
+/** The functions that execute the shard RPCs, one for each method. */
 export type Handlers = {
   readonly [M in Method]: (request: RequestOf<M>, deadlineMs: number) => Promise<ResponseOf<M>>;
 };
@@ -311,7 +311,7 @@ export const methodFormat: Format<Method> = oneOf(
   Object.keys(FORMATS).filter((name): name is Method => name in FORMATS),
 );
 
-/** These wait for the leader. The others read a member's state as it is. */
+/** The methods that need the leader. The others read a member's current state. */
 export const NEED_LEADER: ReadonlySet<Method> = new Set<Method>([
   "propose",
   "readBarrier",
@@ -322,23 +322,23 @@ export const NEED_LEADER: ReadonlySet<Method> = new Set<Method>([
   "adminChange",
 ]);
 
-/** Without a response, the outcome of such a call is unknown, so it's never sent again. */
+/** Reports whether a method changes state. Such a call is never resent after a lost response. */
 export function isChange(method: Method): boolean {
   return method === "propose" || method === "adminChange";
 }
 
 /** A frame is sent as soon as it has this size. */
 export const FRAME_BYTES: number = 256 * 1024;
-/** A member reports this often, and at once after a step or role change that others wait for. */
+/** How often a member reports its status. It also reports important changes at once. */
 export const REPORT_MS = { leader: 500, other: 1000 } as const;
 
 export interface Failure {
-  /** From the protocol's error table, or `RETRY`. */
+  /** An error code from the protocol's error table, or `RETRY`. */
   readonly code: string;
   readonly message: string;
 }
 
-/** The call had no effect, and may succeed if it's sent again. */
+/** The error code of a call that had no effect, and may succeed if it's sent again. */
 export const RETRY = "RETRY";
 
 export const failureFormat: Format<Failure> = struct({ code: text, message: text });

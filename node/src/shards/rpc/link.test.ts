@@ -1,4 +1,4 @@
-/** How links reconnect, and how they learn late outcomes. */
+/** Tests how links to shards reconnect, and how they learn the outcome of timed-out writes. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
@@ -10,7 +10,7 @@ import type { Handlers } from "./calls.ts";
 import { CallError, Link } from "./link.ts";
 import { ShardServer } from "./server.ts";
 
-/** The time between a failed attempt and the next one. */
+/** Returns the time between a failed connection attempt and the next one. */
 async function pauseAfter(attemptMs: number, random: number): Promise<number> {
   let [nowMs, attempts] = [0, 0];
   const connect = async (): Promise<string> => {
@@ -30,7 +30,7 @@ async function pauseAfter(attemptMs: number, random: number): Promise<number> {
   return pauseMs;
 }
 
-test("handshakes that time out together don't begin together again", async () => {
+test("handshakes that time out together are retried at different times", async () => {
   assert.equal(await pauseAfter(700, 0), 250);
   assert.equal(await pauseAfter(700, 0.5), 1650);
   assert.equal(await pauseAfter(60_000, 1), 5250);

@@ -27,9 +27,9 @@ const RECONNECT_MS = 250;
  */
 const BACKOFF_FACTOR = 4;
 const BACKOFF_MS_MAX = 5000;
-/** The member gets this long to report a missed deadline itself, which says more. */
+/** Extra time for the member to report a missed deadline itself, with a more precise error. */
 const DEADLINE_GRACE_MS = 250;
-/** Proposals that ended with OUTCOME_UNKNOWN, and for which a response is still accepted. */
+/** Maximum proposals that ended with OUTCOME_UNKNOWN and can still get a late response. */
 const LATE_OUTCOMES_MAX = 16_384;
 /** After these errors, a proposal will never be applied. */
 const NOT_APPLIED: ReadonlySet<string> = new Set([
@@ -43,7 +43,7 @@ const NOT_APPLIED: ReadonlySet<string> = new Set([
 export class CallError extends Error {
   override readonly name = "CallError";
   readonly code: string;
-  /** As in `ReplicaError`. */
+  /** The proposal's eventual outcome, if it becomes known. See `ReplicaError`. */
   late: LateOutcome | null = null;
 
   constructor({ code, message }: Failure) {
@@ -67,9 +67,9 @@ function isProposalResult(
 }
 
 export interface LinkListener {
-  /** Called before the callers of the frame continue. */
+  /** Called with a frame's shard position, before the frame's responses are delivered. */
   onPosition(position: ShardPosition): void;
-  /** `report` or `problem` has changed. */
+  /** Called when the link's `report` or `problem` has changed. */
   onStatus(): void;
 }
 
@@ -77,9 +77,9 @@ export class Link {
   readonly address: ShardAddress;
   /** The member's latest report. null while it isn't connected. */
   report: Report | null = null;
-  /** Why the last attempt to connect failed. null if it didn't. */
+  /** Why the last connection attempt failed, or null if it succeeded. */
   problem: string | null = null;
-  /** How far the member has applied its log. */
+  /** The last log index that the member has applied. */
   index = 0;
   readonly #setup: ShardsSetup;
   readonly #listener: LinkListener;
@@ -89,9 +89,9 @@ export class Link {
   #state: ShardPosition["state"] = null;
   #frame: ByteWriter | null = null;
   #lastId = 0;
-  /** The member's clock minus this node's, at least (see `LeaderClock`). */
+  /** A lower bound on how far the member's clock is ahead of this node's (see `LeaderClock`). */
   #aheadMs = 0;
-  /** Counted in ticks, so that a pause of this process doesn't look like the member's silence. */
+  /** How long the member has been silent. Counted in ticks, to exclude pauses of this process. */
   #silentMs = 0;
   #reconnectMs = RECONNECT_MS;
   #isDialing = false;
@@ -122,7 +122,7 @@ export class Link {
       methodFormat.write(frame.u64(this.#lastId), method);
       FORMATS[method][0].write(frame.u64(deadlineMs).u64(expiresAtMs).u64(minIndex), request);
     } catch (error) {
-      // The other calls of the frame must stay intact.
+      // Remove the partly written call, so that the frame's other calls stay intact.
       this.#frame = new ByteWriter().raw(frame.finish().subarray(0, start));
       throw error;
     }
@@ -147,7 +147,7 @@ export class Link {
     }
   }
 
-  /** Fails the calls that can safely go to another member. */
+  /** Fails the pending calls that can safely be retried on another member. */
   abandonReads(why: string): void {
     this.#abandon(why, ({ method }) => !isChange(method));
   }
@@ -193,7 +193,7 @@ export class Link {
     this.#frame = null;
   };
 
-  /** No caller gets a response without its trailer. */
+  /** Handles a response frame. Its trailer is processed before any response is delivered. */
   #receive(frame: Uint8Array): void {
     const reader = new ByteReader(frame);
     const responses: [number, Method, ResponseOf<Method> | CallError][] = [];
@@ -230,7 +230,7 @@ export class Link {
     reject(error);
   }
 
-  /** A member responds to a proposal again when it learns an outcome that was unknown. */
+  /** Handles the second response that a member sends once a proposal's outcome becomes known. */
   #settleLate(id: number, method: Method, response: ResponseOf<Method> | CallError): void {
     if (response instanceof CallError) {
       if (NOT_APPLIED.has(response.code)) this.#late.settle(id, null);

@@ -19,14 +19,14 @@ import {
   trailerFormat,
 } from "./calls.ts";
 
-/** With more unsent bytes, for one router or for all, reads are rejected. */
+/** Maximum unsent bytes for one router and for all routers. Beyond it, reads are rejected. */
 const BACKLOG_BYTES_MAX = { session: 4 * 1024 * 1024, server: 16 * 1024 * 1024 };
 
 const EXPIRED = { code: RETRY, message: "the request reached it after its deadline" };
 
 interface Session {
   readonly channel: Channel;
-  /** The next frame, without its trailer. */
+  /** The response frame that is being built, without its trailer. */
   frame: ByteWriter | null;
   sentStateIndex: number;
 }
@@ -35,12 +35,12 @@ interface Call<M extends Method> {
   readonly id: number;
   readonly method: M;
   readonly deadlineMs: number;
-  /** The router has seen the shard at this index, and must not see it go back. */
+  /** The log index at which the router has seen the shard. It must not get an older state. */
   readonly minIndex: number;
   readonly request: RequestOf<M>;
 }
 
-/** The end of a response frame: the ID 0 and the trailer. */
+/** Encodes the end of a response frame: the ID 0 and the trailer. */
 function encodeTrailer(trailer: Trailer): Uint8Array {
   const writer = new ByteWriter(512, "pooled").u64(0);
   trailerFormat.write(writer, trailer);
@@ -142,7 +142,7 @@ export class ShardServer {
     });
   }
 
-  /** A router that has read everything so far is served even if others aren't reading. */
+  /** Reports whether to reject a router's reads. A router with no backlog is always served. */
   #isCongested({ channel }: Session): boolean {
     const isShort = this.#backlogBytes > BACKLOG_BYTES_MAX.server;
     return channel.backlogBytes() > (isShort ? 0 : BACKLOG_BYTES_MAX.session);
@@ -176,7 +176,7 @@ export class ShardServer {
       return;
     }
     const clockMs = Math.floor(this.#setup.runtime.monotonicMs());
-    // The state can have hundreds of tenures, so all routers share one encoding.
+    // The state can list hundreds of ranges, so it's encoded once for all routers.
     const trailers = new Map<ShardPosition["state"], Uint8Array>();
     for (const session of sessions) {
       const state = session.sentStateIndex === position.stateIndex ? null : position.state;

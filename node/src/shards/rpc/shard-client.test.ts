@@ -6,7 +6,7 @@ import { Deadline } from "../tasks.ts";
 import type { Handlers } from "./calls.ts";
 import { ShardClient } from "./shard-client.ts";
 
-test("an unreadable position fails a read, but not a write that has taken effect", async () => {
+test("failing to read the shard's position fails a read, but not an applied write", async () => {
   const position = (): never => {
     throw new ReplicaError("CORRUPT", "a damaged row");
   };

@@ -22,7 +22,7 @@ import { CallError, Link } from "./link.ts";
 /** A shard is down after this many election timeouts without a leader. */
 const DOWN_TIMEOUTS = 4;
 const RETRY_MS = 10;
-/** The member has done nothing, and another one may be able to. */
+/** The errors after which a call had no effect, and may succeed on another member. */
 const RETRIED: ReadonlySet<string> = new Set([
   RETRY,
   "NO_LEADER",
@@ -43,9 +43,9 @@ const PASSED_ON = [
 export interface ShardClientOptions {
   readonly number: number;
   readonly clusterId: string;
-  /** Set for this node's own shard. */
+  /** The local replica's handlers. Set only for this node's own shard. */
   readonly local: Handlers | null;
-  /** `position.state` has changed. Nothing else has seen the new revision yet. */
+  /** Called when `position.state` has changed, before anything else sees the new revision. */
   onState(before: ShardPosition["state"]): void;
 }
 
@@ -59,14 +59,14 @@ export class ShardClient {
     stateIndex: 0,
     state: null,
   };
-  /** The latest report of a leader. It stays while the shard is down. */
+  /** The latest report of the shard's leader. It's kept while the shard is down. */
   report: Report | null = null;
   readonly #setup: ShardsSetup;
   readonly #options: ShardClientOptions;
   readonly #links = new Map<string, Link>();
   readonly #changed = new Signal();
   readonly #followers = new Set<() => void>();
-  /** To the leader, or else to a member that knows one. */
+  /** The link to the shard's leader, or else to a member that knows a leader. */
   #best: Link | null = null;
   #leaderlessMs = 0;
   #observing: Promise<void> | null = null;
@@ -91,7 +91,7 @@ export class ShardClient {
     return this.#best?.report?.role === "leader" ? this.#best.address.name : null;
   }
 
-  /** Requests that need a leader fail at once. During an ordinary election, they wait. */
+  /** Whether calls that need a leader fail at once. During an ordinary election, they wait. */
   get isDown(): boolean {
     if (this.#isClosed || this.#leaderlessMs > DOWN_TIMEOUTS * this.#setup.electionTimeoutMs)
       return true;
@@ -162,7 +162,7 @@ export class ShardClient {
     return this.#callLocal(local[method], request, deadline);
   }
 
-  /** Like `call`, but it goes to the leader also for this node's own shard. */
+  /** Like `call`, but always sends to the leader, even for this node's own shard. */
   async callLeader<M extends Method>(
     method: M,
     request: RequestOf<M>,
@@ -184,12 +184,12 @@ export class ShardClient {
     }
   }
 
-  /** Proposes a step. It has no effect if the result is `failed`. */
+  /** Proposes a change to the shard's state. It has no effect if the result is `failed`. */
   step(step: ShardStep, deadline: Deadline = this.#background()): Promise<CommandResult> {
     return this.call("propose", { command: { type: "shard", step }, writer: null }, deadline);
   }
 
-  /** Afterwards, `position` has all acknowledged writes. Calls of one turn share a barrier. */
+  /** Waits until `position` has all acknowledged writes. Calls in one turn share a barrier. */
   readBarrier(deadline: Deadline): Promise<unknown> {
     const similar = Math.ceil(deadline.leftMs / 100);
     const barrier =
@@ -202,15 +202,15 @@ export class ShardClient {
     return barrier;
   }
 
-  /** Updates the usage in `report` to `position` at least. */
+  /** Updates the quota usage in `report`, so that it's at least as recent as `position`. */
   async refreshUsage(deadline: Deadline): Promise<void> {
     const current = await this.call("usage", null, deadline);
-    // Otherwise `#choose` would restore the link's older report.
+    // Update the link's report too, or `#choose` would restore the older values.
     if (this.#best?.report) this.#best.report = { ...this.#best.report, ...current };
     this.report &&= { ...this.report, ...current };
   }
 
-  /** @param revision one that some shard has reached; a client's number could use them all up */
+  /** @param revision one that a shard has reached; a client's value could exhaust the revisions */
   async advanceTo(revision: number): Promise<void> {
     this.#wantedRevision = Math.max(this.#wantedRevision, revision);
     while (this.position.revision < revision) {
@@ -223,7 +223,7 @@ export class ShardClient {
     }
   }
 
-  /** Keeps `position` current, and calls `listener` regularly, until the result is called. */
+  /** Keeps `position` current and calls `listener` regularly. Returns a function that stops it. */
   follow(listener: () => void): () => void {
     this.#followers.add(listener);
     if (!this.#isPolling) void this.#poll();
@@ -256,12 +256,12 @@ export class ShardClient {
     } catch (error) {
       throw codeOf(error) === "NO_LEADER" ? this.unavailable() : error;
     }
-    // The calls that end together share one read of the position, which follows all of them.
+    // Calls that finish together share one read of the position, made after all of them.
     this.#observing ??= Promise.resolve().then(() => {
       this.#observing = null;
       this.refresh();
     });
-    // A write has taken effect by now, and an error would say that it hasn't.
+    // Ignore errors for a write: it has been applied, and an error would imply that it hasn't.
     const isWrite = handler === this.#options.local?.propose;
     await (isWrite ? this.#observing.catch(tolerate) : this.#observing);
     return response;

@@ -15,7 +15,7 @@ import type { LogOptions } from "../log/log.ts";
 import { createMember } from "./member-files.ts";
 
 export interface BootstrapRequest {
-  /** Random, and generated once per cluster. */
+  /** The cluster ID, which is random and generated once per cluster. */
   readonly clusterId: ClusterId;
   readonly incarnation: Incarnation;
   readonly name: string;
@@ -33,8 +33,8 @@ const FIRST_TERM = toTerm(1);
 const FIRST_NODE = toNodeId(1);
 
 /**
- * A cluster of one: its log holds one entry, (index 1, term 1), the configuration with this node as
- * the only voter. The node's id is the index of that entry.
+ * Creates a one-node cluster. Its log holds one entry (index 1, term 1): the configuration with
+ * this node as the only voter. The node's ID is the index of that entry.
  */
 export function bootstrapMember(
   files: Files,
@@ -68,7 +68,7 @@ export function bootstrapMember(
   return identity;
 }
 
-/** A member with an empty log that waits for the leader. */
+/** Creates a member with an empty log, which waits for the leader to send it data. */
 export function joinMember(
   files: Files,
   root: string,

@@ -1,4 +1,4 @@
-// A replica that has diverged knows it for good, whenever the power fails.
+// Tests that a diverged replica remembers its divergence, whenever the power fails.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SimulatedDisk } from "../../../testing/storage/simulated-disk.ts";
@@ -37,7 +37,7 @@ function verifyWith(hash: number): Entry {
 
 const divergence = { index: CHECKPOINT, expected, actual };
 
-/** A store whose next entry to apply convicts it. */
+/** Returns a store whose next entry to apply will reveal that its state has diverged. */
 function beforeVerdict(seed: number): {
   readonly disk: SimulatedDisk;
   readonly store: TestStorage;
@@ -49,7 +49,7 @@ function beforeVerdict(seed: number): {
   return { disk, store };
 }
 
-test("no crash loses the verdict together with the entry that would give it again", () => {
+test("after any crash, a divergence is either on record or detected again from the log", () => {
   const found = new Set<string>();
   for (let seed = 0; seed < 40; seed += 1) {
     const { disk, store } = beforeVerdict(seed);
@@ -70,7 +70,7 @@ test("no crash loses the verdict together with the entry that would give it agai
   assert.deepEqual([...found].sort(), ["convicted", "open"]);
 });
 
-test("a diverged state leaves the node no more, and no snapshot acquits it", () => {
+test("a diverged state is never sent as a snapshot, and installing one doesn't clear it", () => {
   const { disk, store } = beforeVerdict(1);
   const healthy = exportFrom(store);
   const sources: SnapshotSource[] = [];
@@ -104,7 +104,7 @@ test("a replica reports its hash at a checkpoint that it has applied", () => {
   assert.deepEqual(reports, [{ hash: actual, isCopy: false }, null, null]);
 });
 
-test("a state from a snapshot is a copy until a check of a later entry confirms it", () => {
+test("a state from a snapshot is unconfirmed until it passes a hash check at a later entry", () => {
   const { store: sender } = beforeVerdict(1);
   const disk = newDisk(2);
   const receiver = openOn(disk);

@@ -18,7 +18,7 @@ export class CorruptionRecord {
   readonly #files: Files;
   readonly #member: string;
   #divergence: Divergence | null;
-  /** The snapshot that the state comes from; null once a check of a later entry confirmed it. */
+  /** The index of the snapshot that the state came from, or null once a hash check confirms it. */
   #copiedIndex: LogIndex | null;
 
   /** @throws StorageError CORRUPT or UNSUPPORTED_FORMAT */
@@ -33,7 +33,7 @@ export class CorruptionRecord {
     return this.#divergence;
   }
 
-  /** The state has the errors of the member that it was copied from. */
+  /** Whether the state is an unconfirmed snapshot, which would share any errors of its sender. */
   get isCopy(): boolean {
     return this.#copiedIndex !== null;
   }
@@ -44,7 +44,7 @@ export class CorruptionRecord {
     this.#copiedIndex = index;
   }
 
-  /** The log has compared this replica's hash with the majority's. Durable when it returns. */
+  /** Durably records the result of comparing this replica's hash with the majority's. */
   compared(comparison: ComparedHashes): void {
     const { index, expected, actual } = comparison;
     if (actual !== expected) {

@@ -1,4 +1,4 @@
-// What a node finds in its data directory, and what it makes of it.
+// Tests how a node handles the possible contents of its data directory.
 import assert from "node:assert/strict";
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -64,7 +64,7 @@ function bootstrapped(path: string): void {
 }
 
 describe("data directory", () => {
-  it("is blank at first, and belongs to a node after bootstrap", async () => {
+  it("a data directory is blank at first, and belongs to a node after bootstrap", async () => {
     await withPath((path) => {
       const blank = open(path);
       assert.equal(blank.identity, null);
@@ -79,7 +79,7 @@ describe("data directory", () => {
     });
   });
 
-  it("takes the identity that a leader gave it", async () => {
+  it("a joining node's data directory stores the identity that the leader assigned", async () => {
     await withPath((path) => {
       const clusterId = toClusterId("ab".repeat(16));
       const directory = open(path);
@@ -94,7 +94,7 @@ describe("data directory", () => {
     });
   });
 
-  it("joins only under the incarnation that was admitted; a restart draws another", async () => {
+  it("a node joins only under the admitted incarnation, which a restart replaces", async () => {
     await withPath((path) => {
       const clusterId = toClusterId("ab".repeat(16));
       const directory = open(path);
@@ -113,7 +113,7 @@ describe("data directory", () => {
     });
   });
 
-  it("is readable by its owner only", async () => {
+  it("a data directory is readable only by its owner", async () => {
     await withPath((path) => {
       bootstrapped(path);
       const modeOf = (name: string): number => statSync(join(path, name)).mode & 0o777;
@@ -124,8 +124,8 @@ describe("data directory", () => {
   });
 });
 
-describe("a data directory that cannot be served", () => {
-  it("rejects a directory of other files, says what is there and leaves it alone", async () => {
+describe("unusable data directories", () => {
+  it("a directory with unrelated files is rejected, with their names, and left unchanged", async () => {
     await withPath((path) => {
       mkdirSync(path);
       for (let n = 1; n <= 7; n += 1) writeFileSync(join(path, `photo-${n}.jpg`), "");
@@ -137,14 +137,14 @@ describe("a data directory that cannot be served", () => {
     });
   });
 
-  it("does not mind what a volume of its own has at its root", async () => {
+  it("a volume's lost+found doesn't keep a data directory from being opened", async () => {
     await withPath((path) => {
       mkdirSync(join(path, "lost+found"), { recursive: true });
       bootstrapped(path);
     });
   });
 
-  it("rejects the data of another node", async () => {
+  it("another node's data directory is rejected", async () => {
     await withPath((path) => {
       bootstrapped(path);
       assert.throws(() => openDataDir(path, { name: "node-2" }), {
@@ -154,12 +154,12 @@ describe("a data directory that cannot be served", () => {
     });
   });
 
-  it("rejects a directory of a development build and changes nothing in it", async () => {
+  it("a development build's data directory is rejected and left unchanged", async () => {
     for (const format of [1, 2, 3]) {
       await withPath((path) => {
         bootstrapped(path);
         writeFileSync(join(path, "FORMAT"), `kvcluster data directory, format ${format}\n`);
-        // Opening a directory would create the first and remove the second.
+        // Opening the directory would create LOCK and remove member.new.
         rmSync(join(path, "LOCK"));
         mkdirSync(join(path, "member.new"));
         const before = describeTree(path);
@@ -170,7 +170,7 @@ describe("a data directory that cannot be served", () => {
     }
   });
 
-  it("rejects a directory of a later release and changes nothing in it", async () => {
+  it("a later release's data directory is rejected and left unchanged", async () => {
     await withPath((path) => {
       bootstrapped(path);
       writeFileSync(join(path, "FORMAT"), "KVCluster data directory, format 2\n");
@@ -183,7 +183,7 @@ describe("a data directory that cannot be served", () => {
     });
   });
 
-  it("rejects damage to its small files and names them", async () => {
+  it("a damaged metadata file is rejected with an error that names it", async () => {
     for (const [name, text] of [
       ["member/identity.json", "{"],
       ["member/identity.json", '{"format":1,"group":0,"clusterId":"x"}'],
@@ -203,7 +203,7 @@ describe("a data directory that cannot be served", () => {
 });
 
 describe("a data directory after a crash", () => {
-  it("throws a half-written bootstrap away and says so", async () => {
+  it("an interrupted bootstrap is discarded with a notice", async () => {
     await withPath((path) => {
       open(path).close();
       mkdirSync(join(path, "member.new", "log"), { recursive: true });
@@ -219,7 +219,7 @@ describe("a data directory after a crash", () => {
 });
 
 describe("the lock of a data directory", () => {
-  it("rejects a second opening and says who holds it", async () => {
+  it("opening a locked data directory fails with an error that names the holder", async () => {
     await withPath((path) => {
       const first = open(path);
       assert.throws(() => open(path), {
@@ -231,7 +231,7 @@ describe("the lock of a data directory", () => {
     });
   });
 
-  it("holds between processes, and needs no cleaning up after kill -9", async () => {
+  it("the directory lock excludes other processes, and needs no cleanup after kill -9", async () => {
     await withPath(async (path) => {
       const holder = spawnOpener(path);
       try {
@@ -249,7 +249,7 @@ describe("the lock of a data directory", () => {
     });
   });
 
-  it("still holds after this process tried to open the directory twice", async () => {
+  it("the directory lock survives an attempt by its own process to open it again", async () => {
     await withPath(async (path) => {
       const first = open(path);
       assert.throws(() => open(path), { code: "LOCKED" });
@@ -265,7 +265,7 @@ describe("the lock of a data directory", () => {
   });
 });
 
-/** Another process that opens the directory, says how that went and stays. */
+/** Spawns a process that opens the directory, reports the result and keeps running. */
 function spawnOpener(path: string): ChildProcessByStdio<null, Readable, null> {
   const script = `
     const { openDataDir } = await import(${JSON.stringify(DATA_DIR_MODULE)});

@@ -40,7 +40,7 @@ import {
 } from "./restore-member.ts";
 
 export interface DataDirOptions {
-  /** Name of this node; the directory of another one is rejected. */
+  /** The name of this node. Another node's data directory is rejected. */
   readonly name: string;
   readonly storage?: StorageOptions;
   /** Called for each repair after a crash, with a message for the log. */
@@ -52,7 +52,7 @@ export interface BootstrapAddresses {
   readonly clientAddress: string;
 }
 
-/** What to restore, and the addresses of the node that it is restored to. */
+/** The data to restore, and the addresses of the node that it's restored to. */
 export interface RestoreSource
   extends BootstrapAddresses,
     Pick<RestoreRequest, "revisionAfter" | "onValue" | "beforeCommit"> {
@@ -65,8 +65,8 @@ export class DataDir {
   readonly options: DataDirOptions;
   readonly #lock: DirectoryLock;
   /**
-   * Not stored before the node has joined. A copy of a blank directory therefore gets another one,
-   * and a join request is valid for one start of one blank node.
+   * The incarnation of a blank node. It isn't stored until the node joins, so a copy of a blank
+   * directory gets another one, and a join request is valid for one start of one blank node.
    */
   readonly #blankIncarnation: Incarnation = toIncarnation(randomBytes(16).toString("hex"));
   #identity: Identity | null;
@@ -78,17 +78,17 @@ export class DataDir {
     this.#identity = this.#open();
   }
 
-  /** Who this node is; null while it is blank. */
+  /** This node's identity, or null while the node is blank. */
   get identity(): Identity | null {
     return this.#identity;
   }
 
-  /** The incarnation that a cluster must name to admit this node, or has named. */
+  /** The incarnation ID under which a cluster admits, or has admitted, this node. */
   get incarnation(): Incarnation {
     return this.#identity?.incarnation ?? this.#blankIncarnation;
   }
 
-  /** Makes a cluster of this blank node alone. @throws StorageError ALREADY_BOOTSTRAPPED */
+  /** Creates a one-node cluster from this blank node. @throws StorageError ALREADY_BOOTSTRAPPED */
   bootstrap(addresses: BootstrapAddresses): Identity {
     this.#assertBlank();
     const request = { ...this.#newCluster(addresses), log: this.#logOptions() };
@@ -98,7 +98,7 @@ export class DataDir {
   }
 
   /**
-   * Makes a new cluster of this blank node alone, from a backup or a stopped member.
+   * Creates a one-node cluster on this blank node from a backup or a stopped member.
    * @throws StorageError ALREADY_BOOTSTRAPPED, DISK_FULL; BackupError: the node stays blank
    */
   async restore({ from, ...source }: RestoreSource): Promise<Restored> {
@@ -127,7 +127,7 @@ export class DataDir {
   }
 
   /**
-   * Makes this blank node a member that was admitted.
+   * Turns this blank node into a member of the cluster that admitted it.
    * @throws StorageError ALREADY_BOOTSTRAPPED, WRONG_IDENTITY
    */
   join(request: JoinRequest): Identity {

@@ -6,13 +6,13 @@ import { readOnlyFiles, readWhole, realFiles, writeAtomically } from "../files.t
 import { LOCK_FILE, LOCK_OWNER_FILE } from "./lock.ts";
 import { MEMBER_DIRECTORY, UNFINISHED_MEMBER_DIRECTORY } from "./member-files.ts";
 
-/** Lists the encryption keys that the data may need. Written by crypto/. */
+/** The file that lists the encryption keys that the data may need. Written by crypto/. */
 export const KEY_USE_FILE = "keys-in-use";
 
-/** Says which login tokens are in use. Written by auth/. */
+/** The file that lists the login tokens that are in use. Written by auth/. */
 export const LOGINS_FILE = "logins";
 
-/** The state that a standby has built from an archive. It doesn't make the node a member. */
+/** The directory of a standby's state, built from an archive. It doesn't make a member. */
 export const STANDBY_DIRECTORY = "standby";
 
 export const FORMAT_FILE = "FORMAT";
@@ -23,7 +23,7 @@ const FORMAT_TEXT = `KVCluster data directory, format ${FORMAT}\n`;
 
 const FORMAT_PATTERN = /^KVCluster data directory, format ([1-9]\d{0,8})\n$/;
 
-/** Development builds numbered their formats from 1, too. Only this text distinguishes them. */
+/** The FORMAT text of development builds, whose format numbers overlap with released ones. */
 const DEVELOPMENT_FORMAT_PATTERN = /^kvcluster data directory, format \d+\n$/;
 
 export const OUR_NAMES: readonly string[] = [
@@ -40,7 +40,7 @@ export const OUR_NAMES: readonly string[] = [
   `${LOGINS_FILE}.new`,
 ];
 
-/** File systems create these at the root of a volume. */
+/** Names to ignore, because file systems create them at the root of a volume. */
 export const IGNORED_NAMES: readonly string[] = ["lost+found"];
 
 const NAMES_SHOWN_MAX = 5;
@@ -63,17 +63,17 @@ export function hasMember(path: string): boolean {
     assertOurs(path);
     return false;
   }
-  // Foreign files beside a member are ignored: they are no reason to give up its data.
+  // Ignore unrelated files next to a member: they're no reason to abandon its data.
   if (names.includes(FORMAT_FILE)) assertSupported(path);
   checkFormat(path, names.includes(FORMAT_FILE), true);
   return true;
 }
 
-/** Runs before the lock is taken, so that nothing is written into a foreign or old directory. */
+/** Rejects a foreign or old directory. Runs before locking, which would write into it. */
 export function assertOurs(path: string): void {
   const ours = [...OUR_NAMES, ...IGNORED_NAMES];
   const names = readdirSync(path);
-  // First, because a newer version may keep files here that this one doesn't know.
+  // Check the format first, because a newer version may keep files that this one doesn't know.
   if (names.includes(FORMAT_FILE)) assertSupported(path);
   const foreign = names.filter((name) => !ours.includes(name));
   if (foreign.length > 0) throw foreignError(path, foreign);
@@ -102,7 +102,7 @@ export function checkFormat(path: string, hasFormat: boolean, isMember: boolean)
     throw corrupt(file, `unexpected content ${JSON.stringify(text.slice(0, 80))}`);
 }
 
-/** Text that no build has written passes: `checkFormat` reports it as damage. */
+/** Rejects other builds' formats. Unrecognized text is left to `checkFormat` to report. */
 function assertSupported(path: string): void {
   const text = readFormat(path);
   if (DEVELOPMENT_FORMAT_PATTERN.test(text)) throw developmentFormatError(path);

@@ -9,7 +9,7 @@ import { DatabaseSync } from "node:sqlite";
 import { ioError, StorageError } from "../../mvcc/index.ts";
 
 export const LOCK_FILE = "LOCK";
-/** Describes the holder of the lock, for the error message of another process. */
+/** The file that describes the lock's holder, for another process's error message. */
 export const LOCK_OWNER_FILE = "LOCK.owner";
 const SQLITE_BUSY = 5;
 
@@ -17,7 +17,7 @@ export interface DirectoryLock {
   release(): void;
 }
 
-/** Held locks: a database that is collected would give its lock up. */
+/** References to the held locks, because a garbage-collected database releases its lock. */
 const held = new Set<DatabaseSync>();
 
 /** @throws StorageError LOCKED when another process (or this one) holds it, IO, DISK_FULL */
@@ -25,7 +25,7 @@ export function lockDirectory(directory: string): DirectoryLock {
   const path = `${directory}/${LOCK_FILE}`;
   const database = openLockFile(path);
   try {
-    // No journal file: nothing is ever written.
+    // Keep the journal in memory, because nothing is ever written to this database.
     database.exec("PRAGMA journal_mode = MEMORY; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE");
   } catch (cause) {
     database.close();
@@ -44,7 +44,7 @@ export function lockDirectory(directory: string): DirectoryLock {
  */
 export function lockForReading(directory: string): DirectoryLock {
   const path = `${directory}/${LOCK_FILE}`;
-  // A node creates the file before anything else, so none is running.
+  // A node creates the lock file before anything else, so without it no node is running.
   if (!existsSync(path)) return { release: () => undefined };
   let database: DatabaseSync | undefined;
   try {
@@ -69,8 +69,8 @@ function hold(database: DatabaseSync): DirectoryLock {
 
 function openLockFile(path: string): DatabaseSync {
   try {
-    // SQLite would make it readable by others. Never opened here while it may be locked: closing
-    // any descriptor of a file gives up every POSIX lock that the process has on it.
+    // Create the file here, because SQLite would make it readable by others. Never open an existing
+    // one: closing any descriptor of a file releases all of the process's POSIX locks on it.
     if (!existsSync(path)) closeSync(openSync(path, "a", 0o600));
     return new DatabaseSync(path, { timeout: 0 });
   } catch (cause) {

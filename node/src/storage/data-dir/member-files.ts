@@ -37,11 +37,11 @@ const FORMAT = 1;
 /** The member's identity, and the peers to contact until its log has a configuration. */
 export interface MemberRecord {
   readonly identity: Identity;
-  /** Empty on the node that bootstrapped the cluster. */
+  /** The peers to contact at first. Empty on the node that bootstrapped the cluster. */
   readonly provisional: Configuration;
 }
 
-/** Which state is in force. */
+/** The contents of the CURRENT file, which names the state directory in use. */
 export interface CurrentState {
   /** Name of the directory, `state-<n>`. */
   readonly state: string;
@@ -52,7 +52,7 @@ export interface CurrentState {
 export interface NewMember extends MemberRecord {
   readonly hardState: HardState;
   readonly entries: readonly Entry[];
-  /** The entry that the state ends with, when the member begins with one; the log goes on there. */
+  /** The last entry of the member's initial state, if it has one. The log continues after it. */
   readonly base?: { readonly index: number; readonly term: number };
   readonly log: LogOptions;
 }
@@ -76,7 +76,7 @@ export function createMember(files: Files, root: string, made: NewMember): void 
   finishMember(files, root, made);
 }
 
-/** @returns an empty directory; the state may be put there before `finishMember` */
+/** Starts creating a member. @returns an empty directory for the state, until `finishMember` */
 export function beginMember(files: Files, root: string): string {
   const unfinished = `${root}/${UNFINISHED_MEMBER_DIRECTORY}`;
   files.removeTree(unfinished);
@@ -134,7 +134,7 @@ export function readCurrent(files: Files, member: string): CurrentState {
   });
 }
 
-/** The commit point of a snapshot install. */
+/** Replaces the CURRENT file. This is the commit point of a snapshot install. */
 export function writeCurrent(files: Files, member: string, current: CurrentState): void {
   writeJson(files, `${member}/CURRENT`, { format: FORMAT, ...current });
 }
@@ -153,7 +153,7 @@ export function readDivergence(files: Files, member: string): Divergence | null 
   }));
 }
 
-/** Stored outside the state, so that installing a snapshot doesn't clear it. */
+/** Records a divergence outside the state, so that installing a snapshot doesn't clear it. */
 export function writeDivergence(files: Files, member: string, divergence: Divergence): void {
   writeJson(files, `${member}/DIVERGED`, { format: FORMAT, ...divergence });
 }
@@ -169,7 +169,7 @@ export function writeCopiedIndex(files: Files, member: string, index: LogIndex):
   writeJson(files, `${member}/COPIED`, { format: FORMAT, index });
 }
 
-/** Not synced: a file that comes back after a crash is removed by the next check. */
+/** Removes the COPIED file without a sync. If a crash restores it, the next check removes it. */
 export function removeCopiedIndex(files: Files, member: string): void {
   files.unlink(`${member}/COPIED`);
 }

@@ -1,4 +1,4 @@
-// A backup becomes the first node of a new cluster, or nothing changes. Real disk and RocksDB.
+// Tests that a restore creates a new cluster or changes nothing. Real disk and RocksDB.
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
@@ -69,7 +69,7 @@ async function withDirectory(body: (path: string) => Promise<void>): Promise<voi
   }
 }
 
-/** Opens log and state of a restored node, uses it and closes everything. */
+/** Opens a restored node's log and state, passes them to a callback, and closes them. */
 async function useStorage(
   path: string,
   body: (opened: OpenedStorage) => Promise<void>,
@@ -117,7 +117,7 @@ test("a restored node is a new cluster whose revisions are ahead of the backup's
   });
 });
 
-test("leases are restored with their keys, for the next leader to begin their time", async () => {
+test("leases are restored with their keys, and the next leader starts their timers", async () => {
   const lease = 2n ** 64n - 1n;
   const owned = { ttlMs: 5000, owner: "me" };
   const [key, value] = [bytesOf("leased"), bytesOf("v")];
@@ -146,7 +146,7 @@ test("leases are restored with their keys, for the next leader to begin their ti
   });
 });
 
-test("a damaged, incomplete or foreign file leaves the node blank", async () => {
+test("restoring a damaged, incomplete or non-backup file leaves the node blank", async () => {
   await withDirectory(async (path) => {
     const backup = makeBackup();
     const directory = openDataDir(path, { name: "node-1" });
@@ -187,7 +187,7 @@ test("a backup of a development build is rejected, whatever its format number is
   });
 });
 
-test("a value that can't be decrypted leaves the node blank", async () => {
+test("restoring a value that can't be decrypted leaves the node blank", async () => {
   await withDirectory(async (path) => {
     const directory = openDataDir(path, { name: "node-1" });
     let values = 0;

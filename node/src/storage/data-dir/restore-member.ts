@@ -26,9 +26,9 @@ import type { Salvaged, SalvageSource } from "./stopped-member.ts";
 
 export interface RestoreRequest extends BootstrapRequest {
   readonly log: LogOptions;
-  /** The first revision of the new cluster, given that of the backup and the lowest allowed. */
+  /** Returns the new cluster's first revision, given the backup's and the lowest allowed. */
   readonly revisionAfter: (revision: number, revisionMin?: number) => number;
-  /** Called with each key and its sealed value; what it throws ends the restore. */
+  /** Called with each key and its encrypted value. Throwing an error aborts the restore. */
   readonly onValue: (key: Uint8Array, sealed: Uint8Array) => void;
   /** Called when the state is complete, while the node is still blank. */
   readonly beforeCommit: () => void;
@@ -37,7 +37,7 @@ export interface RestoreRequest extends BootstrapRequest {
 /** A state that was built from an archive. The restore closes its engine. */
 export interface BuiltState extends Pick<NewCluster, "origin" | "isReadOnly"> {
   readonly engine: Engine;
-  /** The result of `chooseShard`. */
+  /** The restored shard's state, as `chooseShard` returned it. */
   readonly sharding: ShardState | undefined;
 }
 
@@ -55,7 +55,7 @@ export interface Restored {
   readonly identity: Identity;
   readonly keys: number;
   readonly revision: Revision;
-  /** Only if the source was a stopped member. */
+  /** Details of the salvage. Set only if the source was a stopped member. */
   readonly salvaged?: Salvaged;
 }
 
@@ -95,7 +95,7 @@ type BackupSource = Extract<StateSource, { readonly type: "backup" }>;
 
 interface RestoredState {
   readonly state: StateSummary;
-  /** Without the copies of other shards' keys, which the shard purges once it runs. */
+  /** The number of keys, excluding copies of other shards' keys, which are purged later. */
   readonly keys?: number;
   readonly salvaged?: Salvaged;
 }
@@ -110,7 +110,7 @@ async function restoreState(
   const { engine, sharding: chosen, ...lineage } = await source.build(path);
   try {
     const { summary } = StateMachine.open(engine);
-    // At one revision, a lease may have keys outside the span that shard 0 knows.
+    // In a restore to one revision, a lease may have keys outside its span recorded on shard 0.
     const sharding = chosen
       ? { ...chosen, shardedAt: summary.appliedIndex }
       : restoreOnlyShard(summary.settings.sharding, request);
@@ -133,7 +133,7 @@ async function fromBackup(
   }
 }
 
-/** The copy that the log is applied to becomes the new state, so the data is written only once. */
+/** Restores from a stopped member. The salvaged copy becomes the state, so it's written once. */
 function fromMember(
   path: string,
   request: RestoreRequest,
@@ -156,8 +156,8 @@ function recoveryOf({ firstRevision = 0, isReadOnly = false }: Salvaged): Lineag
 }
 
 /**
- * One shard among several keeps the map with its former ID, so it serves none of its keys until the
- * store takes it back (shards/recovery.ts). A lease may have keys outside the span that it knows.
+ * Salvages one of several shards. It keeps the map with its former ID, so it serves no keys until
+ * the store readmits it (shards/recovery.ts). A lease may have keys outside its recorded span.
  */
 function salvageShard(
   { settings: { sharding }, appliedIndex }: StateSummary,
@@ -212,7 +212,7 @@ async function importState(
     return { state: found(engine, request, { ...summary, sharding, lineage }) };
   }
   const configuration = { members: [onlyMember(request, summary.appliedIndex)] };
-  // After a salvage, a lease may have keys outside the span that shard 0 knows.
+  // After a salvage, a lease may have keys outside its span recorded on shard 0.
   const sharding = shards?.isPointInTime ? chosen : { ...chosen, shardedAt: summary.appliedIndex };
   return {
     state: forceNewCluster(engine, { configuration, revision, sharding, ...lineage }),
@@ -220,7 +220,7 @@ async function importState(
   };
 }
 
-/** As at a bootstrap, its id is the index of the entry that its membership comes from. */
+/** Returns the new cluster's only member. Its ID is its configuration entry's index. */
 function onlyMember(request: BootstrapRequest, index: LogIndex): Member {
   if (index === 0) throw new BackupError("the backup was taken from a node without data");
   const { incarnation, name, peerAddress, clientAddress } = request;

@@ -11,15 +11,15 @@ import type { BootstrapRequest } from "./bootstrap.ts";
 /** Which shard of a sharded backup to restore. */
 export interface ShardChoice {
   readonly shard: number;
-  /** The node that each shard is restored on, by shard number. There may be more. */
+  /** The node that each shard is restored on, by shard number. The list may be longer. */
   readonly firstMembers: readonly ShardMember[];
-  /** Identifies the restore. */
+  /** The time of the restore, which identifies it. */
   readonly timeMs: number;
 }
 
 /**
- * @param revision the first one of the new store
- * @returns undefined for an unsharded backup
+ * @param revision the first revision of the new store
+ * @returns the restored shard's state, or undefined for an unsharded backup
  * @throws BackupError if the backup doesn't have the expected shards
  */
 export function chooseShard(
@@ -61,7 +61,7 @@ export function chooseShard(
 }
 
 /**
- * A store that is back to one shard keeps a shard's state, which its last guest leases need.
+ * Restores the shard state of a store that is back to one shard. Its last guest leases need it.
  * @throws BackupError if the state is that of one shard among several
  */
 export function restoreOnlyShard(

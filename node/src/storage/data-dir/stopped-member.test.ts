@@ -1,4 +1,4 @@
-// Salvage applies a stopped member's whole log and never changes its directory. Real disk.
+// Tests on a real disk that a salvage applies the whole log and changes no source file.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
@@ -25,7 +25,7 @@ function temporary(t: TestContext): string {
   return join(parent, "data");
 }
 
-/** A stopped member that has appended each group of entries, and applied up to entry 20. */
+/** Creates a stopped member that has appended each group of entries and applied up to 20. */
 async function makeMember(t: TestContext, ...groups: (readonly Entry[])[]): Promise<string> {
   const path = temporary(t);
   const directory = openDataDir(path, { name: "node-1" });
@@ -50,7 +50,7 @@ function fingerprintOf(path: string): readonly string[] {
   });
 }
 
-/** Also asserts that the directory is unchanged, whether or not the salvage succeeds. */
+/** Salvages a member, and asserts that its directory is unchanged, even after a failure. */
 async function salvage(t: TestContext, path: string) {
   const before = fingerprintOf(path);
   let member: StoppedMember | null = null;
@@ -74,7 +74,7 @@ function editSegment(path: string, edit: (bytes: Buffer) => void): void {
   fs.writeFileSync(join(path, "member/log", name), bytes);
 }
 
-test("the whole log is applied, without the entries that a later leader replaced", async (t) => {
+test("a salvage applies the whole log, except entries that a later leader replaced", async (t) => {
   const replacing = putEntries(50, 55, { term: 3 });
   const path = await makeMember(t, PUTS, replacing);
   const found = await salvage(t, path);
@@ -101,7 +101,7 @@ test("a torn write at the end of the log is ignored and left in place", async (t
   assert.deepEqual([found.lastIndex, found.revision, found.tornBytes > 0], [59, 59, true]);
 });
 
-test("damage is reported, and never results in less data", async (t) => {
+test("a salvage reports damage instead of silently returning less data", async (t) => {
   const intact = await makeMember(t, PUTS.slice(0, 30), PUTS.slice(30, 40), PUTS.slice(40));
   const damages: readonly ((path: string) => void)[] = [
     (path) => editSegment(path, (bytes) => bytes.fill(0, 100_000, 102_000)),
@@ -127,7 +127,7 @@ test("a state that fails a hash check in the log is rejected", async (t) => {
   await assert.rejects(salvage(t, path), { code: "CORRUPT", message: /diverged .* entry 1024/ });
 });
 
-test("a snapshot counts from the moment that CURRENT names it", async (t) => {
+test("a salvage uses an installed snapshot as soon as the CURRENT file names it", async (t) => {
   const path = await makeMember(t, PUTS);
   const engine = await RocksEngine.open(join(path, "member/state-2"), ROCKS_DEFAULTS);
   const state = StateMachine.open(engine);
@@ -143,7 +143,7 @@ test("a snapshot counts from the moment that CURRENT names it", async (t) => {
   assert.equal(inspectDataDirectory(path).state, "damaged");
 });
 
-test("a running member is rejected, and no node starts during a salvage", (t) => {
+test("a salvage rejects a running member, and no node can start during a salvage", (t) => {
   const path = temporary(t);
   const directory = openDataDir(path, { name: "node-1" });
   directory.bootstrap(ADDRESSES);

@@ -36,7 +36,7 @@ const COPY_BYTES = 1024 * 1024;
 const REPLAY_BYTES_MAX = 1024 * 1024;
 const ADVICE = "salvage another member, or restore a backup";
 
-/** What a stopped member has. The best survivor has the highest term, then the highest index. */
+/** A stopped member's position. The best survivor has the highest term, then highest index. */
 export interface MemberSummary {
   readonly clusterId: string;
   readonly name: string;
@@ -50,24 +50,24 @@ export interface MemberSummary {
 /** A member's state after its whole log was applied. */
 export interface SalvagedState extends MemberSummary {
   /**
-   * Entries that the member's state on disk didn't include. The commit index isn't stored, so any
-   * of them may or may not have been committed.
+   * The number of log entries that the member's state on disk didn't include. The commit index
+   * isn't stored, so any of them may or may not have been committed.
    */
   readonly unconfirmedEntries: number;
 }
 
 /** The data that a recovery starts with. The member's fields are absent if there was none. */
 export interface Salvaged extends Partial<SalvagedState> {
-  /** Which of the two had the newest data, and a sentence that says how they compare. */
+  /** Whether the member or the archive had the newest data. `reason` compares the two. */
   readonly source?: "member" | "archive";
   readonly reason?: string;
   /** The new cluster begins at this revision or later. */
   readonly firstRevision?: number;
-  /** It begins demoted, although the data has no demotion. */
+  /** Whether the new cluster starts demoted (read-only), although its data isn't demoted. */
   readonly isReadOnly?: boolean;
 }
 
-/** Builds that data in `target`, a new directory, and closes the engine after `use`. */
+/** Builds the salvaged state in the new directory `target`. Closes the engine after `use`. */
 export interface SalvageSource {
   salvage<T>(target: string, use: (engine: Engine, found: Salvaged) => Promise<T>): Promise<T>;
 }
@@ -211,7 +211,7 @@ export function inspectDataDirectory(path: string): DirectoryContents {
   }
 }
 
-/** The errors with which Linux reports bad sectors and a damaged file system. */
+/** The error codes with which Linux reports bad sectors and a damaged file system. */
 const MEDIA_ERRORS: readonly unknown[] = ["EIO", "EBADMSG", "EUCLEAN"];
 
 function isDamage({ code, cause }: StorageError): boolean {
@@ -222,7 +222,7 @@ function isDamage({ code, cause }: StorageError): boolean {
   );
 }
 
-/** The copy is durable when this returns. */
+/** Copies a state directory. The copy is durable when this returns. */
 async function copyState(source: string, target: string): Promise<void> {
   realFiles.makeDirectory(target);
   const buffer = new Uint8Array(COPY_BYTES);

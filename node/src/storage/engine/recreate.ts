@@ -1,11 +1,11 @@
-/** The engines of restores: scratch space, and the state that a standby keeps across restarts. */
+/** Manages the engines of restores: temporary ones, and a standby's persistent one. */
 import { copyFileSync, linkSync } from "node:fs";
 import { type Engine, ioError } from "../../mvcc/index.ts";
 import { directoryOf, realFiles } from "../files.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
 import { removeUnprovenLog } from "./rocksdb-wal.ts";
 
-/** RocksDB's directory is a database for as long as it has this file. */
+/** The file whose presence makes a directory a RocksDB database. */
 const CURRENT = "CURRENT";
 
 /** Deletes a closed engine, if any. An interruption leaves nothing that can be reopened. */
@@ -17,7 +17,7 @@ export function removeEngine(path: string): void {
   realFiles.removeTree(path);
 }
 
-/** An empty RocksDB engine in a directory, which it deletes first. */
+/** Deletes a directory, and creates an empty RocksDB engine in it. */
 export async function recreateEngine(path: string): Promise<Engine> {
   removeEngine(path);
   const engine = await RocksEngine.open(path, ROCKS_DEFAULTS);

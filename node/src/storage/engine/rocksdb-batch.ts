@@ -1,13 +1,13 @@
-/** A write batch of RocksDB, by the binding or by the native add-on. */
+/** A RocksDB write batch, built with either the npm binding or the native add-on. */
 import binding from "rocksdb/binding.js";
 import type { EngineBatch, WriteOptions } from "../../mvcc/index.ts";
 import type { StorageAddon } from "../../native/index.ts";
 import type { DatabaseContext } from "./rocksdb-reads.ts";
 
-/** As RocksDB's operator for adding wants it: 64 bits, little-endian. */
+/** The number 1 in the format of RocksDB's add operator: 64 bits, little-endian. */
 const ONE = Uint8Array.of(1, 0, 0, 0, 0, 0, 0, 0);
 const NO_VALUE = new Uint8Array(0);
-/** `ValueType` in RocksDB's db/dbformat.h. */
+/** The record types of a write batch, from `ValueType` in RocksDB's db/dbformat.h. */
 const types = { delete: 0, put: 1, merge: 2, deleteRange: 15 } as const;
 
 interface Records {
@@ -22,7 +22,7 @@ export class RocksBatch implements EngineBatch {
   readonly canDeleteRange: boolean;
   readonly #records: Records;
 
-  /** @param native null: the binding, which takes a call for each record */
+  /** @param native the add-on, or null to use the binding, which needs a call per record */
   constructor(native: StorageAddon | null) {
     this.canDeleteRange = native !== null;
     this.#records = native === null ? createBindingRecords() : new PackedRecords(native);
@@ -67,7 +67,7 @@ function createBindingRecords(): Records {
   const batch = binding.batch_init();
   return {
     add(type, key, value) {
-      // No options object: the binding would look up each property in it.
+      // Pass no options object, because the binding would look up each of its properties.
       if (type === types.put) binding.batch_put(batch, key, value, undefined);
       else if (type === types.merge) binding.batch_merge(batch, key, value, undefined);
       else binding.batch_del(batch, key, undefined);
@@ -79,9 +79,9 @@ function createBindingRecords(): Records {
 
 const COUNT_AT = 8;
 const HEADER_BYTES = 12;
-/** A type and two lengths. */
+/** The maximum overhead of a batch record: its type and two lengths. */
 const RECORD_OVERHEAD_BYTES = 11;
-/** A larger buffer is released after use. */
+/** The largest buffer that is kept for reuse. A larger one is released after use. */
 const KEPT_BYTES_MAX = 2 * 1024 * 1024;
 
 /**
@@ -127,7 +127,7 @@ class PackedRecords implements Records {
   #resize(bytes: number): void {
     const resized = Buffer.allocUnsafeSlow(bytes);
     this.#buffer.copy(resized, 0, 0, this.#at);
-    // Frees it now. The collector would let the buffers of a large delete add up.
+    // Free the old buffer now, or a large delete's buffers would pile up until the next GC.
     this.#buffer.buffer.transfer(0);
     this.#buffer = resized;
   }

@@ -1,5 +1,5 @@
-// Types of the native part of npm `rocksdb` (@nxtedition/rocksdb 12.2.12, binding.cc), as far as
-// rocksdb.ts uses it; the package ships none.
+// Types for the native part of the npm package `rocksdb` (@nxtedition/rocksdb 12.2.12, binding.cc),
+// which ships none. Only what rocksdb.ts uses is declared.
 
 declare module "rocksdb/binding.js" {
   type DatabaseContext = { readonly __context: "database" };
@@ -9,18 +9,18 @@ declare module "rocksdb/binding.js" {
 
   interface Binding {
     db_init(locationOrHandle: string | bigint): DatabaseContext;
-    /** Gives the columns at once, without a callback, when the database is open already. */
+    /** Opens a database. If it's already open, returns its columns without calling back. */
     db_open(context: DatabaseContext, options: object, callback: Callback): object | undefined;
     db_close(context: DatabaseContext, callback: Callback): void;
     db_get_handle(context: DatabaseContext): bigint;
     db_get_property(context: DatabaseContext, property: string): string;
-    /** Null for keys that weren't read within `timeout` ms. */
+    /** Reads several keys. Returns null for keys that weren't read within `timeout` ms. */
     db_get_many_sync(
       context: DatabaseContext,
       keys: readonly Uint8Array[],
       options: { readonly timeout: number } | undefined,
     ): (Uint8Array | undefined | null)[];
-    /** Without a limit it writes one range tombstone. */
+    /** Deletes a key range. Without a limit, it writes a single range tombstone. */
     db_clear(
       context: DatabaseContext,
       range: { readonly gte: Uint8Array; readonly lt: Uint8Array },

@@ -1,4 +1,4 @@
-/** The states of a member as RocksDB directories. Belongs to the writer thread. */
+/** Stores a member's states as RocksDB directories. Only the writer thread uses it. */
 import { statfsSync } from "node:fs";
 import type { Engine } from "../../mvcc/index.ts";
 import { ioError } from "../../mvcc/index.ts";
@@ -22,7 +22,7 @@ export class RocksDirectories implements StateDirectories {
 
   open(name: string, done: (engine: Engine) => void): void {
     const path = `${this.#member}/${name}`;
-    // Without a sync, a power cut could lose the directory together with everything synced in it.
+    // Sync the parent too, or a power cut could lose the directory with all synced data in it.
     realFiles.makeDirectory(path);
     realFiles.syncDirectory(this.#member);
     removeUnprovenLog(realFiles, path);
@@ -38,7 +38,7 @@ export class RocksDirectories implements StateDirectories {
       this.remove(name);
       done();
     };
-    // RocksDB frees everything also when it reports an error, as it does after a full disk.
+    // RocksDB releases its resources even if closing fails, as it does after a full disk.
     engine.close().then(remove, remove).catch(this.#onError);
   }
 

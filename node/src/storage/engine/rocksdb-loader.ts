@@ -7,9 +7,9 @@ import { join } from "node:path";
 import type { EngineLoader } from "../../mvcc/index.ts";
 import type { StorageAddon, Table } from "../../native/index.ts";
 
-/** RocksDB ignores files whose names aren't its own, and moves these when they're complete. */
+/** The name of unfinished table files. RocksDB ignores them until they're moved into place. */
 const TABLE_FILE = "LOADING";
-/** One file is built while the one before it waits for the disk. */
+/** Maximum unfinished table files: one is built while the previous one is being synced. */
 const PENDING_TABLES_MAX = 2;
 const LENGTH_BYTES = 4;
 const NO_ROWS: Buffer<ArrayBuffer> = Buffer.alloc(0);
@@ -18,14 +18,14 @@ interface Target {
   readonly path: string;
   /** Returns the handle of the database. Throws if it's closed. */
   readonly handle: () => bigint;
-  /** Size of the rows at which a file ends. */
+  /** The total size of rows at which a table file is finished. */
   readonly tableBytes: number;
 }
 
 export class RocksLoader implements EngineLoader {
   readonly #native: StorageAddon;
   readonly #target: Target;
-  /** Oldest first. */
+  /** The table files that are still being built or synced, oldest first. */
   readonly #pending: Table[] = [];
   #tables = 0;
   /** The packed rows of the next file. */
@@ -44,7 +44,7 @@ export class RocksLoader implements EngineLoader {
     if (this.#rows.length < rowBytes) this.#replaceRows(Math.max(rowBytes, tableBytes));
     this.#append(key);
     this.#append(value);
-    // Several copies of such a row would exceed the memory for write buffers.
+    // Finish now: several copies of such a large row would exceed the write buffer memory.
     if (rowBytes > tableBytes) this.finish();
   }
 
@@ -67,7 +67,7 @@ export class RocksLoader implements EngineLoader {
   }
 
   #replaceRows(bytes: number): void {
-    // Frees it now, instead of at some later collection.
+    // Free the old buffer now instead of waiting for the garbage collector.
     if (this.#rows.length > 0) this.#rows.buffer.transfer(0);
     this.#rows = bytes === 0 ? NO_ROWS : Buffer.allocUnsafeSlow(bytes);
     this.#bytes = 0;

@@ -1,4 +1,4 @@
-/** Reads of RocksDB, by the binding or by the native add-on. Both throw RocksDB's own errors. */
+/** Reads RocksDB with the npm binding or the native add-on. Both throw RocksDB's own errors. */
 import binding from "rocksdb/binding.js";
 import { type EngineRange, ITERATOR_BATCH_BYTES_MAX } from "../../mvcc/index.ts";
 import type { StorageAddon } from "../../native/index.ts";
@@ -6,9 +6,9 @@ import type { StorageAddon } from "../../native/index.ts";
 export type DatabaseContext = ReturnType<typeof binding.db_init>;
 type Items = readonly (Uint8Array | undefined)[];
 
-/** Like `EngineIterator`, but it must be open, and a target must not be before its range. */
+/** Like `EngineIterator`, but unchecked: it must be open, and can't seek before its range. */
 export interface RawIterator {
-  /** Returns keys and values in turn. */
+  /** Returns the next rows as alternating keys and values. */
   next(rowsMax: number): Items;
   skip(rowsMax: number): number;
   skipDeleted(): boolean;
@@ -16,14 +16,14 @@ export interface RawIterator {
   close(): void;
 }
 
-/** The database must be open. */
+/** The read operations on a RocksDB database, which must be open. */
 export interface RocksReads {
-  /** Returns the values before the first one that wasn't read within `msMax`. */
+  /** Returns the keys' values, stopping at the first one that wasn't read within `msMax`. */
   getMany(keys: readonly Uint8Array[], msMax: number | undefined): Items;
   iterate(range: EngineRange): RawIterator;
 }
 
-/** @param native null: the binding, which allocates a buffer for every key and value */
+/** @param native the add-on, or null for the binding, which allocates per key and value */
 export function createReads(context: DatabaseContext, native: StorageAddon | null): RocksReads {
   if (native === null) {
     return {
@@ -88,7 +88,7 @@ function iteratePacked(native: StorageAddon, handle: bigint, range: EngineRange)
   try {
     native.seekScan(scan, start);
   } catch (error) {
-    // The engine doesn't track this scan yet, and it must not outlive the database.
+    // Close the scan here: the engine doesn't track it yet, and it must not outlive the database.
     native.closeScan(scan);
     throw error;
   }
@@ -104,7 +104,7 @@ function iteratePacked(native: StorageAddon, handle: bigint, range: EngineRange)
 const LENGTH_BYTES = 4;
 const scratch = Buffer.allocUnsafeSlow(64 * 1024);
 
-/** The result is valid until the next call. */
+/** Packs items into a shared buffer. The result is valid until the next call. */
 function pack(items: readonly Uint8Array[]): Uint8Array {
   let bytes = 0;
   for (const item of items) bytes += LENGTH_BYTES + item.length;

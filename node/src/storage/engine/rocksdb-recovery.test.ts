@@ -27,7 +27,7 @@ function keysOf(engine: RocksEngine): number {
   return count;
 }
 
-/** Leaves a directory as kill -9 would: everything synced, nothing closed. */
+/** Writes synced data and copies the open directory, as kill -9 would leave it. */
 async function writeSynced(directory: string, copy: string): Promise<void> {
   const engine = await RocksEngine.open(directory, ROCKS_DEFAULTS);
   for (let index = 1; index <= BATCHES; index += 1) {
@@ -52,7 +52,7 @@ function flipInTheMiddle(directory: string): void {
 }
 
 describe("RocksDB's write-ahead log, as the binding opens it", () => {
-  it("loses every synced write after one flipped bit, and says nothing", async () => {
+  it("RocksDB silently loses all later synced writes after one flipped bit in its log", async () => {
     const parent = await mkdtemp(join(tmpdir(), "kv-wal-"));
     try {
       const directory = join(parent, "state");

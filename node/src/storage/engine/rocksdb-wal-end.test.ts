@@ -20,12 +20,12 @@ function toNumber({ log, bytes }: LogEnd): number {
   return log * 1_000_000 + bytes;
 }
 
-test("a file without records names the start of the log", () => {
+test("a durable-end file without records points to the start of the write-ahead log", () => {
   const files = filesOf(1);
   assert.deepEqual(WalEndFile.open(files, PATH).read(), { log: 0, bytes: 0 });
 });
 
-test("the furthest record counts, noted or promised", () => {
+test("the furthest recorded log position is used, whether or not its record was synced", () => {
   const file = WalEndFile.open(filesOf(1), PATH);
   file.promise({ log: 4, bytes: 900 });
   file.note({ log: 9, bytes: 10 });
@@ -36,7 +36,7 @@ test("the furthest record counts, noted or promised", () => {
   assert.deepEqual(file.read(), { log: 9, bytes: 11 });
 });
 
-test("a record that is written only in part leaves the promise before it", () => {
+test("a torn record in the durable-end file leaves the previous synced record intact", () => {
   const files = filesOf(1);
   for (let bytes = 1; bytes <= 6; bytes += 1) {
     const before = bytes === 1 ? new Uint8Array(0) : readWhole(files, PATH);
@@ -50,7 +50,7 @@ test("a record that is written only in part leaves the promise before it", () =>
   }
 });
 
-test("no power cut, at whatever moment, takes a promise back or makes one up", () => {
+test("a power cut never loses a synced log position or yields one that wasn't recorded", () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const random = seededRandom(seed);
     const files = filesOf(seed);

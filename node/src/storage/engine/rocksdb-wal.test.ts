@@ -1,4 +1,4 @@
-/** What remains of RocksDB's write-ahead log after the process or the power failed. */
+/** Tests what remains of RocksDB's write-ahead log after a crash or a power cut. */
 
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
@@ -14,7 +14,7 @@ import { ROCKS_DEFAULTS, RocksEngine } from "./rocksdb.ts";
 import { RocksDirectories } from "./rocksdb-directories.ts";
 import { RocksWal } from "./rocksdb-wal.ts";
 
-/** RocksDB begins another log after 64 KiB, and keeps the one before until both are full. */
+/** Options with which RocksDB starts a new log after 64 KiB, and keeps both until they're full. */
 const SMALL = { ...ROCKS_DEFAULTS, memtableBytes: 256 * 1024 };
 const STATE = "state-1";
 
@@ -30,7 +30,7 @@ function open(member: string): Promise<Engine> {
   );
 }
 
-/** Leaves out the empty log of an earlier open, which RocksDB keeps until a flush. */
+/** Lists the write-ahead logs, except the empty one that an earlier open leaves until a flush. */
 function logsIn(member: string): readonly { readonly path: string; readonly bytes: number }[] {
   return readdirSync(join(member, STATE))
     .filter((name) => name.endsWith(".log"))
@@ -40,7 +40,7 @@ function logsIn(member: string): readonly { readonly path: string; readonly byte
     .filter(({ bytes }, at, { length }) => bytes > 0 || at === length - 1);
 }
 
-/** Applies entries that make no events: only the batches themselves can show what is missing. */
+/** Applies entries that create no events, so only the batches can reveal what is missing. */
 class Writer {
   readonly #member: string;
   readonly #engine: Engine;
@@ -59,7 +59,7 @@ class Writer {
     }
   }
 
-  /** Fills one log and begins the next. @returns the size of the first when it had 20 less */
+  /** Fills one log and starts the next. @returns the first log's size 20 entries before its end */
   reachSecondLog(): number {
     const sizes: number[] = [];
     while (logsIn(this.#member).length === 1) {
@@ -75,7 +75,7 @@ class Writer {
   }
 }
 
-/** A copy of the state as the end of the process leaves it. */
+/** Returns a copy of the state as a killed process would leave it. */
 function kill(member: string): string {
   const after = join(member, "after");
   rmSync(after, { recursive: true, force: true });
@@ -83,7 +83,7 @@ function kill(member: string): string {
   return after;
 }
 
-/** As a power cut leaves it that came before the end of the older log was on the disk. */
+/** Returns a copy of the state after a power cut that lost the end of the older log. */
 function cutPower(member: string, olderLogBytes: number): string {
   const after = kill(member);
   const [older, newer] = logsIn(after);
@@ -115,7 +115,7 @@ async function withWriter(
   }
 }
 
-test("a power cut that loses the end of an older log leaves no gap", (context) =>
+test("a power cut that loses the end of an older write-ahead log leaves no gap in the state", (context) =>
   withWriter(context, async (writer, member) => {
     writer.apply(100);
     writer.state.sync();
@@ -124,10 +124,10 @@ test("a power cut that loses the end of an older log leaves no gap", (context) =
     assert.equal(await appliedIn(after), 100, "and stays so");
   }));
 
-test("a state with a gap is rejected, whatever made the gap", (context) =>
+test("a state with a gap in its writes is rejected, whatever caused the gap", (context) =>
   withWriter(context, async (writer, member) => {
     const after = cutPower(member, writer.reachSecondLog());
-    // Without what RocksDirectories does first.
+    // Open the engine directly, skipping the log truncation that RocksDirectories does first.
     const engine = await RocksEngine.open(join(after, STATE), SMALL);
     try {
       assert.throws(
@@ -142,7 +142,7 @@ test("a state with a gap is rejected, whatever made the gap", (context) =>
     }
   }));
 
-test("what was synced or written back survives the end of the process", (context) =>
+test("writes that were synced, directly or in the background, survive a process crash", (context) =>
   withWriter(context, async (writer, member) => {
     writer.reachSecondLog();
     assert.equal(await writer.writeBack(), undefined);
@@ -153,13 +153,13 @@ test("what was synced or written back survives the end of the process", (context
     assert.equal(await appliedIn(kill(member)), writtenBack + 10);
   }));
 
-test("a state that was never synced begins again", (context) =>
+test("a state that was never synced is empty after a crash", (context) =>
   withWriter(context, async (writer, member) => {
     writer.apply(10);
     assert.equal(await appliedIn(kill(member)), 0);
   }));
 
-test("a write-back that ends after the database was closed records nothing", async (context) => {
+test("a background sync that finishes after the database was closed records nothing", async (context) => {
   const member = tempDirectory(context);
   const engine = await open(member);
   const writer = new Writer(member, engine);
@@ -170,7 +170,7 @@ test("a write-back that ends after the database was closed records nothing", asy
   assert.equal(await appliedIn(member), 0);
 });
 
-test("a failed write-back is an error that says what was attempted", async (context) => {
+test("a failed background sync reports an error that names the attempted operation", async (context) => {
   const member = tempDirectory(context);
   const log = new RocksWal(member);
   rmSync(member, { recursive: true });

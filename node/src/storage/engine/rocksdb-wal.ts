@@ -16,9 +16,9 @@ import { directoryOf, type Files, type OpenFile, realFiles } from "../files.ts";
 
 /** A position in the write-ahead log. */
 export interface LogEnd {
-  /** Number of the log file; 0 before the first. */
+  /** The number of the log file, or 0 before the first file. */
   readonly log: number;
-  /** Size of that file. All earlier files are included in full. */
+  /** The position in that log file. All earlier files are included in full. */
   readonly bytes: number;
 }
 
@@ -36,8 +36,8 @@ const PAGES = 3;
  *   three pages of 4 KiB, each: version u8, log u64, bytes u64, CRC-32 u32 of everything before it
  *
  * `promise` overwrites the older of the first two pages and syncs it, so a power cut can only
- * damage a promise that wasn't given yet. `note` writes the third page without a sync. A note
- * survives the end of the process, and losing one only means that more entries are applied again.
+ * damage the record that is being written. `note` writes the third page without a sync. That
+ * survives a process crash, and losing it only means that more entries are applied again.
  */
 export class WalEndFile {
   readonly #file: OpenFile;
@@ -50,19 +50,19 @@ export class WalEndFile {
   static open(files: Files, path: string): WalEndFile {
     if (files.exists(path)) return new WalEndFile(files.open(path));
     const file = files.create(path);
-    // Space for all pages, so that a full disk can't keep a promise from being recorded.
+    // Allocate all pages now, so that a full disk can't prevent a later record.
     file.write([new Uint8Array(PAGE_BYTES * PAGES)], 0);
     file.sync();
     files.syncDirectory(directoryOf(path));
     return new WalEndFile(file);
   }
 
-  /** The furthest end on record; the start of the log if there is no record. */
+  /** Returns the furthest recorded position, or the start of the log if there's no record. */
   read(): LogEnd {
     return [0, 1, NOTED_PAGE].map((page) => this.#read(page)).reduce(further);
   }
 
-  /** Records an end for good: durable when it returns. */
+  /** Records a log position with a sync, so the record is durable when this returns. */
   promise(end: LogEnd): void {
     const first = this.#read(0);
     const isFirstNewer = further(first, this.#read(1)) === first;
@@ -70,7 +70,7 @@ export class WalEndFile {
     this.#file.sync();
   }
 
-  /** Records an end that a power cut may forget. */
+  /** Records a log position without a sync, so a power cut may lose the record. */
   note(end: LogEnd): void {
     this.#write(NOTED_PAGE, end);
   }
@@ -100,7 +100,7 @@ function encodeEnd({ log, bytes }: LogEnd): Uint8Array {
   return new ByteWriter(RECORD_BYTES).raw(fields).u32(crc32(fields)).finish();
 }
 
-/** @returns null for a record that was never written, or only in part */
+/** Decodes a record. @returns null if it was never written, or only partly written */
 function decodeEnd(record: Uint8Array): LogEnd | null {
   const reader = new ByteReader(record);
   const fields = reader.raw(RECORD_BYTES - 4);
@@ -109,15 +109,15 @@ function decodeEnd(record: Uint8Array): LogEnd | null {
   return { log: numbers.u64(), bytes: numbers.u64() };
 }
 
-/** RocksDB ignores files whose names aren't its own. */
+/** The file that records the log's durable end. RocksDB ignores file names it doesn't know. */
 const DURABLE_END_FILE = "DURABLE";
 
-/** RocksDB names its logs by a number that grows, with six digits at least. */
+/** Returns a log file's number. RocksDB names logs by increasing numbers of six or more digits. */
 function numberOf(name: string): number {
   return Number(/^(\d+)\.log$/.exec(name)?.[1] ?? -1);
 }
 
-/** Names of the logs, oldest first. */
+/** Returns the names of the write-ahead log files, oldest first. */
 function listLogs(files: Files, directory: string): readonly string[] {
   return files
     .list(directory)
@@ -126,8 +126,8 @@ function listLogs(files: Files, directory: string): readonly string[] {
 }
 
 /**
- * Removes the part of a write-ahead log that may have gaps, whatever ended the process.
- * @param directory of a database that isn't open: call it only while the data directory is locked
+ * Removes the part of a write-ahead log that may have gaps after a crash or a power cut.
+ * @param directory a closed database; call this only while the data directory is locked
  */
 export function removeUnprovenLog(files: Files, directory: string): void {
   const record = WalEndFile.open(files, join(directory, DURABLE_END_FILE));
@@ -184,14 +184,14 @@ export class RocksWal {
 
   async #writeBack(): Promise<void> {
     const logs = listLogs(realFiles, this.#directory);
-    // Now, between two writes, so that the end lies between two records of the log.
+    // Take the end position now, between two writes, so that it lies on a record boundary.
     const end = this.#end(logs);
     for (const name of logs) await syncPath(join(this.#directory, name));
     await syncPath(this.#directory);
     if (!this.#isClosed) this.#record.note(end);
   }
 
-  /** The newest log is the one being written, so RocksDB can't have removed it. */
+  /** Returns the log's current end. RocksDB can't have removed the newest file, which is in use. */
   #end(logs: readonly string[]): LogEnd {
     const newest = logs.at(-1);
     if (newest === undefined) throw new Error(`${this.#directory} has no write-ahead log`);
@@ -216,7 +216,7 @@ async function syncPath(path: string): Promise<void> {
   }
 }
 
-/** RocksDB removes a log once its rows are durable in a table file. */
+/** Opens a log file, or returns null if RocksDB has removed it after flushing its rows. */
 async function openUnlessRemoved(path: string): Promise<FileHandle | null> {
   try {
     return await open(path, "r");

@@ -60,7 +60,7 @@ async function fill(directory: string): Promise<void> {
   await engine.close();
 }
 
-test("a second opener of the same directory is rejected with the reason", async (context) => {
+test("opening a RocksDB directory a second time fails with an error that explains why", async (context) => {
   const directory = await tempDirectory(context);
   const engine = await RocksEngine.open(directory, ROCKS_DEFAULTS);
   try {
@@ -73,7 +73,7 @@ test("a second opener of the same directory is rejected with the reason", async 
   }
 });
 
-test("flipped bytes in a table file are an error that names it, never other data", async (t) => {
+test("flipped bytes in a table file cause an error that names the file, never wrong data", async (t) => {
   const directory = await tempDirectory(t);
   await fill(directory);
   const tables = readdirSync(directory).filter((name) => name.endsWith(".sst"));
@@ -112,7 +112,7 @@ test("flipped bytes in a table file are an error that names it, never other data
   }
 });
 
-/** Flips one bit in every second block of the first half: data, not the index at the end. */
+/** Flips a bit in every second block of a file's first half, which holds data, not the index. */
 function damage(path: string): void {
   const bytes = readFileSync(path);
   for (let at = 1000; at < bytes.length / 2; at += 8 * 1024) bytes[at] = (bytes[at] ?? 0) ^ 0x10;
@@ -146,7 +146,7 @@ test("a missing or truncated table file is found when the directory is opened", 
   }
 });
 
-test("a directory may change between the two ways of merging its files", async (t) => {
+test("a database can switch between level and universal compaction", async (t) => {
   const directory = await tempDirectory(t);
   for (const [round, compaction] of (["level", "universal", "level"] as const).entries()) {
     const engine = await RocksEngine.open(directory, { ...SMALL, compaction });
@@ -167,7 +167,7 @@ test("a directory may change between the two ways of merging its files", async (
   }
 });
 
-test("another thread reads through the handle what this one writes", async (context) => {
+test("a second thread that attaches by handle reads what the first thread writes", async (context) => {
   const directory = await tempDirectory(context);
   const engine = await RocksEngine.open(directory, ROCKS_DEFAULTS);
   try {
@@ -209,7 +209,7 @@ function readInThread(directory: string, handle: bigint): Promise<unknown> {
   });
 }
 
-test("a process can end with an open iterator", async (context) => {
+test("a process can exit with an open RocksDB iterator", async (context) => {
   const program = `
     const { RocksEngine, ROCKS_DEFAULTS } = await import(process.argv[1]);
     const engine = await RocksEngine.open(process.argv[2], ROCKS_DEFAULTS);

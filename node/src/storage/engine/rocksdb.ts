@@ -37,19 +37,19 @@ import { RocksWal } from "./rocksdb-wal.ts";
 
 /** RocksDB's memory, threads and compaction style. */
 export interface RocksOptions {
-  /** Block cache, index and filter blocks included, so memory does not grow with the keys. */
+  /** Block cache size. It includes index and filter blocks, so memory doesn't grow with keys. */
   readonly cacheBytes: number;
-  /** Four write buffers; RocksDB may use half as much again before it slows writers down. */
+  /** Total size of four write buffers. RocksDB may use 50% more before it slows down writers. */
   readonly memtableBytes: number;
-  /** Threads for flushes and compactions. */
+  /** The number of threads for flushes and compactions. */
   readonly backgroundThreads: number;
   /**
-   * `level` keeps the files close to the size of the data. `universal` rewrites each row less
-   * often, but needs more space for a while (docs/adr/0002-state-layout.md). A directory may
-   * change.
+   * The compaction style, which can change between opens. `level` keeps the files close to the size
+   * of the data. `universal` rewrites each row less often, but needs more space for a while
+   * (docs/adr/0002-state-layout.md).
    */
   readonly compaction: "level" | "universal";
-  /** Whether merges may take twice the disk space, which makes them half as frequent. */
+  /** Whether RocksDB compactions may take twice the disk space, to run half as often. */
   readonly hasLargeMerges?: boolean;
 }
 
@@ -61,7 +61,7 @@ export const ROCKS_DEFAULTS: RocksOptions = {
 };
 
 const EMPTY = new Uint8Array(0);
-/** Sorts before all rows of the state, and is never read. */
+/** The key of the filler row for `flush`. It sorts before the state's rows, and is never read. */
 const FILLER_KEY = Uint8Array.of(0);
 const FILLER = new Uint8Array(256 * 1024);
 
@@ -71,7 +71,7 @@ function codeOf(cause: unknown): string {
     : "";
 }
 
-/** RocksDB names the file in its message wherever it knows it. */
+/** Converts a RocksDB error. Its message names the affected file if RocksDB knows it. */
 function toStorageError(path: string, attempted: string, cause: unknown): StorageError {
   const detail = cause instanceof Error ? cause.message : String(cause);
   const code = codeOf(cause);
@@ -91,7 +91,7 @@ function toStorageError(path: string, attempted: string, cause: unknown): Storag
 
 function openDatabase(context: DatabaseContext, options: object): Promise<void> {
   return new Promise((resolve, reject) => {
-    // Attaching to an open database responds at once and never calls back.
+    // Attaching to an open database returns at once and never calls the callback.
     const columns = binding.db_open(context, options, (error) => {
       if (error) reject(error);
       else resolve();
@@ -121,13 +121,13 @@ function tune(context: DatabaseContext, options: RocksOptions): number {
     // The binding compresses the lower levels even with `compression: false`.
     "compression_per_level=kNoCompression",
     `level0_file_num_compaction_trigger=${2 * scale}`,
-    // Every merge rewrites all of the base level, because each new file has all tags.
+    // Keep the base level small: new files span all key tags, so each compaction rewrites it.
     `max_bytes_for_level_base=${Math.floor(memtableBytes / scale)}`,
-    // Most tags only grow at their end. A file with one tag then moves down without a rewrite.
+    // Split files by key tag. Most tags are append-only, so their files move down unchanged.
     "sst_partitioner_factory={id=SstPartitionerFixedPrefixFactory;length=1}",
-    // Makes the indexes far smaller. Unless they fit in the cache, every lookup reads one.
+    // This shrinks the index blocks. Unless they fit in the cache, every lookup reads one.
     "block_based_table_factory={index_block_restart_interval=16}",
-    // By default, the list of all changes to the files grows to 1 GiB, and a restart reads it.
+    // By default, RocksDB's manifest file grows to 1 GiB, and a restart reads all of it.
     `max_manifest_file_size=${memtableBytes}`,
   ];
   addon.storage.reopen(binding.db_get_handle(context), Buffer.from(settings.join(";")));
@@ -138,10 +138,10 @@ export class RocksEngine implements Engine {
   readonly path: string;
   readonly #context: DatabaseContext;
   readonly #reads: RocksReads;
-  /** Of the thread that writes; null in those that only read. */
+  /** The write-ahead log. Set in the writing thread, and null in threads that only read. */
   readonly #log: RocksWal | null;
   readonly #flushBytes: number;
-  /** Of the thread that writes, if it has the native add-on. */
+  /** The bulk loader. Set only in the writing thread, and only with the native add-on. */
   readonly #loader: RocksLoader | null;
   readonly #iterators = new Set<RocksIterator>();
   #isClosed = false;
@@ -165,7 +165,7 @@ export class RocksEngine implements Engine {
   }
 
   /**
-   * Opens a directory for reading and writing, made when missing.
+   * Opens a database directory for reading and writing, and creates it if it's missing.
    * @throws StorageError CORRUPT, LOCKED, DISK_FULL or IO
    */
   static async open(path: string, options: RocksOptions): Promise<RocksEngine> {
@@ -175,21 +175,21 @@ export class RocksEngine implements Engine {
       await openDatabase(context, {
         createIfMissing: true,
         compaction: options.compaction,
-        // Hash index in data blocks, bloom filter in memtables: the common read is of one key, and
-        // each put of a fresh key first asks for it in vain.
+        // Adds a hash index to data blocks and a bloom filter to memtables. Most reads are of one
+        // key, and each put of a new key first looks it up without finding it.
         optimize: "point-lookup",
         memtableMemoryBudget: options.memtableBytes,
         cacheSize: options.cacheBytes,
         cacheIndexAndFilterBlocks: true,
         parallelism: options.backgroundThreads,
-        // Values are ciphertext: compressing them costs and gives nothing.
+        // Values are encrypted, so compressing them costs time and saves no space.
         compression: false,
         walCompression: false,
-        // For `EngineBatch.increment`.
+        // `EngineBatch.increment` needs this merge operator.
         mergeOperator: "uint64add",
       });
       const flushBytes = tune(context, options);
-      // As large as the files that RocksDB's merges write.
+      // Loaded table files are as large as those that RocksDB's compactions write.
       const tableBytes = options.memtableBytes / 8;
       return new RocksEngine(path, context, { log: new RocksWal(path), flushBytes, tableBytes });
     } catch (cause) {
@@ -197,14 +197,14 @@ export class RocksEngine implements Engine {
     }
   }
 
-  /** Reads, from another thread, what the thread that gave `handle` writes. */
+  /** Attaches read-only to a database that another thread has opened, through its `handle`. */
   static async attach(path: string, handle: bigint): Promise<RocksEngine> {
     const context = binding.db_init(handle);
     await openDatabase(context, {});
     return new RocksEngine(path, context, null);
   }
 
-  /** For `attach` in another thread of this process. */
+  /** The database's handle, which another thread of this process can pass to `attach`. */
   get handle(): bigint {
     this.#assertOpen();
     return binding.db_get_handle(this.#context);
@@ -280,8 +280,8 @@ export class RocksEngine implements Engine {
   }
 
   /**
-   * The binding has no flush. So this fills the write buffers until RocksDB merges files, with a
-   * row that the same batch deletes again.
+   * Forces a flush, which the binding can't do directly. It fills the write buffers until RocksDB
+   * merges files, using a row that the same batch deletes again.
    */
   flush(): void {
     const batch = this.createBatch();
@@ -329,7 +329,7 @@ export class RocksEngine implements Engine {
   }
 
   #assertOpen(): void {
-    // The native part would read freed memory.
+    // After the close, the native code would read freed memory.
     if (this.#isClosed) throw new StorageError("CLOSED", `${this.path}: the engine is closed`);
   }
 }
@@ -391,7 +391,7 @@ class RocksIterator implements EngineIterator {
   }
 }
 
-/** @param flat keys and values in turn */
+/** @param flat alternating keys and values */
 function toRows(flat: readonly (Uint8Array | undefined)[]): readonly EngineRow[] {
   const rows: EngineRow[] = [];
   for (let at = 0; at < flat.length; at += 2) {

@@ -15,7 +15,7 @@ export interface EntryBlock {
 
 export const ENTRY_HEADER_BYTES = 13;
 
-/** Position is the number on the disk; never reorder, only add. */
+/** The entry types. Each one's index is its code on disk, so only append to this list. */
 const TYPES: readonly EntryType[] = ["noop", "command", "configuration"];
 export const CONFIGURATION_TYPE: number = TYPES.indexOf("configuration");
 
@@ -23,7 +23,7 @@ const TWO_POW_32 = 0x1_0000_0000;
 
 export const EMPTY_BLOCK: EntryBlock = { firstIndex: 0, count: 0, bytes: new Uint8Array(0) };
 
-/** Bytes that the entries take in a block. */
+/** Returns the size of the entries when packed into a block. */
 function packedBytes(entries: readonly Entry[]): number {
   let bytes = 0;
   for (const entry of entries) bytes += ENTRY_HEADER_BYTES + entry.data.length;
@@ -48,13 +48,13 @@ function writeEntries(writer: ByteWriter, entries: readonly Entry[]): void {
   }
 }
 
-/** Unpacks a block; `data` of the entries are views on its bytes. @throws DecodeError */
+/** Unpacks a block. Each entry's `data` is a view of the block's bytes. @throws DecodeError */
 export function unpackEntries(block: EntryBlock): Entry[] {
   return [...entriesIn([block])];
 }
 
 /**
- * The same, entry by entry: small entries take several times as much memory unpacked.
+ * Unpacks blocks one entry at a time, because small entries grow severalfold when unpacked.
  * @throws DecodeError
  */
 export function* entriesIn(blocks: readonly EntryBlock[]): Generator<Entry, void> {
@@ -74,7 +74,7 @@ function readEntry(reader: ByteReader, index: LogIndex): Entry {
 /** An entry's header, as `visitEntries` reports it. */
 export interface VisitedEntry {
   readonly index: number;
-  /** The number on the disk. */
+  /** The entry type's numeric code on disk. */
   readonly type: number;
   readonly term: number;
   /** `start` and `end` bound the whole entry in the block's bytes. */
@@ -83,9 +83,9 @@ export interface VisitedEntry {
 }
 
 /**
- * Visits each entry; the object it hands over is reused. Faster than unpacking where only terms,
- * types or positions are wanted, as in the scan at start.
- * @throws DecodeError when the bytes are not `count` entries
+ * Calls `visit` for each entry, reusing one object. It's faster than unpacking when only terms,
+ * types or positions are needed, as in the scan at startup.
+ * @throws DecodeError if the bytes aren't `count` entries
  */
 export function visitEntries(block: EntryBlock, visit: (entry: VisitedEntry) => void): void {
   const { bytes } = block;
@@ -111,7 +111,7 @@ function shortBlock(index: number): DecodeError {
   return new DecodeError(`entry ${index} does not fit into its block`);
 }
 
-/** The part of a block with indexes in [from, to]; a view, not a copy. */
+/** Returns the part of a block with indexes in [from, to], as a view without copying. */
 export function sliceBlock(block: EntryBlock, from: number, to: number): EntryBlock {
   const last = block.firstIndex + block.count - 1;
   if (from <= block.firstIndex && to >= last) return block;
@@ -130,8 +130,8 @@ export function sliceBlock(block: EntryBlock, from: number, to: number): EntryBl
 }
 
 /**
- * The first entries of a block whose data come to at most `bytesMax`, but at least `countMin`.
- * @returns the shorter block, a view
+ * Limits a block to its first entries with at most `bytesMax` of data, but at least `countMin`.
+ * @returns the shorter block, as a view
  */
 export function limitBlock(block: EntryBlock, bytesMax: number, countMin: number): EntryBlock {
   let last = block.firstIndex + countMin - 1;

@@ -22,9 +22,9 @@ const MAGIC = 0x4b56_4c46;
 const TWO_POW_32 = 0x1_0000_0000;
 
 export interface FrameHeader {
-  /** Where the frame starts in its file. */
+  /** The offset at which the frame starts in its file. */
   readonly position: number;
-  /** Counts the frames of a segment from 0. */
+  /** The frame's number within its segment, starting at 0. */
   readonly ordinal: number;
   readonly firstIndex: number;
   readonly entryCount: number;
@@ -33,12 +33,12 @@ export interface FrameHeader {
   readonly hardState: HardState;
 }
 
-/** Bytes of a frame in its file, padding included. */
+/** Returns a frame's size in its file, including padding. */
 export function frameBytes(payloadBytes: number): number {
   return Math.ceil((FRAME_HEADER_BYTES + payloadBytes) / FRAME_ALIGNMENT) * FRAME_ALIGNMENT;
 }
 
-/** CRC-32 over chunks as over their concatenation, from the segment's salt. */
+/** Computes the CRC-32 of the concatenated chunks, seeded with the segment's salt. */
 export function payloadCrc(chunks: readonly Uint8Array[], salt: number): number {
   let crc = salt;
   for (const chunk of chunks) crc = crc32(chunk, crc);
@@ -70,7 +70,7 @@ export function encodeFrameHeader(frame: FrameHeader, salt: number): Uint8Array 
   return bytes;
 }
 
-/** The header at `position` of a segment's bytes; null when there is none that is whole. */
+/** Decodes the frame header at `position` of a segment, or returns null if none is intact. */
 export function decodeFrameHeader(
   bytes: Uint8Array,
   position: number,

@@ -1,4 +1,4 @@
-// Damaged segments and arbitrary bytes: a clean rejection or the true log, nothing else.
+// Fuzzes the log: damaged or random bytes must be rejected cleanly or yield the true entries.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
@@ -23,7 +23,7 @@ function randomBytes(random: () => number, length: number): Uint8Array {
   return Uint8Array.from({ length }, () => Math.floor(random() * 256));
 }
 
-/** Some bytes of a valid thing changed, cut off or added. */
+/** Returns a copy of valid data with some bytes changed, removed or added. */
 function mutated(bytes: Uint8Array, random: () => number): Uint8Array {
   const cut = bytes.slice(0, random() < 0.3 ? Math.floor(random() * bytes.length) : bytes.length);
   for (let n = Math.floor(random() * 4); n >= 0; n -= 1) {
@@ -33,7 +33,7 @@ function mutated(bytes: Uint8Array, random: () => number): Uint8Array {
 }
 
 describe("fuzz: log decoders", () => {
-  it("entry blocks: entries or DecodeError, and the walk agrees with the decoder", () => {
+  it("a mutated entry block decodes or throws DecodeError, and `visitEntries` agrees", () => {
     const random = seededRandom(11);
     const valid = packEntries(entries(1, 5, 3, 40)).bytes;
     for (let round = 0; round < ROUNDS; round += 1) {
@@ -56,12 +56,12 @@ describe("fuzz: log decoders", () => {
           return "rejected";
         }
       });
-      // A term above 2^53 is the one thing that only the decoder looks at.
+      // Only the decoder rejects a term above 2^53. In all other cases the two must agree.
       if (outcomes[0] !== "rejected") assert.equal(outcomes[0], outcomes[1]);
     }
   });
 
-  it("headers: null, a value or StorageError", () => {
+  it("decoding a mutated header returns null or a value, or throws StorageError", () => {
     const random = seededRandom(12);
     for (let round = 0; round < ROUNDS; round += 1) {
       const bytes = randomBytes(random, round % 700);
@@ -70,7 +70,7 @@ describe("fuzz: log decoders", () => {
     }
   });
 
-  it("segments: the true entries or a rejection that names the file", () => {
+  it("a damaged segment yields the true entries or an error that names the file", () => {
     let rejected = 0;
     let opened = 0;
     for (let seed = 1; seed <= 400; seed += 1) {
@@ -88,7 +88,7 @@ describe("fuzz: log decoders", () => {
       try {
         const log = openLog(test.files, test.options);
         assert.deepEqual(readAll(log), entries(1, log.lastIndex, 1, 150));
-        // Only the very end may be taken for a write that was cut short.
+        // Only damage at the very end of the log may be treated as a torn write.
         assert.ok(log.lastIndex === 12 || name === names.at(-1));
         opened += 1;
       } catch (error) {

@@ -11,9 +11,9 @@ import {
 } from "./entry-block.ts";
 
 export interface FrameRow {
-  /** First index of the frame. */
+  /** The log index of the frame's first entry. */
   readonly firstIndex: number;
-  /** Entries in the frame, also those that a later frame replaced. */
+  /** The number of entries in the frame, including those that a later frame replaced. */
   readonly count: number;
   readonly segment: number;
   readonly position: number;
@@ -46,14 +46,14 @@ class FrameTable {
     this.#end += 1;
   }
 
-  /** Forgets entries from `index` on; the row that holds the entry before keeps its count. */
+  /** Drops the frames from `index` on. The frame with the preceding entry keeps its count. */
   cutFrom(index: number): void {
     while (this.#end > this.#start && (this.#firstIndex[this.#end - 1] ?? 0) >= index) {
       this.#end -= 1;
     }
   }
 
-  /** Forgets the rows of all segments before this one. */
+  /** Drops the frames of all segments before the given one. */
   dropBefore(segment: number): void {
     while (this.#start < this.#end && (this.#segment[this.#start] ?? 0) < segment) this.#start += 1;
   }
@@ -63,7 +63,7 @@ class FrameTable {
     this.#end = 0;
   }
 
-  /** The row that holds `index`; null when every row starts after it. */
+  /** Returns the frame that holds `index`, or null if every frame starts after it. */
   find(index: number): FrameRow | null {
     let low = this.#start;
     let high = this.#end;
@@ -82,7 +82,7 @@ class FrameTable {
     };
   }
 
-  /** First index of the row after the one that holds `index`; null when that is the last one. */
+  /** Returns the first index of the frame after the one with `index`, or null if there's none. */
   nextFirstIndex(index: number): number | null {
     let low = this.#start;
     let high = this.#end;
@@ -121,7 +121,7 @@ class LogFacts {
   #runs: TermRun[] = [];
   #configurations: Entry[] = [];
 
-  /** Learns the entries of a block that follows what is known. @throws DecodeError */
+  /** Records the terms and configurations of the next block of entries. @throws DecodeError */
   note(block: EntryBlock): void {
     visitEntries(block, ({ index, type, term, start, end }) => {
       if (this.#runs.at(-1)?.term !== term) {
@@ -138,7 +138,7 @@ class LogFacts {
     });
   }
 
-  /** Term of an entry that is known to be in the log; undefined before the first run. */
+  /** Returns the term of an entry in the log, or undefined if it precedes all known terms. */
   termAt(index: number): Term | undefined {
     return this.#runs.findLast((run) => run.index <= index)?.term;
   }
@@ -147,7 +147,7 @@ class LogFacts {
     return this.#runs.at(-1)?.term;
   }
 
-  /** Runs of entries after `index`; the first starts at `index + 1` at the earliest. */
+  /** Returns the runs of entries with equal terms, starting at `index + 1` at the earliest. */
   runsAfter(index: number, lastIndex: number): TermRun[] {
     if (index >= lastIndex) return [];
     const first = this.termAt(index + 1);
@@ -164,7 +164,7 @@ class LogFacts {
     this.#configurations = this.#configurations.filter((entry) => entry.index < index);
   }
 
-  /** Forgets entries up to `index`. */
+  /** Drops the terms and configurations of the entries up to `index`. */
   dropTo(index: number): void {
     const last = this.#runs.findLastIndex((run) => run.index <= index + 1);
     if (last > 0) this.#runs.splice(0, last);
@@ -191,7 +191,7 @@ export class LogView {
   #baseTerm = 0;
   #lastIndex = 0;
 
-  /** Everything up to here is not in the log (any more). */
+  /** The index just before the log's first entry. No entry up to it is in the log. */
   get baseIndex(): number {
     return this.#baseIndex;
   }
@@ -204,7 +204,7 @@ export class LogView {
     return this.#lastIndex;
   }
 
-  /** Term of the entry, also of the base; null when it is not in the log. */
+  /** Returns the term of an entry or of the base index, or null if it isn't in the log. */
   termAt(index: number): number | null {
     if (index === this.#baseIndex) return this.#baseTerm;
     if (index < this.#baseIndex || index > this.#lastIndex) return null;
@@ -219,7 +219,7 @@ export class LogView {
     return this.#facts.configurationsAfter(index);
   }
 
-  /** The frame that holds `index` and the last of its entries that is still in force. */
+  /** Returns the frame that holds `index`, and its last entry that hasn't been replaced. */
   find(index: number): { readonly row: FrameRow; readonly last: number } | null {
     const row = this.#table.find(index);
     if (row === null) return null;
@@ -238,7 +238,7 @@ export class LogView {
     this.#lastIndex = firstIndex + count - 1;
   }
 
-  /** Forgets the entries from `index` on. */
+  /** Drops the entries from `index` on. */
   cutFrom(index: number): void {
     if (index > this.#lastIndex) return;
     this.#table.cutFrom(index);
@@ -246,7 +246,7 @@ export class LogView {
     this.#lastIndex = index - 1;
   }
 
-  /** Forgets the entries up to `index` and the frames of all segments before `segment`. */
+  /** Drops the entries up to `index` and the frames of all segments before `segment`. */
   dropTo(index: number, segment: number): void {
     this.#table.dropBefore(segment);
     if (index <= this.#baseIndex) return;
@@ -255,7 +255,7 @@ export class LogView {
     this.#facts.dropTo(index);
   }
 
-  /** An empty log after the entry (index, term). */
+  /** Resets to an empty log that continues after the entry (index, term). */
   restart(index: number, term: number): void {
     this.#table.clear();
     this.#facts.clear();

@@ -1,5 +1,5 @@
-// A model of the log against the log itself, with a crash at every operation that changes the disk:
-// every acknowledged append survives, and what was not acknowledged is there whole or not at all.
+// Checks the log against a model, with a crash at every operation that changes the disk. Every
+// acknowledged append must survive, and any other must be either complete or absent.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
@@ -16,19 +16,19 @@ import { type Entry, type HardState, toNodeId, toTerm } from "../../raft/index.t
 import { packEntries } from "./entry-block.ts";
 import type { SegmentedLog } from "./log.ts";
 
-/** What a correct log holds. */
+/** The expected contents of a correct log. */
 interface Model {
   readonly hardState: HardState;
   readonly baseTerm: number;
   readonly base: number;
-  /** Up to here the log may have dropped entries; lazily, and a crash may bring them back. */
+  /** The index up to which the log may have dropped entries. A crash may bring them back. */
   readonly trimmed: number;
   readonly list: readonly Entry[];
 }
 
 interface Step {
   readonly act: (log: SegmentedLog) => void;
-  /** What is there after the step; the first is the acknowledged outcome. */
+  /** The allowed log contents after the step. The first is the acknowledged outcome. */
   readonly after: readonly Model[];
 }
 
@@ -85,7 +85,7 @@ function nextStep(model: Model, random: () => number): Step {
   return choice < 0.95 ? trimStep(model, random) : resetStep(model, random);
 }
 
-/** How the log differs from the model, "" when it does not: what is trimmed may still be there. */
+/** Describes how the log differs from the model, or returns "". Trimmed entries may remain. */
 function difference(log: SegmentedLog, model: Model): string {
   const bounds = `${log.baseIndex}..${log.lastIndex}`;
   const allowed = `${model.base}-${Math.max(model.base, model.trimmed)}..${lastOf(model)}`;
@@ -112,7 +112,7 @@ interface Run {
   crashes: number;
 }
 
-/** One step, then a check; a crash in it must leave one of the outcomes that it allows. */
+/** Runs one step and checks the log. After a crash, it must match an allowed outcome. */
 function takeStep(run: Run): void {
   const { test, random } = run;
   const step = nextStep(run.model, random);
@@ -131,7 +131,7 @@ function takeStep(run: Run): void {
   }
 }
 
-/** The power may fail again, and again, while the log is opened. */
+/** Reopens the log after a crash. The power may fail repeatedly while it opens. */
 function recover(run: Run, step: Step): void {
   const { test, random } = run;
   for (;;) {
@@ -151,7 +151,7 @@ function recover(run: Run, step: Step): void {
 }
 
 describe("segmented log against its model", () => {
-  it("survives crashes at any operation, thousands of times", () => {
+  it("the log matches its model after thousands of crashes at random operations", () => {
     let crashes = 0;
     for (let seed = 1; seed <= 150; seed += 1) {
       const random = seededRandom(seed);

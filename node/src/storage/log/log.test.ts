@@ -1,4 +1,4 @@
-// What the log keeps, what it rejects and what it repairs, case by case.
+// Tests what the log keeps, rejects and repairs, case by case.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
@@ -23,7 +23,7 @@ function indexes(list: readonly { index: number }[]): number[] {
 }
 
 describe("segmented log", () => {
-  it("gives back what was appended, before and after a restart", () => {
+  it("the log returns the appended entries, before and after a restart", () => {
     const test = newLog(1);
     put(test.log, entries(1, 3, 1), 1);
     put(test.log, [entry(4, 1, 0), entry(5, 2, 3000)], 2);
@@ -43,7 +43,7 @@ describe("segmented log", () => {
     assert.deepEqual(test.notices, []);
   });
 
-  it("keeps the last hard state, also without entries", () => {
+  it("the log keeps the latest term and vote, even without entries", () => {
     const test = newLog(1);
     put(test.log, entries(1, 1, 3), 3);
     test.log.append({ currentTerm: toTerm(4), votedFor: toNodeId(7) }, []);
@@ -54,7 +54,7 @@ describe("segmented log", () => {
     assert.equal(test.log.lastIndex, 2);
   });
 
-  it("replaces a conflicting suffix, within a segment and across segments", () => {
+  it("an append replaces a conflicting suffix, within a segment and across segments", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     put(test.log, entries(1, 30, 1), 1);
     put(test.log, entries(31, 60, 1));
@@ -72,7 +72,7 @@ describe("segmented log", () => {
 });
 
 describe("segmented log: reading and rolling", () => {
-  it("reads a range as far as the bytes allow, at least one entry", () => {
+  it("a range read respects its byte limit, but returns at least one entry", () => {
     const { log } = newLog(1);
     put(log, entries(1, 5, 1, 100), 1);
     put(log, entries(6, 10, 1, 100));
@@ -88,7 +88,7 @@ describe("segmented log: reading and rolling", () => {
     assert.deepEqual(read(0, 12, 1000), []);
   });
 
-  it("rolls to the next segment and takes a frame larger than a segment", () => {
+  it("the log starts a new segment when one is full, and accepts an oversized frame", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     put(test.log, entries(1, 1, 1, 10_000), 1);
     for (let index = 2; index <= 20; index += 1) put(test.log, [entry(index, 1, 300)]);
@@ -98,7 +98,7 @@ describe("segmented log: reading and rolling", () => {
 });
 
 describe("segmented log: trimming and resetting", () => {
-  it("is too large with too many frames, because memory holds the position of each", () => {
+  it("a log with too many frames counts as full, because each frame's position takes memory", () => {
     const { log } = newLog(1, { segmentBytes: 2048 });
     for (let index = 1; index <= 40; index += 1) put(log, [entry(index, 1, 300)], 1);
     assert.equal(log.indexBeyond(1_000_000), 0);
@@ -108,7 +108,7 @@ describe("segmented log: trimming and resetting", () => {
     assert.equal(log.indexBeyond(1_000_000, 20), excess);
   });
 
-  it("trims whole segments only and remembers the term before the first entry", () => {
+  it("a trim drops only whole segments, and keeps the term before the first entry", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     for (let index = 1; index <= 40; index += 1) {
       put(test.log, [entry(index, Math.ceil(index / 7), 300)], Math.ceil(index / 7));
@@ -129,7 +129,7 @@ describe("segmented log: trimming and resetting", () => {
     }
   });
 
-  it("keeps entries that a trim must keep when a replaced suffix spans segments", () => {
+  it("a trim keeps later entries even if a replaced suffix spans segments", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     for (let index = 1; index <= 20; index += 1) put(test.log, [entry(index, 1, 300)], 1);
     put(test.log, entries(8, 9, 2), 2);
@@ -141,7 +141,7 @@ describe("segmented log: trimming and resetting", () => {
     }
   });
 
-  it("starts again after a snapshot", () => {
+  it("the log restarts at a snapshot's index after a reset", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     for (let index = 1; index <= 20; index += 1) put(test.log, [entry(index, 1, 300)], 1);
     test.log.append({ currentTerm: toTerm(6), votedFor: toNodeId(2) }, []);
@@ -159,7 +159,7 @@ describe("segmented log: trimming and resetting", () => {
 });
 
 describe("segmented log: rejections", () => {
-  it("rejects gaps, appends before its start and a falling term without touching the disk", () => {
+  it("the log rejects gaps, appends before its start and a lower term without writing", () => {
     for (const act of [
       (test: TestLog) => put(test.log, [entry(5, 2)]),
       (test: TestLog) => put(test.log, [entry(0, 2)]),
@@ -175,7 +175,7 @@ describe("segmented log: rejections", () => {
     }
   });
 
-  it("never writes again after a failed write or sync", () => {
+  it("the log never writes again after a failed write or sync", () => {
     for (const [operation, code] of [
       ["write", "EIO"],
       ["sync", "EIO"],
@@ -192,7 +192,7 @@ describe("segmented log: rejections", () => {
     }
   });
 
-  it("rejects the log of another cluster and files that are no segments", () => {
+  it("opening the log rejects another cluster's segments and files that aren't segments", () => {
     const test = newLog(1);
     test.files.create(`${DIRECTORY}/notes.txt`);
     assert.throws(() => reopen(test), { code: "FOREIGN_DIRECTORY" });
@@ -208,8 +208,8 @@ function threeFrames(): TestLog {
   return test;
 }
 
-describe("damage", () => {
-  it("finds every flipped bit in synced frames and names file and offset", () => {
+describe("segmented log: damage detection", () => {
+  it("every flipped bit in a synced frame is detected and reported with file and offset", () => {
     const size = SEGMENT_HEADER_BYTES + 3 * frameBytes(2 * 713);
     for (let offset = 0; offset < size; offset += 7) {
       const test = threeFrames();
@@ -228,14 +228,14 @@ describe("damage", () => {
     }
   });
 
-  it("finds a flipped bit when it reads an entry back", () => {
+  it("a flipped bit is detected when an entry is read back", () => {
     const test = newLog(1);
     put(test.log, entries(1, 2, 1, 700), 1);
     test.files.flipBit(lastSegment(test.files), SEGMENT_HEADER_BYTES + 500, 3);
     assert.throws(() => readAll(test.log), { code: "CORRUPT", message: /at byte 512: the frame/ });
   });
 
-  it("finds a frame that was lost and one that landed elsewhere", () => {
+  it("a lost frame and a frame written at the wrong offset are both detected", () => {
     for (const misdirection of [64, 128, frameBytes(2 * 713)]) {
       const test = newLog(1);
       put(test.log, entries(1, 2, 1, 700), 1);
@@ -246,20 +246,20 @@ describe("damage", () => {
     }
   });
 
-  it("finds a write that landed on an earlier frame", () => {
+  it("a misdirected write that overwrote an earlier frame is detected", () => {
     const test = newLog(1);
     const currentTerm = toTerm(3);
     test.log.append({ currentTerm, votedFor: null }, []);
     put(test.log, entries(1, 2, 3));
-    // The vote replaces the first frame: without a check of where a frame belongs the last
-    // frame of the file would say that there is none.
+    // The vote overwrites the first frame. Without the check of each frame's position, the file's
+    // last frame would wrongly show that there was no vote.
     const between = frameBytes(0) + frameBytes(packEntries(entries(1, 2, 3)).bytes.length);
     test.files.misdirectNextWrite(-between);
     test.log.append({ currentTerm, votedFor: toNodeId(2) }, []);
     assert.throws(() => reopen(test), { code: "CORRUPT" });
   });
 
-  it("finds a missing segment and one cut short", () => {
+  it("a missing segment and a truncated segment are both detected", () => {
     const cases: ((test: TestLog, names: readonly string[]) => void)[] = [
       ({ files }, names) => files.unlink(`${DIRECTORY}/${names[2]}`),
       ({ files }, names) => files.open(`${DIRECTORY}/${names[2]}`).truncate(1024),
@@ -276,7 +276,7 @@ describe("damage", () => {
 });
 
 describe("torn writes", () => {
-  it("cuts a torn last frame off, says so, and goes on", () => {
+  it("a torn last frame is truncated with a notice, and the log stays usable", () => {
     const outcomes = new Set<number>();
     for (let seed = 0; seed < 200; seed += 1) {
       const test = newLog(seed);
@@ -296,7 +296,7 @@ describe("torn writes", () => {
     assert.deepEqual([...outcomes].sort(), [2, 4]);
   });
 
-  it("finds a lost vote at the end of a segment that is not the last", () => {
+  it("a lost vote at the end of an earlier segment is detected", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     put(test.log, entries(1, 2, 1, 600), 1);
     const path = lastSegment(test.files);
@@ -307,9 +307,9 @@ describe("torn writes", () => {
     assert.throws(() => reopen(test), { code: "CORRUPT", message: /ends at byte 1856/ });
   });
 
-  it("is not fooled by user data that looks like a frame", () => {
+  it("log recovery doesn't mistake user data for a frame", () => {
     const test = newLog(3);
-    // A client that knows where its value will lie, but not the segment's salt.
+    // Simulate a client that knows its value's offset in the file, but not the segment's salt.
     const inData = FRAME_HEADER_BYTES + ENTRY_HEADER_BYTES;
     const position = SEGMENT_HEADER_BYTES + 2 * FRAME_ALIGNMENT;
     const forged = encodeFrameHeader(
@@ -327,7 +327,7 @@ describe("torn writes", () => {
     const data = new Uint8Array(700).fill(1);
     data.set(forged, position - SEGMENT_HEADER_BYTES - inData);
     put(test.log, [{ ...entry(1, 1), data }], 1);
-    // The write was cut short: its header did not reach the disk, the forged one did.
+    // Simulate a torn write: the real frame header didn't reach the disk, but the forged one did.
     test.files.open(lastSegment(test.files)).write([new Uint8Array(64)], SEGMENT_HEADER_BYTES);
     assert.equal(reopen(test).lastIndex, 0);
     assert.equal(test.notices.length, 1);

@@ -44,7 +44,7 @@ interface WrittenFrame {
   readonly position: number;
 }
 
-/** The position of each frame is kept in memory, which takes up to 60 MB for this many. */
+/** Maximum frames in the log. Their positions are kept in memory, which takes up to 60 MB. */
 const FRAMES_MAX = 1_000_000;
 
 function salt(random: () => number): number {
@@ -72,7 +72,7 @@ export class SegmentedLog {
     this.#hardState = contents.hardState;
   }
 
-  /** Makes the log of a new member in an empty directory: no entries, only the hard state. */
+  /** Creates a new member's log in an empty directory, with a hard state but no entries. */
   static create(files: Files, directory: string, options: LogOptions & LogStart): SegmentedLog {
     const { hardState } = options;
     const contents = { segments: [], view: new LogView(), hardState, tornBytes: 0 };
@@ -91,7 +91,7 @@ export class SegmentedLog {
   }
 
   /**
-   * Opens and checks every frame.
+   * Opens the log and checks every frame.
    * @throws StorageError CORRUPT with file and offset, WRONG_IDENTITY, FOREIGN_DIRECTORY
    */
   static open(
@@ -132,7 +132,7 @@ export class SegmentedLog {
     return this.#hardState;
   }
 
-  /** Everything up to here is not in the log (any more). */
+  /** The index just before the log's first entry. No entry up to it is in the log. */
   get baseIndex(): number {
     return this.#view.baseIndex;
   }
@@ -150,7 +150,7 @@ export class SegmentedLog {
     return this.#segments.reduce((sum, segment) => sum + segment.fileBytes, 0);
   }
 
-  /** How much of `bytesMax`, or of the limit on frames, is in use. */
+  /** Returns the fraction of `bytesMax`, or of the frame limit, that the log uses. */
   share(bytesMax: number): number {
     const frames = this.#segments.reduce((sum, segment) => sum + segment.frames, 0);
     return Math.max(this.bytes / bytesMax, frames / FRAMES_MAX);
@@ -170,7 +170,7 @@ export class SegmentedLog {
     return this.#baseOf(count);
   }
 
-  /** Term of the entry, also of the base; null when it is not in the log. */
+  /** Returns the term of an entry or of the base index, or null if it isn't in the log. */
   termAt(index: number): number | null {
     return this.#view.termAt(index);
   }
@@ -184,8 +184,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Writes one group commit; durable when it returns. Blocks are contiguous; a first index at or
-   * before the last one replaces the suffix.
+   * Writes one group commit, which is durable when this returns. The blocks must be contiguous. If
+   * they start at or before the last index, they replace the log's suffix.
    */
   append(hardState: HardState | null, blocks: readonly EntryBlock[]): void {
     this.#changing(() => {
@@ -196,9 +196,9 @@ export class SegmentedLog {
   }
 
   /**
-   * As `append`, without waiting for the disk. Until `done` is called, once and with the error if
-   * there was one, the log reads as before and takes no other change: a frame is written only when
-   * the one before is durable.
+   * Like `append`, but asynchronous. `done` is called once, with the error if there was one. Until
+   * then, reads don't see the new entries and no other change is allowed, because a frame is
+   * written only after the previous one is durable.
    */
   appendLater(
     hardState: HardState | null,
@@ -216,8 +216,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Entries [from, to] as blocks, as far as `bytesMax` of data allows but at least one; none when
-   * `from` is not in the log. @throws StorageError CORRUPT
+   * Reads the entries [from, to] as blocks, up to `bytesMax` of data but at least one entry.
+   * Returns none if `from` isn't in the log. @throws StorageError CORRUPT
    */
   read(from: number, to: number, bytesMax: number): readonly EntryBlock[] {
     return this.#guarded(() => {
@@ -237,7 +237,7 @@ export class SegmentedLog {
     });
   }
 
-  /** As `read`, for applying entries in order: most are still in memory, which forgets them. */
+  /** Like `read`, for applying entries in order. Most come from the cache, which drops them. */
   take(from: number, to: number, bytesMax: number): readonly EntryBlock[] {
     const blocks = this.#unapplied.take(from, to, bytesMax);
     if (blocks.length > 0) return blocks;
@@ -320,7 +320,7 @@ export class SegmentedLog {
     }
   }
 
-  /** Rejects what no correct core asks for, before it reaches the disk. */
+  /** Rejects an append that a correct Raft core would never request, before it's written. */
   #checkAppend({ hardState, blocks }: Frame): void {
     if (hardState.currentTerm < this.#hardState.currentTerm) {
       const terms = `${hardState.currentTerm} after ${this.#hardState.currentTerm}`;
@@ -339,7 +339,7 @@ export class SegmentedLog {
     }
   }
 
-  /** The last segment, or a new one if the last is full or starts after `first`. */
+  /** Returns the last segment, or a new one if the last is full or starts after `first`. */
   #segmentFor(frame: Frame, first: number): Segment {
     const last = this.#last();
     let payloadBytes = 0;
@@ -388,7 +388,7 @@ export class SegmentedLog {
     return sliceBlock({ firstIndex, count, bytes }, from, Math.min(to, found.last));
   }
 
-  /** Segments at the front that hold nothing after `index`. */
+  /** Returns the number of leading segments that hold no entry after `index`. */
   #droppable(index: number): number {
     for (let count = this.#segments.length - 1; count > 0; count -= 1) {
       if (this.#baseOf(count) <= index) return count;
@@ -396,7 +396,7 @@ export class SegmentedLog {
     return 0;
   }
 
-  /** The base of the log that consists of the segments from the n-th on. */
+  /** Returns the base index that the log would have without its first `n` segments. */
   #baseOf(n: number): number {
     const rest = this.#segments.slice(n);
     return Math.min(...rest.map(({ header }) => header.firstIndex)) - 1;
@@ -407,7 +407,7 @@ export class SegmentedLog {
     this.#view.dropTo(this.#baseOf(0), this.#segments[0]?.header.sequence ?? 0);
   }
 
-  /** Each removal is synced before the next, so that a crash leaves no gap in the segments. */
+  /** Removes the oldest segment and syncs, so that a crash leaves no gap in the segments. */
   #removeFirstFile(): void {
     const segment = this.#segments.shift();
     if (segment === undefined) return;

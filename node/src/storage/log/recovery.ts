@@ -20,16 +20,16 @@ import {
 import { scanSegment } from "./segment-scan.ts";
 
 export interface LogOptions extends SegmentOptions {
-  /** Size of the entries that `take` finds in memory. */
+  /** Size of the cache of unapplied entries, from which `take` reads. */
   readonly tailBytesMax: number;
-  /** Numbers in [0, 1), for salts. */
+  /** Returns random numbers in [0, 1), for the segments' checksum salts. */
   readonly random: () => number;
   /** Called for each repair after a crash, with a message for the log. */
   readonly onNotice: (text: string) => void;
 }
 
 export interface LogContents {
-  /** Open, in order. */
+  /** The log's open segments, in order. */
   readonly segments: Segment[];
   readonly view: LogView;
   readonly hardState: HardState;
@@ -56,7 +56,7 @@ class LogScan implements LogContents {
   readonly view: LogView = new LogView();
   hardState: HardState;
   tornBytes = 0;
-  /** Reused, because the garbage collector would let many segments pile up. */
+  /** A read buffer that is reused, or many segments would pile up until garbage collection. */
   #buffer: Uint8Array = new Uint8Array(0);
   readonly #files: Files;
   readonly #options: SegmentOptions;
@@ -81,10 +81,10 @@ class LogScan implements LogContents {
     this.tornBytes = scan.tornBytes;
   }
 
-  /** The result is valid until the next call. */
+  /** Reads a whole file into the shared buffer. The result is valid until the next call. */
   #readWhole(file: OpenFile): Uint8Array {
     const size = file.size();
-    // Not filled with zeros first: half the time of a scan would go there.
+    // Don't zero the buffer, which would take half of the scan's time.
     if (size > this.#buffer.length)
       this.#buffer = new Uint8Array(Buffer.allocUnsafeSlow(size).buffer);
     return this.#buffer.subarray(0, file.read(this.#buffer.subarray(0, size), 0));
@@ -137,9 +137,9 @@ export interface FoundSegment {
 }
 
 export interface FoundSegments {
-  /** In order, without a gap, at least one. */
+  /** The log's segments, in order and without gaps. There's at least one. */
   readonly live: readonly FoundSegment[];
-  /** Files that a crash left and that hold nothing of the log. */
+  /** Files that a crash left behind, and that hold no part of the log. */
   readonly leftovers: readonly string[];
 }
 

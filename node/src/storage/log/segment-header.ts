@@ -14,26 +14,26 @@ import {
   toTerm,
 } from "../../raft/index.ts";
 
-/** Frames begin here. */
+/** The size of a segment's header, which is the offset of its first frame. */
 export const SEGMENT_HEADER_BYTES = 512;
 export const LOG_FORMAT_VERSION = 1;
 const MAGIC = "KVCLOG\r\n";
 const FIELD_BYTES = SEGMENT_HEADER_BYTES - 4;
 
 export interface SegmentHeader {
-  /** Counts the segments of a log from 1; never reused. */
+  /** The segment's number in the log, starting at 1. Numbers are never reused. */
   readonly sequence: number;
   readonly clusterId: ClusterId;
   /** Index of the first entry that may be in this segment. */
   readonly firstIndex: number;
-  /** Term of the entry before it; 0 at the very start. */
+  /** The term of the entry before `firstIndex`, or 0 at the start of the log. */
   readonly previousTerm: number;
-  /** Where the frames of the segment before end; 0 when `isReset`. */
+  /** The offset at which the previous segment's frames end, or 0 if `isReset` is set. */
   readonly previousEnd: number;
-  /** A snapshot replaced everything before this segment, so older segments are obsolete. */
+  /** Whether a snapshot replaced everything before this segment, making older ones obsolete. */
   readonly isReset: boolean;
   readonly hardState: HardState;
-  /** Start value of all CRCs of this segment; random. */
+  /** The random initial value of all CRCs in this segment. */
   readonly salt: number;
 }
 
@@ -98,12 +98,12 @@ function decodeFields(reader: ByteReader, path: string): SegmentHeader {
   return { sequence, clusterId, firstIndex, previousTerm, previousEnd, isReset, hardState, salt };
 }
 
-/** `00000000000000000007-00000000000000001234.log`: sorts by sequence. */
+/** Returns a name like `00000000000000000007-00000000000000001234.log`, sorting by sequence. */
 export function segmentName(sequence: number, firstIndex: number): string {
   return `${String(sequence).padStart(20, "0")}-${String(firstIndex).padStart(20, "0")}.log`;
 }
 
-/** Sequence and first index of a segment's name; null for any other name. */
+/** Parses a segment's file name into sequence and first index. Returns null for other names. */
 export function parseSegmentName(
   name: string,
 ): { readonly sequence: number; readonly firstIndex: number } | null {

@@ -20,10 +20,10 @@ import { SEGMENT_HEADER_BYTES } from "./segment-header.ts";
 const SECTOR_BYTES = 512;
 
 export interface SegmentScan {
-  /** Where the next frame belongs. */
+  /** The offset at which the next frame will be written. */
   readonly end: number;
   readonly frames: number;
-  /** A write of so many bytes was cut short at `end`; 0 when the segment ends cleanly. */
+  /** The size of a torn write at `end`, or 0 if the segment ends cleanly. */
   readonly tornBytes: number;
 }
 
@@ -56,11 +56,11 @@ export function scanSegment(
     position += frameBytes(header.payloadBytes);
     ordinal += 1;
   }
-  return { end: position, frames: ordinal, tornBytes: judgeTail(segment, position) };
+  return { end: position, frames: ordinal, tornBytes: checkTail(segment, position) };
 }
 
-/** @returns bytes of a write that was cut short at `end`, 0 when nothing follows */
-function judgeTail(segment: SegmentToScan, end: number): number {
+/** Checks what follows the last frame. @returns the size of a torn write there, or 0 */
+function checkTail(segment: SegmentToScan, end: number): number {
   const { bytes, path, salt } = segment;
   const written = lastWrittenByte(bytes, end);
   if (written < end) return 0;
@@ -88,7 +88,7 @@ function judgeTail(segment: SegmentToScan, end: number): number {
   return written + 1 - end;
 }
 
-/** Offset of the last byte that is not zero, at or after `from`; less than `from` when none is. */
+/** Returns the offset of the last nonzero byte from `from` on, or less than `from` if none. */
 function lastWrittenByte(bytes: Uint8Array, from: number): number {
   let at = bytes.length - 1;
   while (at >= from && bytes[at] === 0) at -= 1;
@@ -100,7 +100,7 @@ function isZero(bytes: Uint8Array, from: number, to: number): boolean {
   return true;
 }
 
-/** Whether the part of some sector that lies in [from, to) holds only zeros. */
+/** Reports whether any disk sector holds only zeros within the range [from, to). */
 function hasZeroSector(bytes: Uint8Array, from: number, to: number): boolean {
   let start = from;
   while (start < to) {
@@ -111,7 +111,7 @@ function hasZeroSector(bytes: Uint8Array, from: number, to: number): boolean {
   return false;
 }
 
-/** Position of a whole frame header at or after `from`; null when there is none. */
+/** Returns the offset of an intact frame header at or after `from`, or null if there's none. */
 function findFrame(segment: SegmentToScan, from: number): number | null {
   const { bytes, salt } = segment;
   for (let at = from; at + FRAME_HEADER_BYTES <= bytes.length; at += FRAME_ALIGNMENT) {

@@ -1,6 +1,6 @@
 /**
- * One open segment file: appends frames at its end and reads them back with their checksums. It
- * never decides what belongs into the log; `log.ts` does.
+ * One open segment file of the Raft log. It appends frames, and verifies their checksums when it
+ * reads them. `log.ts` decides what goes into the log.
  */
 
 import { corrupt } from "../../mvcc/index.ts";
@@ -23,13 +23,13 @@ import {
 
 export interface Frame {
   readonly hardState: HardState;
-  /** Contiguous; empty: only the hard state. */
+  /** The frame's contiguous entries. Empty if the frame holds only the hard state. */
   readonly blocks: readonly EntryBlock[];
 }
 
-/** How a segment grows. */
+/** The options that control how a segment file grows. */
 export interface SegmentOptions {
-  /** A frame that would pass this size goes to the next segment. */
+  /** Maximum segment size. A frame that would exceed it goes to the next segment. */
   readonly segmentBytes: number;
   /** The file grows by this many zeros at a time, so that most syncs don't change its size. */
   readonly zeroFillBytes: number;
@@ -43,7 +43,7 @@ export class Segment {
   #frames: number;
   #allocated: number;
 
-  /** @param found where the frames end, as the scan says */
+  /** @param found where the segment's frames end, according to the startup scan */
   constructor(
     file: OpenFile,
     header: SegmentHeader,
@@ -57,7 +57,7 @@ export class Segment {
     this.#allocated = file.size();
   }
 
-  /** Makes a segment whose header is durable under its final name. */
+  /** Creates a segment file. Its header is durable under the final name when this returns. */
   static create(
     files: Files,
     directory: string,
@@ -78,7 +78,7 @@ export class Segment {
     return this.#file.path;
   }
 
-  /** Where the next frame belongs. */
+  /** The offset at which the next frame will be written. */
   get end(): number {
     return this.#end;
   }
@@ -91,7 +91,7 @@ export class Segment {
     return this.#allocated;
   }
 
-  /** Whether a payload fits; an empty segment takes one of any size. */
+  /** Reports whether a payload fits. An empty segment accepts a payload of any size. */
   fits(payloadBytes: number): boolean {
     return this.#frames === 0 || this.#end + frameBytes(payloadBytes) <= this.#options.segmentBytes;
   }
@@ -131,7 +131,7 @@ export class Segment {
     this.#file.syncLater(done);
   }
 
-  /** The payload of the frame at `position`. @throws StorageError CORRUPT */
+  /** Reads the payload of the frame at `position`. @throws StorageError CORRUPT */
   readPayload(position: number, firstIndex: number): Uint8Array {
     const { salt } = this.header;
     const where = `${this.path} at byte ${position}`;
@@ -149,7 +149,7 @@ export class Segment {
     return payload;
   }
 
-  /** Cuts a torn write off, durably. */
+  /** Truncates a torn write at the end of the segment, and syncs the file. */
   cutTail(): void {
     this.#file.truncate(this.#end);
     this.#file.sync();

@@ -13,7 +13,7 @@ export class UnappliedEntries {
     this.#bytesMax = bytesMax;
   }
 
-  /** First index that is held; null when none is. */
+  /** The index of the first cached entry, or null if the cache is empty. */
   get firstIndex(): number | null {
     return this.#blocks[0]?.firstIndex ?? null;
   }
@@ -28,8 +28,8 @@ export class UnappliedEntries {
   }
 
   /**
-   * Removes and returns the entries from `from` to `to`, as far as `bytesMax` allows, and forgets
-   * those before. None when `from` isn't held.
+   * Removes and returns the entries from `from` to `to`, up to `bytesMax`, and drops earlier ones.
+   * Returns none if `from` isn't in the cache.
    */
   take(from: number, to: number, bytesMax: number): readonly EntryBlock[] {
     const blocks: EntryBlock[] = [];

@@ -1,4 +1,4 @@
-// What the main thread asks of the writer thread, and when.
+// Tests which requests the main thread sends to the writer thread, and when.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CONFIGURATION } from "../../../testing/storage/storage.ts";
@@ -25,7 +25,7 @@ const summary = {
   checkpoint: null,
 } as never;
 
-/** A reader whose lists end when the test says so. */
+/** Returns a reader whose scans finish only when the test resolves `page`. */
 function readerWith(page: Promise<ScanResult>): StateReader {
   return {
     getMany: () => [],
@@ -42,7 +42,7 @@ function readerWith(page: Promise<ScanResult>): StateReader {
   };
 }
 
-test("no snapshot is received while a list reads from the state before the last one", async () => {
+test("a snapshot install waits while a list still reads the previously replaced state", async () => {
   const sent: WriterRequest["type"][] = [];
   const scheduled: (() => void)[] = [];
   const sentSoFar = (): readonly string[] => {

@@ -29,11 +29,11 @@ import type {
 } from "./messages.ts";
 import { unpackResults } from "./messages.ts";
 
-/** What one group of writes or applies took, for metrics. */
+/** The duration and size of one group of writes or applies, for metrics. */
 export type StorageTiming =
   | {
       readonly type: "append";
-      /** One write and one fdatasync. */
+      /** The duration of one write and its fdatasync. */
       readonly ms: number;
       readonly entries: number;
       readonly bytes: number;
@@ -41,7 +41,7 @@ export type StorageTiming =
   | { readonly type: "apply"; readonly ms: number; readonly entries: number };
 
 export interface StorageListeners {
-  /** A failed write or sync, or damage: the process must crash. Nothing is called back after it. */
+  /** Must crash the process after a failed write or sync, or damage. No callback follows. */
   readonly onFatal: (error: StorageError) => void;
   readonly onTiming: (timing: StorageTiming) => void;
   /** Called for each repair after a crash, with a message for the log. */
@@ -50,13 +50,13 @@ export interface StorageListeners {
 
 export interface ClientPorts extends StorageListeners {
   send(requests: readonly WriterRequest[]): void;
-  /** Calls later in this turn of the event loop or soon after it. */
+  /** Runs a task later in this turn of the event loop, or soon after it. */
   schedule(task: () => void): void;
   /** Opens a reader of the state that the writer thread writes. */
   openReader(access: StateAccess, done: (reader: StateReader) => void): void;
-  /** The reader of a replaced state is not used any more. */
+  /** Closes the reader of a replaced state, which is no longer used. */
   closeReader(reader: StateReader): void;
-  /** A read met damage. It fails with the same error. */
+  /** Called when a read finds damage. The read fails with the same error. */
   onDamage(error: StorageError): void;
 }
 
@@ -81,7 +81,7 @@ export class WriterClient implements Storage, UsageMeter {
   #usageChanges = 0;
   #snapshots = 0;
   #installations = 0;
-  /** Begun while a replaced state is still read from; null when none is. */
+  /** Installs that wait for reads of a replaced state to end, or null if it has no readers. */
   #waitingInstalls: (() => void)[] | null = null;
   #isStopped = false;
 
@@ -90,12 +90,12 @@ export class WriterClient implements Storage, UsageMeter {
     this.#reader = new CurrentReader((error) => ports.onDamage(error));
   }
 
-  /** Reads fail until `open` is called. */
+  /** The reader of the current state. Reads fail until `open` is called. */
   get reader(): StateReader {
     return this.#reader;
   }
 
-  /** @param reader of the state that the writer thread has opened */
+  /** @param reader a reader of the state that the writer thread has opened */
   open(reader: StateReader): void {
     this.#reader.switchTo(reader, () => undefined);
   }
@@ -113,21 +113,21 @@ export class WriterClient implements Storage, UsageMeter {
   }
 
   readEntries(...[from, to, bytesMax, done]: Parameters<Storage["readEntries"]>): void {
-    this.#ask({ type: "read", from, to, bytesMax }, "entries", ({ blocks }) => {
+    this.#request({ type: "read", from, to, bytesMax }, "entries", ({ blocks }) => {
       done(blocks.flatMap(unpackEntries));
     });
   }
 
   hashAt(index: LogIndex, done: (report: HashReport | null) => void): void {
-    this.#ask({ type: "hashAt", index }, "hash", ({ report }) => done(report));
+    this.#request({ type: "hashAt", index }, "hash", ({ report }) => done(report));
   }
 
   compactLog(index: LogIndex, done: (compacted: ResponseOf<"compacted">) => void): void {
-    this.#ask({ type: "compactLog", index }, "compacted", done);
+    this.#request({ type: "compactLog", index }, "compacted", done);
   }
 
   retainHistory(revision: number): void {
-    this.#ask({ type: "retainHistory", revision }, "done", () => undefined);
+    this.#request({ type: "retainHistory", revision }, "done", () => undefined);
   }
 
   openSnapshot(
@@ -136,21 +136,21 @@ export class WriterClient implements Storage, UsageMeter {
   ): void {
     this.#snapshots += 1;
     const id = this.#snapshots;
-    this.#ask({ type: "openSnapshot", id, purpose }, "snapshot", ({ metadata, revision }) => {
+    this.#request({ type: "openSnapshot", id, purpose }, "snapshot", ({ metadata, revision }) => {
       done({
         metadata,
         revision,
         next: (onChunk, onAborted) =>
-          this.#ask({ type: "nextChunk", id }, "chunk", ({ chunk }) => {
+          this.#request({ type: "nextChunk", id }, "chunk", ({ chunk }) => {
             if (chunk === "aborted") onAborted();
             else onChunk(chunk);
           }),
-        close: () => this.#ask({ type: "closeSnapshot", id }, "done", () => undefined),
+        close: () => this.#request({ type: "closeSnapshot", id }, "done", () => undefined),
       });
     });
   }
 
-  /** Waits for the lists that read from the state before the last install: only one is kept. */
+  /** Starts an install once no list reads the last replaced state, as only one is kept. */
   beginInstall(metadata: SnapshotMetadata, done: (sink: SnapshotSink) => void): void {
     this.#installations += 1;
     const number = this.#installations;
@@ -166,7 +166,7 @@ export class WriterClient implements Storage, UsageMeter {
   ): void {
     // The writer thread tracks only the latest install, so an earlier sink must not touch it.
     const isLatest = (): boolean => number === this.#installations;
-    this.#ask({ type: "beginInstall", metadata }, "done", () => {
+    this.#request({ type: "beginInstall", metadata }, "done", () => {
       done({
         write: (chunk, written) => {
           if (isLatest()) this.#writeChunk(chunk, written);
@@ -177,20 +177,20 @@ export class WriterClient implements Storage, UsageMeter {
           else installed(null);
         },
         abort: () => {
-          if (isLatest()) this.#ask({ type: "abortInstall" }, "done", () => undefined);
+          if (isLatest()) this.#request({ type: "abortInstall" }, "done", () => undefined);
         },
       });
     });
   }
 
   countUsage(prefixes: readonly Uint8Array[]): void {
-    // A quota must hold while the writer thread switches to the new list.
+    // Keep the known usage, so quotas hold while the writer thread switches to the new prefixes.
     const known = (prefix: Uint8Array): PrefixUsage | undefined =>
       this.#usage[this.#prefixes.findIndex((one) => Buffer.compare(one, prefix) === 0)];
     this.#usage = prefixes.map((prefix) => known(prefix) ?? { keys: 0, bytes: 0 });
     this.#prefixes = prefixes;
     this.#usageChanges += 1;
-    this.#ask({ type: "countUsage", prefixes }, "done", () => {
+    this.#request({ type: "countUsage", prefixes }, "done", () => {
       this.#usageChanges -= 1;
     });
   }
@@ -207,12 +207,12 @@ export class WriterClient implements Storage, UsageMeter {
     return this.#gauges.excess;
   }
 
-  /** Makes everything durable and closes; `done` when the writer thread has ended its work. */
+  /** Makes everything durable and closes. Calls `done` when the writer thread has finished. */
   close(done: () => void): void {
-    this.#ask({ type: "close" }, "done", done);
+    this.#request({ type: "close" }, "done", done);
   }
 
-  /** A response of the writer thread. */
+  /** Handles a response from the writer thread. */
   receive(response: WriterResponse): void {
     if (this.#isStopped) return;
     switch (response.type) {
@@ -241,14 +241,14 @@ export class WriterClient implements Storage, UsageMeter {
     return this.#isStopped;
   }
 
-  /** The writer thread can't go on. */
+  /** Handles a fatal error of the writer thread. */
   fail(error: StorageError): void {
     if (this.#isStopped) return;
     this.stop();
     this.#ports.onFatal(error);
   }
 
-  /** From now on, nothing is sent or called back. */
+  /** Stops the client, so that it sends no more requests and runs no more callbacks. */
   stop(): void {
     this.#isStopped = true;
   }
@@ -258,7 +258,7 @@ export class WriterClient implements Storage, UsageMeter {
     for (let n = 0; n < requests; n += 1) take(this.#appends)();
   }
 
-  /** Applies that were merged: the first gets all responses, the others the same summary. */
+  /** Completes merged applies. The first gets all results, and the others only the summary. */
   #applied(response: ResponseOf<"applied">): void {
     const { requests, entries, summary, ms, leases, divergence } = response;
     this.#ports.onTiming({ type: "apply", ms, entries });
@@ -279,14 +279,14 @@ export class WriterClient implements Storage, UsageMeter {
   }
 
   #writeChunk(chunk: Uint8Array, written: (ok: boolean) => void): void {
-    // Copied: the chunk is a view on a buffer of the transport.
-    this.#ask({ type: "writeChunk", chunk: Uint8Array.from(chunk) }, "written", ({ ok }) =>
+    // Copy the chunk, because it's a view of the transport's buffer.
+    this.#request({ type: "writeChunk", chunk: Uint8Array.from(chunk) }, "written", ({ ok }) =>
       written(ok),
     );
   }
 
   #install(done: Parameters<SnapshotSink["install"]>[0]): void {
-    this.#ask({ type: "install" }, "installed", ({ outcome }) => {
+    this.#request({ type: "install" }, "installed", ({ outcome }) => {
       if (outcome === null) {
         done(null);
         return;
@@ -296,7 +296,7 @@ export class WriterClient implements Storage, UsageMeter {
       this.#ports.openReader(access, (reader) => {
         this.#reader.switchTo(reader, (before) => {
           this.#ports.closeReader(before);
-          this.#ask({ type: "releaseReplaced" }, "done", () => undefined);
+          this.#request({ type: "releaseReplaced" }, "done", () => undefined);
           const waiting = this.#waitingInstalls ?? [];
           this.#waitingInstalls = null;
           for (const begin of waiting) begin();
@@ -306,7 +306,7 @@ export class WriterClient implements Storage, UsageMeter {
     });
   }
 
-  #ask<T extends WriterResponse["type"]>(
+  #request<T extends WriterResponse["type"]>(
     request: SingleRequest,
     expected: T,
     done: (response: ResponseOf<T>) => void,

@@ -5,7 +5,7 @@ import { bytes, EVERYTHING, readerOf } from "../../../testing/mvcc/state.ts";
 import { StorageError, type StorageErrorCode } from "../../mvcc/errors.ts";
 import { CurrentReader } from "./current-reader.ts";
 
-/** The errors that are reported when reads fail with an error of this code. */
+/** Returns the errors that are reported when reads fail with this error code. */
 async function reportedAfter(code: StorageErrorCode): Promise<readonly StorageErrorCode[]> {
   const reported: StorageErrorCode[] = [];
   const reader = new CurrentReader((error) => reported.push(error.code));
@@ -22,7 +22,7 @@ async function reportedAfter(code: StorageErrorCode): Promise<readonly StorageEr
   return reported;
 }
 
-test("a disk that can't be read is reported, a closed state is not", async () => {
+test("a read error is reported as damage, unless the state was merely closed", async () => {
   assert.deepEqual(await reportedAfter("IO"), ["IO", "IO"]);
   assert.deepEqual(await reportedAfter("CORRUPT"), ["CORRUPT", "CORRUPT"]);
   assert.deepEqual(await reportedAfter("CLOSED"), []);

@@ -26,7 +26,7 @@ import type {
 
 interface Source {
   readonly reader: StateReader;
-  /** Called after the last scan has finished. */
+  /** Releases this reader. Called after its last scan has finished. */
   release: ((reader: StateReader) => void) | null;
   scans: number;
 }
@@ -96,7 +96,7 @@ export class CurrentReader implements StateReader {
     }
   }
 
-  /** New reads go to `reader`; `release` gets the one before when its last scan has ended. */
+  /** Sends new reads to `reader`. `release` gets the previous one after its last scan ends. */
   switchTo(reader: StateReader, release: (before: StateReader) => void): void {
     const before = this.#source;
     this.#source = { reader, release: null, scans: 0 };

@@ -22,7 +22,7 @@ const results: readonly CommandResult[] = [
   { type: "failed", revision, code: "REVISION_IN_FUTURE", current: toRevision(0) },
 ];
 
-test("every kind of result comes back as it went, in order", () => {
+test("every kind of command result survives packing and unpacking, in order", () => {
   const proposalResults: readonly ProposalResult[] = results.map((result, at) => ({
     sequence: 2 ** 32 - 1 - at,
     result,
@@ -31,7 +31,7 @@ test("every kind of result comes back as it went, in order", () => {
   assert.deepEqual(unpackResults(packResults([])), []);
 });
 
-test("numbers that no result has are rejected", () => {
+test("unpacking rejects unknown result and failure codes", () => {
   assert.throws(() => unpackResults([1, 99, 1, 0, 0]), /no command result.* 99/);
   assert.throws(() => unpackResults([1, 6, 1, 99, 0]), /no failure.* 99/);
 });

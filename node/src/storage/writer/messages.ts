@@ -63,17 +63,17 @@ export type WriterRequest =
   | { readonly type: "writeChunk"; readonly chunk: Uint8Array }
   | { readonly type: "install" }
   | { readonly type: "abortInstall" }
-  /** The main thread no longer reads from the state before the last install. */
+  /** Reports that the main thread no longer reads the state that the last install replaced. */
   | { readonly type: "releaseReplaced" }
   | { readonly type: "close" };
 
 /** Requests that each get their own response, in order. */
 export type SingleRequest = Exclude<WriterRequest, { readonly type: "append" | "apply" }>;
 
-/** How the main thread reaches the state that the other thread writes. */
+/** The information that the main thread needs to read the writer thread's state. */
 export interface StateAccess {
   readonly path: string;
-  /** For RocksEngine.attach; null when there is only one thread. */
+  /** The handle for `RocksEngine.attach`, or null if there's only one thread. */
   readonly handle: bigint | null;
 }
 
@@ -82,13 +82,13 @@ export interface StorageGauges {
   readonly logShare?: number;
   readonly stateBytes: number;
   readonly excess: StorageExcess;
-  /** See mvcc/read/prefix-usage.ts; null: nothing is counted. */
+  /** The usage by prefix (see mvcc/read/prefix-usage.ts), or null if none is counted. */
   readonly usage: Float64Array | null;
 }
 
 export type WriterResponse =
   | { readonly type: "opened"; readonly recovered: Recovered; readonly access: StateAccess }
-  /** So many appends, the oldest first, are durable. */
+  /** Reports how many of the oldest pending appends are now durable. */
   | {
       readonly type: "appended";
       readonly requests: number;
@@ -96,13 +96,13 @@ export type WriterResponse =
       readonly bytes: number;
       readonly ms: number;
     }
-  /** So many applies, the oldest first, are done. */
+  /** Reports how many of the oldest pending applies are now done. */
   | {
       readonly type: "applied";
       readonly requests: number;
       readonly entries: number;
       readonly summary: StateSummary;
-      /** See `packResults`. */
+      /** The commands' results, packed by `packResults`. */
       readonly proposalResults: readonly number[];
       readonly leases: Applied["leases"];
       readonly divergence: Applied["divergence"];
@@ -117,17 +117,17 @@ export type WriterResponse =
       readonly metadata: SnapshotMetadata;
       readonly revision: Recovered["summary"]["revision"];
     }
-  /** null after the last chunk; "aborted" if the state was removed. */
+  /** A snapshot chunk, null after the last one, or "aborted" if the state was removed. */
   | { readonly type: "chunk"; readonly chunk: Uint8Array | null | "aborted" }
   | { readonly type: "written"; readonly ok: boolean }
   | {
       readonly type: "installed";
       readonly outcome: { readonly summary: StateSummary; readonly access: StateAccess } | null;
     }
-  /** Any other request is done. */
+  /** Reports that a request without a result is done. */
   | { readonly type: "done" }
   | { readonly type: "gauges"; readonly gauges: StorageGauges }
-  /** What recovery repaired, for the log. */
+  /** A message about a repair that crash recovery made, to be logged. */
   | { readonly type: "notice"; readonly text: string }
-  /** No later request is executed. */
+  /** Reports a fatal error. No later request is executed. */
   | { readonly type: "fatal"; readonly error: ErrorMessage };

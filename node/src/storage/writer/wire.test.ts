@@ -5,7 +5,7 @@ import { toLogIndex } from "../../raft/index.ts";
 import type { WriterRequest, WriterResponse } from "./messages.ts";
 import { decodeRequest, encodeRequest, ResponseCodec } from "./wire.ts";
 
-test("requests arrive as they were sent", () => {
+test("requests to the writer thread are unchanged by encoding and decoding", () => {
   const requests: readonly WriterRequest[] = [
     { type: "apply", index: toLogIndex(2 ** 40) },
     {
@@ -18,7 +18,7 @@ test("requests arrive as they were sent", () => {
   assert.deepEqual(structuredClone(requests.map(encodeRequest)).map(decodeRequest), requests);
 });
 
-test("a change of any field arrives, and an ordinary write crosses as an array", () => {
+test("every field of a writer response survives encoding, and ordinary writes use an array", () => {
   const [sender, receiver] = [new ResponseCodec(), new ResponseCodec()];
   const isPacked = (response: WriterResponse): boolean => {
     const wire = structuredClone(sender.encode(response));

@@ -10,7 +10,7 @@ type Append = Extract<WriterRequest, { readonly type: "append" }>;
 type Applied = Extract<WriterResponse, { readonly type: "applied" }>;
 type Values<T, Keys extends readonly (keyof T)[]> = { [At in keyof Keys]: T[Keys[At]] };
 
-/** A bare index is an apply. */
+/** A request as it's sent to the writer thread. A bare log index means an apply request. */
 export type WireRequest =
   | WriterRequest
   | LogIndex
@@ -48,9 +48,9 @@ function differsOnlyInVolatile(one: StateSummary, other: StateSummary): boolean 
   return true;
 }
 
-/** Each thread has one, which must see all responses in order. */
+/** Encodes or decodes responses. Each thread has one, which must see all responses in order. */
 export class ResponseCodec {
-  /** The last summary that crossed whole. */
+  /** The last state summary that was sent in full. */
   #summary: StateSummary | null = null;
 
   encode(response: WriterResponse): WireResponse {

@@ -22,7 +22,7 @@ import type { StateAccess, WriterResponse } from "./messages.ts";
 import { decodeRequest, ResponseCodec, type WireRequest } from "./wire.ts";
 import { Writer } from "./writer.ts";
 
-/** What the main thread starts the writer thread with. */
+/** The startup data that the main thread passes to the writer thread. */
 export interface WriterThreadSetup {
   readonly root: string;
   readonly origin: number;
@@ -32,7 +32,7 @@ export interface WriterThreadSetup {
 
 if (parentPort === null) throw new Error("writer-thread.ts must be started as a worker thread");
 const port = parentPort;
-// The main thread is the only one that starts this file, with a WriterThreadSetup.
+// Only the main thread starts this file, and it always passes a WriterThreadSetup.
 const setup: WriterThreadSetup = workerData;
 
 const codec = new ResponseCodec();
@@ -42,7 +42,7 @@ function respond(message: WriterResponse): void {
   port.postMessage(codec.encode(owned), buffersOf(owned));
 }
 
-/** A chunk may be a view on a pooled buffer, which must not be given away. */
+/** Copies a response's chunk, which may be a view of a pooled buffer that can't be transferred. */
 function ownedResponse(message: WriterResponse): WriterResponse {
   if (message.type !== "chunk" || !(message.chunk instanceof Uint8Array)) return message;
   const { chunk } = message;

@@ -1,4 +1,4 @@
-// What the store does beside a sync, and what must wait for it.
+// Tests which storage requests run during a sync, and which must wait for it.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import {
@@ -13,7 +13,7 @@ import {
 } from "../../../testing/storage/storage.ts";
 import { type Entry, toLogIndex, toTerm } from "../../raft/index.ts";
 
-/** Asks for all at once and notes the order of the responses. */
+/** Sends all requests at once, and records the order of the responses. */
 function orderOf(
   test: TestStorage,
   requests: readonly ({ readonly append: readonly Entry[] } | { readonly apply: number })[],
@@ -44,8 +44,8 @@ function started(): { readonly test: TestStorage; readonly history: readonly Ent
   return { test, history };
 }
 
-describe("the order of the store", () => {
-  it("applies what is durable while the next group is on its way to the disk", () => {
+describe("the order of storage requests", () => {
+  it("durable entries are applied while the next group commit is being synced", () => {
     const { test } = started();
     const order = orderOf(test, [
       { append: putEntries(10, 12, { term: 2 }) },
@@ -56,7 +56,7 @@ describe("the order of the store", () => {
     assert.deepEqual(order, ["applied 9", "applied 9", "durable 12", "durable 14"]);
   });
 
-  it("applies nothing that is not durable on this node", () => {
+  it("no entry is applied before it's durable on this node", () => {
     const { test } = started();
     const order = orderOf(test, [
       { append: putEntries(10, 12, { term: 2 }) },
@@ -68,7 +68,7 @@ describe("the order of the store", () => {
     assert.deepEqual(order, ["applied 6", "durable 12", "durable 14", "applied 14", "applied 14"]);
   });
 
-  it("never applies an entry that an append before it replaces", () => {
+  it("an entry that an earlier queued append replaces is never applied", () => {
     const { test, history } = started();
     const fresh = putEntries(8, 9, { term: 2, valueBytes: 5 });
     const order = orderOf(test, [{ append: fresh }, { apply: 7 }, { apply: 9 }]);
@@ -77,7 +77,7 @@ describe("the order of the store", () => {
     assert.equal(apply(test, 9)?.summary.hash, expected);
   });
 
-  it("puts a replacement of entries that wait into a frame of its own", () => {
+  it("an append that replaces queued entries gets its own log frame", () => {
     const disk = newDisk(2);
     const test = openOn(disk);
     const fresh = putEntries(3, 4, { term: 2 });

@@ -17,11 +17,11 @@ type Apply = Extract<WriterRequest, { readonly type: "apply" }>;
 
 export interface WriterPorts {
   respond(response: WriterResponse): void;
-  /** How the main thread reaches an engine. */
+  /** Returns the information that the main thread needs to read an engine. */
   access(engine: Engine): StateAccess;
-  /** Milliseconds of a clock that never goes back. */
+  /** Returns the time in milliseconds on a monotonic clock. */
   monotonicMs(): number;
-  /** Calls later, after requests that have arrived meanwhile. */
+  /** Runs a task later, after the requests that have arrived meanwhile. */
   defer(task: () => void): void;
   /** Called before the error is reported, so that the simulator can recognize its own crashes. */
   onError(error: unknown): void;
@@ -41,7 +41,7 @@ interface Limits {
 
 /** Interval between two reports of the gauges. */
 const GAUGES_EVERY_MS = 1000;
-/** While requests wait, a step of removing old data is taken this often. */
+/** While requests are waiting, one step of removing old data runs this often. */
 const REMOVE_EVERY_MS = 25;
 
 export class Writer {
@@ -49,7 +49,7 @@ export class Writer {
   readonly #ports: WriterPorts;
   readonly #limits: Limits;
   #queue: WriterRequest[] = [];
-  /** The appends on their way to the disk. */
+  /** The appends that are being synced, or null if there are none. */
   #syncing: readonly Append[] | null = null;
   #isRunning = false;
   #isBusy = false;
@@ -57,9 +57,9 @@ export class Writer {
   #isIdleScheduled = false;
   #isWritingBack = false;
   #gaugesAtMs = Number.NEGATIVE_INFINITY;
-  /** As reported last. */
+  /** The excess log and history size that was last reported to the main thread. */
   #excess: StorageExcess = { logIndex: 0, catchUpIndex: 0, historyRevision: 0, removedRevision: 0 };
-  /** The count that was reported as a whole. */
+  /** The last completed usage count that was reported to the main thread. */
   #countedUsage: StateMachine["usage"] = null;
   #removedAtMs = Number.NEGATIVE_INFINITY;
 
@@ -83,14 +83,14 @@ export class Writer {
     this.#isRunning = true;
     this.#guarded(() => {
       while (!this.#isBusy && !this.#isStopped && this.#stage()) {
-        // Each stage does one thing and says whether there may be another.
+        // Each call of `#stage` does one piece of work, and returns whether there may be more.
       }
     });
     this.#isRunning = false;
     this.#scheduleIdle();
   }
 
-  /** An engine failed outside of a request: final, as any error. */
+  /** Handles an engine failure outside of a request. Like any error, it stops the writer. */
   fail(error: unknown): void {
     if (this.#isStopped) return;
     this.#isStopped = true;
@@ -108,7 +108,7 @@ export class Writer {
     }
   }
 
-  /** First the next group goes to the disk, then there is time to apply, then for the others. */
+  /** Does the next piece of work: appends come first, then applies, then other requests. */
   #stage(): boolean {
     if (this.#syncing === null) {
       const appends = takeAppends(this.#queue, this.#limits.groupBytesMax);
@@ -194,12 +194,12 @@ export class Writer {
   }
 
   #single(request: SingleRequest): void {
-    const response = this.#respondTo(request);
+    const response = this.#execute(request);
     if (response !== null) this.#ports.respond(response);
   }
 
-  /** @returns null when the response comes later */
-  #respondTo(request: SingleRequest): WriterResponse | null {
+  /** Executes a request. @returns its response, or null if the response is sent later */
+  #execute(request: SingleRequest): WriterResponse | null {
     const data = this.#data;
     switch (request.type) {
       case "read": {
@@ -275,7 +275,7 @@ export class Writer {
     });
   }
 
-  /** Only if there is work, because an extra event loop iteration slows down a single write. */
+  /** Schedules background work only if there is any: an extra loop turn slows a single write. */
   #scheduleIdle(): void {
     if (this.#isIdleScheduled || this.#isStopped || this.#isBusy) return;
     if (!this.#data.hasBackgroundWork && !this.#areGaugesDue()) return;
@@ -287,8 +287,9 @@ export class Writer {
   }
 
   /**
-   * Log or history that is too large is reported at once: the disk may fill up before long. So is
-   * the end of a compaction or of a count: if the node is idle, nothing else would report it.
+   * Reports whether to send the gauges now. An oversized log or history is urgent, as the disk may
+   * fill up. So is the end of a compaction or a count, which an idle node wouldn't report
+   * otherwise.
    */
   #areGaugesDue(): boolean {
     const { usage } = this.#data.state;
@@ -302,8 +303,8 @@ export class Writer {
   }
 
   /**
-   * Background work, one step at a time. Requests go first, but a thread that is never idle must
-   * remove old data too, or its disk fills up.
+   * Runs one step of background work. Requests come first, but a thread that is never idle must
+   * also remove old data, or its disk fills up.
    */
   #idle(): void {
     if (this.#isBusy) return;
@@ -313,7 +314,7 @@ export class Writer {
       this.#removedAtMs = nowMs;
       this.#data.runBackgroundStep();
     }
-    if (this.#areGaugesDue()) this.#respondToGauges(nowMs);
+    if (this.#areGaugesDue()) this.#sendGauges(nowMs);
     if (isIdle) this.#scheduleIdle();
   }
 
@@ -321,7 +322,7 @@ export class Writer {
     return this.#data.state.usage?.stats ?? null;
   }
 
-  #respondToGauges(nowMs: number): void {
+  #sendGauges(nowMs: number): void {
     this.#gaugesAtMs = nowMs;
     this.#excess = this.#data.excess;
     const { usage } = this.#data.state;
@@ -337,7 +338,7 @@ export class Writer {
   }
 }
 
-/** Smallest first index of these appends; infinity when they have no entries. */
+/** Returns the lowest first index of these appends, or Infinity if they have no entries. */
 function firstIndexOf(appends: readonly Append[]): number {
   let first = Number.POSITIVE_INFINITY;
   for (const { block } of appends) if (block.count > 0) first = Math.min(first, block.firstIndex);
@@ -345,8 +346,8 @@ function firstIndexOf(appends: readonly Append[]): number {
 }
 
 /**
- * Takes the appends that fit into one frame: those before the next request that is neither append
- * nor apply, up to one that replaces entries of another, within the limit.
+ * Takes the queued appends that fit in one frame. It stops at the size limit, at an append that
+ * replaces another's entries, and at any request that is neither an append nor an apply.
  */
 function takeAppends(queue: WriterRequest[], bytesMax: number): readonly Append[] {
   const taken: Append[] = [];
@@ -369,8 +370,8 @@ function takeAppends(queue: WriterRequest[], bytesMax: number): readonly Append[
 }
 
 /**
- * Takes the applies that need none of the entries that are not durable yet: those being synced,
- * from `unsyncedFrom` on, and those that wait in the queue before the apply.
+ * Takes the queued applies that need only durable entries. Entries aren't durable if they're being
+ * synced (from `unsyncedFrom` on), or are queued before the apply.
  */
 function takeApplies(queue: WriterRequest[], unsyncedFrom: number): readonly Apply[] {
   const taken: Apply[] = [];
@@ -384,7 +385,7 @@ function takeApplies(queue: WriterRequest[], unsyncedFrom: number): readonly App
   return taken;
 }
 
-/** Both lists are in the same order. */
+/** Removes the taken requests from the queue. Both lists must be in the same order. */
 function removeFrom(queue: WriterRequest[], taken: readonly WriterRequest[]): void {
   if (taken.length === 0) return;
   let next = 0;

@@ -1,16 +1,16 @@
 /**
- * Names on the wire are single bytes. A table maps both ways; a byte that it does not know is a
- * DecodeError, so that a newer peer's message is rejected and never misread.
+ * Maps names to single-byte wire codes and back. An unknown byte throws a DecodeError, so a newer
+ * peer's message is rejected and never misread.
  */
 import { DecodeError } from "../../codec/index.ts";
 
 export interface CodeTable<Name extends string> {
   encode(name: Name): number;
-  /** @throws DecodeError for a byte that stands for nothing. */
+  /** Returns the name for a wire code. @throws DecodeError if the code is unknown */
   decode(code: number): Name;
 }
 
-/** @param what names the table in errors; codes are part of the format and never reused. */
+/** @param what the table's name in errors. Codes are part of the format and never reused. */
 export function codeTable<Name extends string>(
   what: string,
   codes: Readonly<Record<Name, number>>,

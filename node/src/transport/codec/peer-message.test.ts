@@ -35,7 +35,7 @@ const types: readonly PeerMessage["type"][] = [
   "announcement",
 ];
 
-test("every message comes back as it was sent", () => {
+test("every peer message survives encoding and decoding", () => {
   for (const message of messages) {
     const bytes = encode(message);
     assert.deepEqual(readPeerMessage(message.type, bytes, direction), message);
@@ -43,7 +43,7 @@ test("every message comes back as it was sent", () => {
   }
 });
 
-test("every prefix of a message, and a message with a byte more, is rejected", () => {
+test("a truncated peer message, or one with an extra byte, is rejected", () => {
   for (const message of messages) {
     const bytes = encode(message);
     for (let length = 0; length < Math.min(bytes.length, 300); length += 1) {
@@ -57,7 +57,7 @@ test("every prefix of a message, and a message with a byte more, is rejected", (
   }
 });
 
-test("what a newer version adds to its announcement is ignored", () => {
+test("fields that a newer version adds to its announcement are ignored", () => {
   const announcement = { featureVersion: 9, activeKey: null, olderKeys: ["k1"] };
   const bytes = encode({ type: "announcement", announcement });
   const added = Buffer.concat([bytes.subarray(0, -4), Buffer.of(0, 0, 0, 2, 7, 7)]);
@@ -67,7 +67,7 @@ test("what a newer version adds to its announcement is ignored", () => {
   });
 });
 
-test("entries that no log can hold are rejected", () => {
+test("a message with log entries that no valid log could hold is rejected", () => {
   const entry = {
     index: index(5),
     term: toTerm(5),
@@ -103,11 +103,11 @@ function onlyDecodeError(decode: () => unknown, what: string): void {
   }
 }
 
-test("random bytes meet nothing but a DecodeError in every decoder", () => {
+test("decoding random bytes throws no error other than DecodeError", () => {
   const next = generator(0x9e37_79b9);
   for (let round = 0; round < 5_000; round += 1) {
     const bytes = Uint8Array.from({ length: next() % 80 }, () => next() & 0xff);
-    // Half of the time a type byte that exists, so that the fields behind it are reached.
+    // In half of the rounds, use a valid type byte, so that the later fields are reached.
     if (round % 2 === 0 && bytes.length > 0) bytes[0] = 1 + (next() % 12);
     for (const type of types) {
       onlyDecodeError(() => readPeerMessage(type, bytes, direction), `round ${round} ${type}`);
@@ -118,7 +118,7 @@ test("random bytes meet nothing but a DecodeError in every decoder", () => {
   }
 });
 
-test("mutated messages meet nothing but a DecodeError in every decoder", () => {
+test("decoding mutated messages throws no error other than DecodeError", () => {
   const next = generator(0x2545_f491);
   const out = new SegmentWriter();
   writeSnapshotBegin(out, { term: toTerm(7), metadata: snapshot });

@@ -62,9 +62,9 @@ const changes = codeTable<MembershipChange["type"]>("membership change", {
   updateAddresses: 5,
 });
 
-/** Sequence, expiry and data length of a forwarded proposal. */
+/** The encoded size of a forwarded proposal's sequence, expiry and data length. */
 const PROPOSAL_HEADER_BYTES = 20;
-/** A lease and what is asked about it. */
+/** The encoded size of a lease query: the lease ID and the kind of query. */
 const LEASE_QUERY_BYTES = 9;
 
 /** Estimates the bytes that a message takes in a queue, without encoding it. */
@@ -139,14 +139,14 @@ export function writePeerMessage(out: SegmentWriter, message: PeerMessage): void
   }
 }
 
-/** Who sent a body to whom, as proved by the handshake and repeated in the frame's header. */
+/** A frame's sender and receiver, as authenticated by the handshake and repeated in its header. */
 export interface Direction {
   readonly from: NodeId;
   readonly to: NodeId;
 }
 
 /**
- * Decodes the body of a frame; data is a view on `body`.
+ * Decodes the body of a frame. The message's data is a view of `body`.
  * @throws DecodeError and nothing else, whatever the bytes are.
  */
 export function readPeerMessage(
@@ -206,8 +206,8 @@ function readBody(
 }
 
 /**
- * Nodes exchange it before they know each other's version, so its fields never
- * change. What a newer version adds goes into the bytes at the end, which older ones ignore.
+ * Encodes an announcement. Nodes exchange it before they know each other's version, so its fields
+ * never change. A newer version adds to the bytes at the end, which older ones ignore.
  */
 function writeAnnouncement(writer: ByteWriter, announcement: Announcement): void {
   writer.u32(announcement.featureVersion);
@@ -222,7 +222,7 @@ function readAnnouncement(reader: ByteReader): Announcement {
   const activeKey = readSealingKey(reader);
   const olderKeys: string[] = [];
   for (let left = reader.u32(); left > 0; left -= 1) olderKeys.push(reader.text());
-  // Skips what a later release has added.
+  // Skip any fields that a later release has added.
   reader.bytes();
   return { featureVersion, activeKey, olderKeys };
 }
@@ -260,7 +260,7 @@ function writeRequest(writer: ByteWriter, request: AdminRequest): void {
       writeChange(writer, request.change);
       return;
     case "transferLeadership":
-      // 0 is no node id: the most caught-up voter.
+      // 0 isn't a valid node ID, so it stands for the most caught-up voter.
       writer.u64(request.target ?? 0);
       return;
   }

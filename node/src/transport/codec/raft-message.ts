@@ -36,7 +36,7 @@ const types = codeTable<Message["type"]>("raft message type", {
 });
 const entryTypes = codeTable<EntryType>("entry type", { noop: 1, command: 2, configuration: 3 });
 
-/** Index, term, type and data length of an entry. */
+/** The encoded size of an entry's index, term, type and data length. */
 export const ENTRY_HEADER_BYTES = 21;
 
 /** Appends a message; its sender and receiver travel in the frame's header. */
@@ -167,7 +167,7 @@ function readAppendEntries(reader: ByteReader, base: Envelope): AppendEntries {
   let termBefore = prevLogTerm;
   for (let at = 0; at < count; at += 1) {
     const entry = readEntry(reader);
-    // The core relies on it: a gap here would be a hole in the log.
+    // The Raft core relies on contiguous entries: a gap here would be a hole in the log.
     if (entry.index !== prevLogIndex + at + 1) {
       throw new DecodeError(`entry ${entry.index} where ${prevLogIndex + at + 1} must be`);
     }
@@ -187,7 +187,7 @@ function readEntry(reader: ByteReader): Entry {
     type: entryTypes.decode(reader.u8()),
     data: reader.bytes(),
   };
-  // Raft applies a configuration as soon as it's appended.
+  // Validate a configuration now, because Raft applies it as soon as it's appended.
   if (entry.type === "configuration") decodeConfiguration(entry.data);
   return entry;
 }

@@ -1,4 +1,4 @@
-// Whatever a type can hold comes back from the wire.
+// Tests that any value of a message type survives encoding and decoding.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -19,7 +19,7 @@ function encode(write: (out: SegmentWriter) => void): Uint8Array {
   return Uint8Array.from(Buffer.concat(out.finish()));
 }
 
-test("random messages of every type come back as they were sent", () => {
+test("random messages of every type survive encoding and decoding", () => {
   for (let round = 0; round < ROUNDS; round += 1) {
     for (const message of randomMessages(direction)) {
       const body = encode((out) => writePeerMessage(out, message));
@@ -28,7 +28,7 @@ test("random messages of every type come back as they were sent", () => {
   }
 });
 
-test("the random announcement of a snapshot comes back as it was sent", () => {
+test("a random snapshot announcement survives encoding and decoding", () => {
   for (let round = 0; round < ROUNDS; round += 1) {
     const begin = randomSnapshotBegin();
     assert.deepEqual(readSnapshotBegin(encode((out) => writeSnapshotBegin(out, begin))), begin);

@@ -1,11 +1,11 @@
 /**
- * Collects one frame as a list of segments for one writev: small fields are gathered by ByteWriter,
- * large data stays where it is and becomes a segment of its own, so that a value which was encoded
- * once is not copied again on its way to the wire.
+ * Collects one frame as a list of segments for one writev. Small fields are gathered in a
+ * ByteWriter. Large data becomes a segment of its own, so that an encoded value isn't copied again
+ * on its way to the socket.
  */
 import { ByteWriter } from "../../codec/index.ts";
 
-/** Up to here a copy costs less than another segment in the writev. */
+/** Data up to this size is copied, which costs less than another segment in the writev. */
 const INLINE_BYTES_MAX = 4096;
 const CAPACITY = 256;
 
@@ -13,7 +13,7 @@ export class SegmentWriter {
   readonly #segments: Uint8Array[] = [];
   #fields: ByteWriter = new ByteWriter(CAPACITY, "pooled");
 
-  /** Where the next small fields go. Ask again after each `data`. */
+  /** The writer for the next small fields. Get it again after each call of `data`. */
   get fields(): ByteWriter {
     return this.#fields;
   }
@@ -26,13 +26,13 @@ export class SegmentWriter {
     return this;
   }
 
-  /** Bytes after their u32 length, as ByteReader.bytes reads them. Must not change until sent. */
+  /** Appends bytes with a u32 length, for ByteReader.bytes. They must not change until sent. */
   data(bytes: Uint8Array): this {
     this.#fields.u32(bytes.length);
     return this.rest(bytes);
   }
 
-  /** Bytes without their length: the last field of a frame. Must not change until sent. */
+  /** Appends a frame's last field, without a length. The bytes must not change until sent. */
   rest(bytes: Uint8Array): this {
     if (bytes.length <= INLINE_BYTES_MAX) {
       this.#fields.raw(bytes);
@@ -43,7 +43,7 @@ export class SegmentWriter {
     return this;
   }
 
-  /** The segments in order, at least one; the writer must not be used afterwards. */
+  /** Returns the segments in order, at least one. Don't use the writer afterwards. */
   finish(): Uint8Array[] {
     if (this.#fields.length > 0 || this.#segments.length === 0) {
       this.#segments.push(this.#fields.finish());

@@ -14,7 +14,7 @@ import {
   toTerm,
 } from "../../raft/index.ts";
 
-/** @throws DecodeError for 0, which is no node. */
+/** Reads a node ID. @throws DecodeError for 0, which isn't a valid ID */
 export function readNodeId(reader: ByteReader): NodeId {
   const id = reader.u64();
   if (id === 0) throw new DecodeError("node id 0");

@@ -16,7 +16,7 @@ import {
   type Route,
 } from "./frame.ts";
 
-/** A write is encrypted as a whole before its first byte leaves, and so held once more. */
+/** Maximum size of one socket write. TLS encrypts a write as a whole, which takes a copy. */
 const PIECE_BYTES_MAX = 256 * 1024;
 
 /** Coalesces the frames of one tick into one write, and splits large frames into several. */
@@ -24,19 +24,19 @@ class Output {
   readonly #socket: Socket;
   readonly #onWritten: () => void;
   #segments: Uint8Array[] = [];
-  /** The first that is not written yet. */
+  /** The index of the first segment that isn't written yet. */
   #head = 0;
   #bytes = 0;
   #isBusy = false;
   #isEnding = false;
 
-  /** @param onWritten called whenever bytes have left */
+  /** @param onWritten called whenever the socket has sent some bytes */
   constructor(socket: Socket, onWritten: () => void) {
     this.#socket = socket;
     this.#onWritten = onWritten;
   }
 
-  /** Bytes that the system has not taken yet. */
+  /** The number of bytes that the kernel hasn't accepted yet. */
   get waitingBytes(): number {
     return this.#bytes + this.#socket.writableLength;
   }
@@ -51,7 +51,7 @@ class Output {
     queueMicrotask(() => this.#writePiece());
   }
 
-  /** Sends what was written, then ends this side of the connection. */
+  /** Sends the buffered bytes, then ends this side of the connection. */
   end(): void {
     this.#isEnding = true;
     if (!this.#isBusy) this.#socket.end();
@@ -93,18 +93,18 @@ class Output {
 }
 
 export interface ConnectionHandlers {
-  /** `body` is a view on the receive buffer. Throws DecodeError: the connection closes. */
+  /** Handles a frame. `body` is a view of the receive buffer. A DecodeError disconnects. */
   onFrame(type: FrameType, body: Uint8Array): void;
-  /** The connection is writable again. */
+  /** Called when the connection is writable again. */
   onDrain(): void;
-  /** Called once, later; `protocolError` when the other side sent what it must not. */
+  /** Called once, asynchronously. `protocolError` is set if the peer broke the protocol. */
   onClosed(reason: string, protocolError: boolean): void;
 }
 
 export interface ConnectionOptions {
   readonly peer: NodeId;
   readonly socket: Socket;
-  /** Whom the peer's certificate names. */
+  /** The member name in the peer's certificate. */
   readonly certifiedName: string;
   readonly outgoing: Route;
   readonly incoming: Route;
@@ -130,7 +130,7 @@ export class Connection {
   #chunksReceived = 0;
   #cancelProbe: (() => void) | null = null;
 
-  /** Not the socket's `drain`: our limit need not be the socket's. A failure ends in `close`. */
+  /** Replaces the socket's `drain`, whose limit can differ. A failed write ends in `close`. */
   readonly #onWritten = (): void => {
     if (!this.#full || !this.isWritable) return;
     this.#full = false;
@@ -152,17 +152,17 @@ export class Connection {
     this.#listen();
   }
 
-  /** Takes frames that came with the end of the handshake. */
+  /** Starts reading, beginning with the frames that arrived with the end of the handshake. */
   start(rest: Uint8Array): void {
     if (rest.length > 0) this.#onData(rest);
   }
 
-  /** Another frame may be written now; when not, `onDrain` follows. */
+  /** Whether another frame may be written now. If not, `onDrain` is called later. */
   get isWritable(): boolean {
     return !this.#closing && this.#output.waitingBytes < this.#options.limits.socketBytesMax;
   }
 
-  /** Bytes that were written, and that the system hasn't taken yet. */
+  /** The number of bytes that were written, but that the kernel hasn't accepted yet. */
   get waitingBytes(): number {
     return this.#output.waitingBytes;
   }
@@ -175,7 +175,7 @@ export class Connection {
     return encodeFrame(type, this.#options.outgoing, body);
   }
 
-  /** Writes a frame; everything written in one turn of the loop leaves together. */
+  /** Writes a frame. All frames written in one turn of the event loop are sent together. */
   write(frame: EncodedFrame): void {
     if (this.#closing) return;
     this.#output.write(frame.segments);
@@ -183,27 +183,27 @@ export class Connection {
     this.#options.counters.bytesSent += frame.bytes;
   }
 
-  /** Probes the other side and closes when nothing came from it for too long. */
+  /** Pings the peer, and closes the connection if the peer has been silent for too long. */
   beat(nowMs: number): void {
     const { pingMs, silenceMsMax } = this.#options.limits;
     if (this.#closing) {
       if (nowMs - this.#closingMs > silenceMsMax) this.#socket.destroy();
       return;
     }
-    // After a pause of this very process the other side's bytes may not have been read yet.
+    // If this process was paused, the peer's bytes may be waiting unread, so reset the timer.
     if (nowMs - this.#lastBeatMs > 2 * pingMs) this.#lastReceivedMs = nowMs;
     this.#lastBeatMs = nowMs;
     if (nowMs - this.#lastReceivedMs > silenceMsMax) {
       this.close(`silent for more than ${silenceMsMax} ms`);
       return;
     }
-    // If the socket is full, the peer is receiving bytes anyway.
+    // Skip the ping if the socket is full, because the peer is receiving bytes anyway.
     if (this.isWritable) this.#ping();
   }
 
   /**
-   * Closes soon unless anything comes back: there is reason to think the other side is gone. Here,
-   * the response may wait behind large frames; one on the second connection is as good.
+   * Pings a peer that may be gone, and closes the connection unless data arrives soon. The response
+   * may wait behind large frames, so data on the second connection counts too.
    */
   probe(second: Connection | null): void {
     if (this.#closing || this.#cancelProbe !== null) return;
@@ -212,28 +212,28 @@ export class Connection {
     const received = (): number => asked.reduce((sum, one) => sum + one.#chunksReceived, 0);
     const before = received();
     for (const connection of asked) connection.#ping();
-    const judge = (): void => {
+    const check = (): void => {
       this.#cancelProbe = null;
       if (!this.#closing && received() === before) this.close("no response to a probe");
     };
-    // After a pause of this very process, timers come before a response that has arrived is read.
-    this.#cancelProbe = runtime.after(limits.probeMsMax, () => runtime.defer(judge));
+    // Defer the check: after a process pause, timers fire before a waiting response is read.
+    this.#cancelProbe = runtime.after(limits.probeMsMax, () => runtime.defer(check));
   }
 
-  /** Sends what was written, then closes once the other side has; `beat` waits only so long. */
+  /** Sends buffered frames, then closes once the peer has closed. `beat` limits the wait. */
   end(reason: string): void {
     if (this.#closing) return;
     this.#stop(reason);
     this.#output.end();
   }
 
-  /** Closes it if the peer's certificate names another member. */
+  /** Closes the connection if the peer's certificate names another member. */
   expect(name: string): void {
     const found = this.#options.certifiedName;
     if (found !== name) this.close(`the certificate of ${name} names ${found}`);
   }
 
-  /** Closes at once; what was not sent is lost. */
+  /** Closes the connection at once. Unsent frames are lost. */
   close(reason: string): void {
     if (!this.#closing) this.#stop(reason);
     this.#socket.destroy();

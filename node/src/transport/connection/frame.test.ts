@@ -32,7 +32,7 @@ function rejects(bytes: Uint8Array, message: RegExp): void {
   );
 }
 
-test("frames come out whole however the stream is cut", () => {
+test("frames are read intact however the byte stream is split into chunks", () => {
   const bodies = [new Uint8Array(0), Uint8Array.of(1, 2, 3), new Uint8Array(9_000).fill(5)];
   const stream = Buffer.concat(bodies.map((body) => frame("raft", body)));
   for (const step of [1, 2, 3, 5, 41, 42, 43, 4096, stream.length]) {
@@ -47,14 +47,14 @@ test("frames come out whole however the stream is cut", () => {
   }
 });
 
-test("a body that lies whole in a chunk is a view on it, not a copy", () => {
+test("a frame body that lies within one chunk is returned as a view, not a copy", () => {
   const { frames, frameReader } = reader();
   const chunk = frame("snapshotChunk", new Uint8Array(10_000));
   frameReader.push(chunk);
   assert.equal(frames[0]?.body.buffer, chunk.buffer);
 });
 
-test("large data is a segment of its own and not copied on its way out", () => {
+test("large data is sent as a separate segment without being copied", () => {
   const data = new Uint8Array(10_000);
   const { segments, bytes } = encodeFrame("raft", WAY, (out) => {
     out.fields.u8(1);
@@ -65,7 +65,7 @@ test("large data is a segment of its own and not copied on its way out", () => {
   assert.equal(bytes, FRAME_HEADER_BYTES + 1 + 4 + 10_000 + 1);
 });
 
-test("a length above the limit is rejected by its four bytes alone", () => {
+test("an oversized frame is rejected as soon as its four length bytes arrive", () => {
   const { frameReader } = reader(1_000);
   const four = Buffer.alloc(4);
   four.writeUInt32BE(0xffff_fff0);
@@ -75,7 +75,7 @@ test("a length above the limit is rejected by its four bytes alone", () => {
   assert.throws(() => reader(1_000).frameReader.push(tooLong), DecodeError);
 });
 
-test("a length below a header is rejected", () => {
+test("a frame whose length is smaller than its header is rejected", () => {
   rejects(Buffer.alloc(64), /frame length 0/);
 });
 
@@ -90,14 +90,14 @@ test("a header with a flipped bit never yields the frame that was sent", () => {
     } catch (error) {
       assert.ok(error instanceof DecodeError, String(error));
     }
-    // Only another type or a shorter length is well-formed.
+    // A flipped bit gives a well-formed frame only if it changes the type or shortens the length.
     const isTypeOrLength = bit >> 3 === 5 || bit >> 3 === 3;
     const isSame = frames.some(({ type, body }) => type === "raft" && body.length === 3);
     assert.ok(isTypeOrLength ? !isSame : frames.length === 0, `bit ${bit}`);
   }
 });
 
-test("a frame of another cluster, sender, receiver or version is rejected", () => {
+test("a frame with the wrong cluster, sender, receiver or version is rejected", () => {
   const other = toClusterId("f".repeat(32));
   const body = Uint8Array.of(1);
   rejects(frame("raft", body).fill(2, 4, 5), /frame version 2/);
@@ -107,7 +107,7 @@ test("a frame of another cluster, sender, receiver or version is rejected", () =
   rejects(frame("raft", body, route(CLUSTER, toNodeId(2), toNodeId(1))), /another cluster/);
 });
 
-test("nothing comes out after stop, not even what is already here", () => {
+test("a stopped frame reader delivers no more frames, not even buffered ones", () => {
   const frames: FrameType[] = [];
   const frameReader = new FrameReader({
     frameBytesMax: 1_000,

@@ -65,20 +65,20 @@ const types = codeTable<FrameType>("frame type", {
   shardCalls: 27,
 });
 
-/** u32 length of all that follows it. */
+/** The size of a frame's length field, a u32 that counts all bytes after it. */
 const LENGTH_BYTES = 4;
 const VERSION_BYTES = 1;
 const TYPE_BYTES = 1;
 const ROUTE_BYTES = 32;
-/** The header's fields after the length. */
+/** The size of the header's fields after the length. */
 const FIELDS_BYTES = VERSION_BYTES + TYPE_BYTES + ROUTE_BYTES;
 
-/** Bytes of a frame without its body. */
+/** The size of a frame without its body. */
 export const FRAME_HEADER_BYTES: number = LENGTH_BYTES + FIELDS_BYTES;
 
 /**
- * Cluster id, sender and receiver as they stand in every frame of one direction. An id has 48 bits;
- * the 16 bits before it are its Raft group, which is 0 (docs/adr/0006-formats.md).
+ * The encoded cluster ID, sender and receiver that every frame of one direction carries. A node ID
+ * has 48 bits. The 16 bits before it are its Raft group, which is 0 (docs/adr/0006-formats.md).
  */
 export type Route = Uint8Array;
 
@@ -95,7 +95,7 @@ export interface EncodedFrame {
 
 const EMPTY_HEADER = new Uint8Array(FRAME_HEADER_BYTES);
 
-/** @param body appends the body; large data in it is not copied. */
+/** @param body appends the frame's body, without copying large data */
 export function encodeFrame(
   type: FrameType,
   way: Route,
@@ -117,11 +117,11 @@ export function encodeFrame(
 }
 
 export interface FrameReaderOptions {
-  /** Frames above it are rejected by their length alone. */
+  /** Maximum frame size. A larger frame is rejected as soon as its length is read. */
   readonly frameBytesMax: number;
   /** The only addresses that frames of this connection may carry. */
   readonly expected: Route;
-  /** `body` is a view on the receive buffer. May throw DecodeError; may call `stop`. */
+  /** Handles a frame. `body` views the receive buffer. May throw DecodeError or call `stop`. */
   readonly onFrame: (type: FrameType, body: Uint8Array) => void;
 }
 
@@ -131,7 +131,7 @@ export class FrameReader {
   readonly #length = new Uint8Array(LENGTH_BYTES);
   readonly #lengthView = new DataView(this.#length.buffer);
   #lengthFilled = 0;
-  /** All that follows the length of a frame whose end is not here yet. */
+  /** The buffer for an incompletely received frame, without its length field. */
   #partial: Uint8Array | null = null;
   #partialFilled = 0;
   #stopped = false;
@@ -140,16 +140,16 @@ export class FrameReader {
     this.#options = options;
   }
 
-  /** Nothing more is handed out, not even what is already here. */
+  /** Stops delivering frames, including those that are already buffered. */
   stop(): void {
     this.#stopped = true;
     this.#partial = null;
   }
 
-  /** @throws DecodeError when the stream cannot be trusted any further. */
+  /** Reads received bytes. @throws DecodeError if the stream can no longer be trusted */
   push(received: Uint8Array): void {
-    // A Buffer's `slice` shares memory where a Uint8Array's copies; the layers above know only the
-    // latter.
+    // Convert to a plain Uint8Array, which the layers above expect: its `slice` copies, while a
+    // Buffer's shares memory.
     const chunk = new Uint8Array(received.buffer, received.byteOffset, received.length);
     let at = 0;
     while (at < chunk.length && !this.#stopped) {
@@ -199,7 +199,7 @@ export class FrameReader {
     return at + count;
   }
 
-  /** @param bytes all that follows the length. */
+  /** Checks and delivers one frame. @param bytes the frame without its length field */
   #deliver(bytes: Uint8Array): void {
     const reader = new DataView(bytes.buffer, bytes.byteOffset);
     const version = reader.getUint8(0);

@@ -1,6 +1,6 @@
 /**
- * Runs one side of the handshake on a TLS socket, within a deadline. Hands the socket over proved,
- * or destroyed; it never touches it again afterwards.
+ * Runs one side of the handshake on a TLS socket, within a deadline. The socket ends up either
+ * authenticated or destroyed, and this module doesn't use it afterwards.
  */
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
@@ -24,7 +24,7 @@ export interface ProvedSocket {
   readonly incarnation: Incarnation;
   readonly purpose: Purpose;
   readonly secured: Secured;
-  /** The acceptor's proof, to be sent first; null on the dialling side. */
+  /** The acceptor's proof, which must be sent first. null on the dialling side. */
   readonly bytes: Uint8Array | null;
   /** Frames that came with the last message of the handshake. */
   readonly rest: Uint8Array;
@@ -33,7 +33,7 @@ export interface ProvedSocket {
 export interface RejectedSocket {
   readonly type: "rejected";
   readonly reason: RejectionReason;
-  /** The socket's error, for the log; empty without one. */
+  /** The socket's error message for the log, or empty if there was no error. */
   readonly detail: string;
 }
 
@@ -44,11 +44,11 @@ interface Run {
   readonly handshake: Handshake;
   readonly runtime: Pick<TransportRuntime, "after">;
   readonly deadlineMs: number;
-  /** Called once, later; a proved socket must get its data listener before it returns. */
+  /** Called once, later. It must add a data listener to an authenticated socket at once. */
   readonly done: (outcome: HandshakeOutcome) => void;
 }
 
-/** Starts to listen for the other side. Returns how to give up with a reason. */
+/** Starts waiting for the peer's handshake. Returns a function that aborts it with a reason. */
 function runHandshake(run: Run): (reason: RejectionReason) => void {
   const { socket } = run;
   let detail = "";
@@ -72,8 +72,8 @@ function runHandshake(run: Run): (reason: RejectionReason) => void {
     else finish({ ...step, socket, secured });
   };
   const onClose = (): void => reject("closed");
-  // `close` settles it. Node leaves a TLS socket open after a damaged record. The listener stays,
-  // so this applies after the handshake, too.
+  // Destroy the socket, which Node leaves open after a damaged TLS record. The `close` event then
+  // ends the handshake. This listener stays in place after the handshake, too.
   socket.on("error", (error) => {
     detail = error.message;
     socket.destroy();
@@ -90,7 +90,7 @@ interface AcceptOptions extends Pick<Run, "runtime" | "deadlineMs" | "done"> {
 
 type Reject = (reason: RejectionReason) => void;
 
-/** Runs the TLS handshake on an accepted connection, then ours. Returns how to give up. */
+/** Runs the TLS and peer handshakes on an accepted connection. Returns an abort function. */
 export function accept(raw: Socket, { secure, handshake, ...run }: AcceptOptions): Reject {
   const prove = (socket: TLSSocket): Reject => {
     const binding = (): Uint8Array => bindingOf(socket);
@@ -122,7 +122,7 @@ export function accept(raw: Socket, { secure, handshake, ...run }: AcceptOptions
 
 export interface DialRequest extends DialTarget {
   readonly address: HostPort;
-  /** Its name in the cluster, which its certificate must have. */
+  /** The peer's member name, which its certificate must contain. */
   readonly name: string;
 }
 
@@ -135,7 +135,7 @@ export interface DialOptions {
   readonly track: (socket: Socket) => void;
 }
 
-/** Connects and proves. Returns how to give up; `done` is called in any case. */
+/** Connects and authenticates. Returns an abort function. `done` is called in any case. */
 export function dial(
   { address, name, ...target }: DialRequest,
   options: DialOptions,

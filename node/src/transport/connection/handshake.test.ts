@@ -51,7 +51,7 @@ function sent(step: HandshakeStep): Uint8Array {
   return step.bytes;
 }
 
-/** Runs both sides against each other; gives every message and how each side ended. */
+/** Runs both sides of a handshake, and returns all messages and each side's outcome. */
 function converse(dialler: DialHandshake, acceptor: AcceptHandshake) {
   const nonce = sent(acceptor.push(dialler.hello));
   const dialProof = sent(dialler.push(nonce));
@@ -60,7 +60,7 @@ function converse(dialler: DialHandshake, acceptor: AcceptHandshake) {
   return { nonce, dialProof, accepted, dialled: dialler.push(sent(accepted)) };
 }
 
-test("both sides prove the secret and learn who the other is", () => {
+test("both sides of a handshake prove that they know the secret, and identify each other", () => {
   const dialler = new DialHandshake(options(1), target(2, "snapshot"));
   const { accepted, dialled } = converse(dialler, new AcceptHandshake(options(2)));
   assert.ok(accepted.type === "proved" && dialled?.type === "proved");
@@ -69,14 +69,14 @@ test("both sides prove the secret and learn who the other is", () => {
   assert.equal(dialled.peer, 2);
 });
 
-test("a proof made on one TLS connection proves nothing on another", () => {
+test("a handshake proof from one TLS connection is invalid on another", () => {
   const elsewhere = { ...options(1), binding: () => new Uint8Array(32).fill(2) };
   const dialler = new DialHandshake(elsewhere, target(2, "messages"));
   const { accepted } = converse(dialler, new AcceptHandshake(options(2)));
   assert.deepEqual(accepted, { type: "rejected", reason: "wrongProof" });
 });
 
-test("the secret is never on the wire, nor anything equal in two handshakes", () => {
+test("the secret is never sent, and two handshakes share no nonce or proof", () => {
   const first = converse(
     new DialHandshake(options(1), target(2, "messages")),
     new AcceptHandshake(options(2)),
@@ -97,7 +97,7 @@ test("the acceptor rejects a wrong secret before it sends anything derived from 
   assert.deepEqual(accepted, { type: "rejected", reason: "wrongProof" });
 });
 
-test("a wrong secret of the acceptor is rejected by the dialler", () => {
+test("the dialler rejects an acceptor that has the wrong secret", () => {
   const dialler = new DialHandshake(options(1), target(2, "messages"));
   assert.equal(dialler.push(new Uint8Array(32)).type, "send");
   assert.deepEqual(dialler.push(new Uint8Array(32)), { type: "rejected", reason: "wrongProof" });
@@ -114,13 +114,13 @@ test("a recorded handshake cannot be replayed to either side", () => {
   assert.deepEqual(dialler.push(sent(old.accepted)), { type: "rejected", reason: "wrongProof" });
 });
 
-test("a dialler's proof reflected to it does not prove the acceptor", () => {
+test("an acceptor can't authenticate by echoing the dialler's proof", () => {
   const dialler = new DialHandshake(options(1), target(2, "messages"));
   const own = sent(dialler.push(new Uint8Array(32)));
   assert.deepEqual(dialler.push(own), { type: "rejected", reason: "wrongProof" });
 });
 
-test("a proof made for one peer or purpose proves nothing to another", () => {
+test("a handshake proof for one peer or purpose is invalid for another", () => {
   const nonce = new Uint8Array(32).fill(3);
   const fixed = { nonce: () => nonce };
   const make = (from: number, to: number, purpose: "messages" | "snapshot") => {
@@ -140,7 +140,7 @@ test("a proof made for one peer or purpose proves nothing to another", () => {
   assert.equal(acceptor.push(right.proof).type, "proved");
 });
 
-test("every step survives being cut anywhere and rejects one byte too many", () => {
+test("each handshake message can be split anywhere, and an extra byte is rejected", () => {
   const dialler = new DialHandshake(options(1), target(2, "messages"));
   const acceptor = new AcceptHandshake(options(2));
   for (const byte of dialler.hello.subarray(0, -1)) {
@@ -157,7 +157,7 @@ test("every step survives being cut anywhere and rejects one byte too many", () 
   });
 });
 
-test("each flipped bit of a hello is rejected at once or at the proof", () => {
+test("any flipped bit in the hello message fails the handshake, at once or at the proof", () => {
   for (let bit = 0; bit < HELLO_BYTES * 8; bit += 1) {
     const dialler = new DialHandshake(options(1), target(2, "messages"));
     const hello = Uint8Array.from(dialler.hello);
@@ -170,7 +170,7 @@ test("each flipped bit of a hello is rejected at once or at the proof", () => {
   }
 });
 
-test("neither side accepts another incarnation than the one that was admitted", async (t) => {
+test("both sides reject an incarnation other than the one that the cluster admitted", async (t) => {
   const revived = toIncarnation("f".repeat(32));
   const a = await startPeer(t, 1);
   const lost = await startPeer(t, 2, { incarnation: revived });
@@ -186,7 +186,7 @@ function rejectedFor(peer: TestPeer, reason: string): boolean {
   return [...peer.transport.stats().rejected].some(([name, count]) => name === reason && count > 0);
 }
 
-test("wrong secret, cluster, node and own id: rejected, counted and reported", async (t) => {
+test("a wrong secret, cluster or node, or the node's own ID, is rejected, counted and logged", async (t) => {
   const a = await startPeer(t, 1);
   const secrets = () => [new Uint8Array(32).fill(9)];
   const clusterId = toClusterId("ff".repeat(16));
@@ -206,7 +206,7 @@ test("wrong secret, cluster, node and own id: rejected, counted and reported", a
   ];
   for (const { reason, peer, member } of cases) {
     if (reason === "ownId") {
-      // A copy of node 1's data directory, configured to talk to node 1.
+      // Simulate a copy of node 1's data directory that is configured to connect to node 1.
       const hello = new DialHandshake(options(1), target(1, "messages")).hello;
       await untilClosed(t, (await connectTls(a)).end(hello));
     } else {
@@ -234,7 +234,7 @@ async function connectTls(peer: TestPeer): Promise<Socket> {
   );
 }
 
-/** Waits until the other side has closed. @returns all that it sent */
+/** Waits until the other side has closed the socket. @returns all bytes that it sent */
 async function untilClosed(t: TestContext, socket: Socket): Promise<Buffer> {
   t.after(() => socket.destroy());
   const chunks: Buffer[] = [];
@@ -288,7 +288,7 @@ for (const step of ["TLS handshake", "proof"]) {
 test("a dialled peer that never responds is abandoned at the deadline", async (t) => {
   const silent = await startPeer(t, 2);
   const a = await startPeer(t, 1);
-  // A listener that accepts and says nothing.
+  // Start a listener that accepts connections but never sends anything.
   const { createServer } = await import("node:net");
   const mute = createServer(() => undefined);
   await new Promise<void>((resolve) => mute.listen(0, "127.0.0.1", resolve));
@@ -301,7 +301,7 @@ test("a dialled peer that never responds is abandoned at the deadline", async (t
   assert.ok(rejectedFor(a, "deadline"));
 });
 
-test("unproved connections are limited and the oldest gives way to a member", async (t) => {
+test("pending handshakes are limited, and the oldest is dropped to let a member connect", async (t) => {
   const a = await startPeer(t, 1, { limits: { pendingHandshakesMax: 5 } });
   const idlers = Array.from({ length: 12 }, () => idle(t, a));
   await until(() => (a.transport.stats().rejected.get("crowded") ?? 0) === 7, "the oldest go");
@@ -313,7 +313,7 @@ test("unproved connections are limited and the oldest gives way to a member", as
   await Promise.all(idlers);
 });
 
-test("connections that proved nothing give way, and then no more are taken", async (t) => {
+test("at the connection limit, pending handshakes are dropped first, then new connections", async (t) => {
   const a = await startPeer(t, 1, { limits: { connectionsMax: 3 } });
   const [b, c] = [await startPeer(t, 2), await startPeer(t, 3)];
   const idlers = Array.from({ length: 5 }, () => idle(t, a));
@@ -335,7 +335,7 @@ test("connections that proved nothing give way, and then no more are taken", asy
   await Promise.all(idlers);
 });
 
-test("nothing is let in before the driver has started", async (t) => {
+test("no peer connection is accepted before the replica's driver has started", async (t) => {
   const runtime = new ManualRuntime();
   const certificate = await certificateOf(1);
   const early = new TcpTransport({
@@ -355,7 +355,7 @@ test("nothing is let in before the driver has started", async (t) => {
   await until(() => early.stats().rejected.get("notReady") === 1, "rejected");
 });
 
-test("a secret that could be guessed is rejected at start", async () => {
+test("a peer secret that is short enough to guess is rejected at startup", async () => {
   const certificate = await certificateOf(1);
   const secrets = () => [new Uint8Array(31)];
   const short = { ...options(1), secrets, listen: { host: "127.0.0.1", port: 0 } };
@@ -373,7 +373,7 @@ test("a secret that could be guessed is rejected at start", async () => {
   );
 });
 
-test("during a rotation, nodes connect whichever has loaded the new secret first", async (t) => {
+test("during a secret rotation, two nodes connect whichever loads the new secret first", async (t) => {
   const next = new Uint8Array(32).fill(9);
   const held = new Map([1, 2].map((id) => [id, [SECRET]]));
   const start = (id: number) => startPeer(t, id, { secrets: () => held.get(id) ?? [] });

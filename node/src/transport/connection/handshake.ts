@@ -1,5 +1,5 @@
 /**
- * Mutual proof of the cluster's shared secret before any frame is decoded, as two pure machines:
+ * Both sides prove that they know the peer secret before any frame is decoded. Pure.
  *
  *   dialler  → acceptor   hello: magic, version, purpose, cluster id, id and incarnation of both
  *                         nodes, its nonce
@@ -7,10 +7,10 @@
  *   dialler  → acceptor   HMAC-SHA-256(secret, dialler's label, hello, acceptor's nonce, binding)
  *   acceptor → dialler    HMAC-SHA-256(secret, acceptor's label, hello, acceptor's nonce, binding)
  *
- * Fresh nonces of both sides defeat a replay, the two labels a reflection. The dialler proves
- * itself first, so that a stranger at the port never gets anything derived from the secret.
- * Every message has a fixed length: a byte too many rejects the connection. The binding is known
- * to the two ends of a TLS connection only, so a proof can't be passed on to another one.
+ * Fresh nonces from both sides prevent replays, and the two labels prevent reflection. The dialler
+ * proves itself first, so an attacker who connects never gets anything derived from the secret.
+ * Every message has a fixed length, and an extra byte fails the handshake. Only the two ends of a
+ * TLS connection know the binding, so a proof can't be relayed to another connection.
  */
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto";
 import { ByteReader, ByteWriter } from "../../codec/index.ts";
@@ -25,7 +25,7 @@ import {
 import { codeTable } from "../codec/code-table.ts";
 import { PROTOCOL_VERSION } from "./frame.ts";
 
-/** A secret below it could be guessed from one recorded handshake. */
+/** Minimum size of the peer secret. A shorter one could be guessed from a recorded handshake. */
 export const SECRET_BYTES_MIN = 32;
 
 /**
@@ -37,47 +37,47 @@ export type Purpose = "messages" | "snapshot" | "urgent" | "trial" | "query" | "
 
 /** Why a connection was rejected before its first frame; each has a counter. */
 export type RejectionReason =
-  /** Not our protocol, or a version of it that this node does not speak. */
+  /** The peer speaks another protocol, or an unsupported version of this one. */
   | "badHello"
   | "wrongCluster"
-  /** Meant for another node: an address that moved. */
+  /** The connection was meant for another node, which used to have this address. */
   | "wrongNode"
-  /** One of the two lost its data after the cluster had admitted it, and came back. */
+  /** One of the two nodes lost its data after the cluster admitted it, and then restarted. */
   | "wrongIncarnation"
-  /** Claims to be this very node: a copy of its data directory, or a loop. */
+  /** The peer claims this node's ID: it has a copy of the data directory, or is this node. */
   | "ownId"
   | "wrongProof"
   /** The other side didn't begin with a TLS handshake. */
   | "unencrypted"
   /** The TLS handshake failed. */
   | "tlsFailed"
-  /** Expired, of another cluster or of another member. */
+  /** The peer's certificate has expired, or belongs to another cluster or member. */
   | "badCertificate"
-  /** More bytes than the step allows. */
+  /** The peer sent more bytes than this handshake step allows. */
   | "unexpectedBytes"
   | "deadline"
   /** The other side closed, or the socket failed. */
   | "closed"
-  /** Gave way to a newer one: too many connections had not proved themselves yet. */
+  /** The connection was dropped because too many connections were still unauthenticated. */
   | "crowded"
-  /** Too many connections of nodes that are not members. */
+  /** There are too many connections from nodes that aren't members. */
   | "tooManyStrangers"
-  /** As many snapshots as allowed are being received. */
+  /** The maximum number of snapshots is already being received. */
   | "tooManySnapshots"
   /** The peer has as many queries in progress as allowed. */
   | "tooManyQueries"
-  /** A query from a node that isn't in this node's configuration. */
+  /** The query comes from a node that isn't in this node's configuration. */
   | "notMember"
-  /** For urgent messages, from a peer that has no connection for the others. */
+  /** The connection is for urgent messages, but the peer has no main connection. */
   | "unaccompanied"
-  /** The driver has not started yet. */
+  /** The replica's driver hasn't started yet. */
   | "notReady";
 
 export interface HandshakeOptions {
   readonly clusterId: ClusterId;
   readonly self: NodeId;
   readonly incarnation: Incarnation;
-  /** Each at least 32 bytes. The dialler proves the first one; the acceptor takes any. */
+  /** The peer secrets, each at least 32 bytes. A dialler uses the first, an acceptor any. */
   readonly secrets: readonly Uint8Array[];
   /** Returns the TLS connection's keying material. Called once the other side has responded. */
   readonly binding: () => Uint8Array;
@@ -85,10 +85,10 @@ export interface HandshakeOptions {
   readonly nonce?: () => Uint8Array;
 }
 
-/** What a node knows before it has a connection. */
+/** The handshake options that a node knows before it has a connection. */
 export type Credentials = Omit<HandshakeOptions, "binding">;
 
-/** What to do after some bytes came in. */
+/** The next action of a handshake after it has received some bytes. */
 export type HandshakeStep =
   | { readonly type: "wait" }
   | { readonly type: "send"; readonly bytes: Uint8Array }
@@ -96,23 +96,23 @@ export type HandshakeStep =
   | {
       readonly type: "proved";
       readonly peer: NodeId;
-      /** As the peer claims; the acceptor still has to compare it with the configuration. */
+      /** The incarnation that the peer claims. The acceptor must check it against its members. */
       readonly incarnation: Incarnation;
       readonly purpose: Purpose;
-      /** Still to be sent by the acceptor. */
+      /** The final handshake message, which the acceptor still has to send. */
       readonly bytes: Uint8Array | null;
-      /** Received after the last message of the handshake: frames already. */
+      /** The bytes received after the last handshake message, which already belong to frames. */
       readonly rest: Uint8Array;
     };
 
-/** Whom a connection is for, as the configuration has it, and what for. */
+/** The peer to dial, as the configuration describes it, and the connection's purpose. */
 export interface DialTarget {
   readonly peer: NodeId;
   readonly incarnation: Incarnation;
   readonly purpose: Purpose;
 }
 
-/** One side of a handshake. `push` after `rejected` or `proved` is a mistake of the caller. */
+/** One side of a handshake. Don't call `push` after it has returned `rejected` or `proved`. */
 export interface Handshake {
   push(chunk: Uint8Array): HandshakeStep;
 }
@@ -176,7 +176,7 @@ class FixedBytes {
     this.#bytes = new Uint8Array(count);
   }
 
-  /** The whole message and what came after it, or null while bytes are missing. */
+  /** Returns the complete message and the bytes after it, or null while bytes are missing. */
   push(chunk: Uint8Array): { readonly whole: Uint8Array; readonly rest: Uint8Array } | null {
     const taken = chunk.subarray(0, this.#bytes.length - this.#filled);
     this.#bytes.set(taken, this.#filled);
@@ -186,7 +186,7 @@ class FixedBytes {
   }
 }
 
-/** The side that made the connection. Send `hello` first. */
+/** The handshake of the side that opened the connection. Send `hello` first. */
 export class DialHandshake implements Handshake {
   readonly hello: Uint8Array;
   readonly #options: HandshakeOptions;
@@ -233,7 +233,7 @@ export class DialHandshake implements Handshake {
   }
 }
 
-/** The side that was connected to. */
+/** The handshake of the side that accepted the connection. */
 export class AcceptHandshake implements Handshake {
   readonly #options: HandshakeOptions;
   #awaited: FixedBytes = new FixedBytes(HELLO_BYTES);
@@ -247,7 +247,7 @@ export class AcceptHandshake implements Handshake {
   push(chunk: Uint8Array): HandshakeStep {
     const message = this.#awaited.push(chunk);
     if (message === null) return WAIT;
-    // The dialler waits for our response to each of its messages: nothing can follow one yet.
+    // The dialler must wait for a response to each message, so further bytes are an error.
     if (message.rest.length > 0) return rejected("unexpectedBytes");
     return this.#claim === null
       ? this.#challengeHello(message.whole)
@@ -267,7 +267,7 @@ export class AcceptHandshake implements Handshake {
     const from = readNode(reader);
     const to = readNode(reader);
     if (from.id < 1 || from.group !== RAFT_GROUP) return rejected("badHello");
-    // A router addresses the shard, and its own ID means nothing here.
+    // Skip the node ID checks for a router: it addresses the shard, and its ID is from another.
     if (purposes.decode(purpose) !== "shard") {
       if (to.id !== this.#options.self || to.group !== RAFT_GROUP) return rejected("wrongNode");
       if (from.id === this.#options.self) return rejected("ownId");
@@ -300,7 +300,7 @@ interface NodeInHello {
   readonly incarnation: Incarnation;
 }
 
-/** Nothing is branded or rejected here: a stranger's hello must not throw. */
+/** Reads a node from a hello without validating it, because untrusted input must not throw. */
 function readNode(reader: ByteReader): NodeInHello {
   const group = reader.u16();
   const id = reader.u16() * 2 ** 32 + reader.u32();

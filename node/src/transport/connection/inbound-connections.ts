@@ -13,16 +13,16 @@ import type { ProvedSocket } from "./handshake-socket.ts";
 
 interface Inbound {
   readonly connection: Connection;
-  /** For responses to a peer that this node has no link to (yet). */
+  /** Queues responses to a peer that this node has no outbound link to yet. */
   readonly outbox: Outbox;
-  /** Accompanies `connection`, and ends with it. */
+  /** The peer's second connection, for urgent messages. It closes with `connection`. */
   urgent: Connection | null;
 }
 
 export interface InboundOptions {
   readonly context: TransportContext;
   isMember(peer: NodeId): boolean;
-  /** A peer has just proved itself, so it is up. */
+  /** Called when a peer has just authenticated, which shows that it's up. */
   heardFrom(peer: NodeId): void;
 }
 
@@ -67,7 +67,7 @@ export class InboundConnections {
     this.#options.heardFrom(peer);
   }
 
-  /** Takes the second connection of a peer that has one here. */
+  /** Adopts the urgent-message connection of a peer that already has a main connection. */
   adoptUrgent(proved: ProvedSocket): void {
     const { context } = this.#options;
     const { peer } = proved;
@@ -84,7 +84,7 @@ export class InboundConnections {
     connection.start(proved.rest);
   }
 
-  /** Sends on the connection that the peer dialled. False when there is none. */
+  /** Sends on the connection that the peer dialled. Returns false if there is none. */
   send(to: NodeId, message: PeerMessage): boolean {
     const inbound = this.#byPeer.get(to);
     inbound?.outbox.send(message);

@@ -16,25 +16,25 @@ import type { SecureSockets } from "./tls.ts";
 
 export interface PeerListenerOptions {
   readonly secure: SecureSockets;
-  /** Asked for each connection: secrets change. */
+  /** Returns the credentials. Called for each connection, because secrets can change. */
   readonly handshake: () => Credentials;
   readonly limits: TransportLimits;
   readonly runtime: Pick<TransportRuntime, "after">;
-  /** Whether a proved peer may come in; null: yes. Asked before it gets our own proof. */
+  /** Returns why to reject an authenticated peer, or null. Called before this node's proof. */
   admit(proved: ProvedSocket): RejectionReason | null;
-  /** Accepted connections that are proved and open. */
+  /** Returns the number of accepted connections that are authenticated and open. */
   proved(): number;
-  /** Takes the socket over; must give it its data listener before it returns. */
+  /** Takes over an authenticated socket. It must add a data listener before it returns. */
   adopt(proved: ProvedSocket): void;
   rejected(rejection: RejectedSocket, remoteAddress: string): void;
-  /** A connection could not be taken (no file descriptor left); the listener goes on. */
+  /** Called if accepting fails, as when no file descriptor is left. The listener continues. */
   failed(error: Error): void;
 }
 
 export class PeerListener {
   readonly #options: PeerListenerOptions;
   readonly #server: Server;
-  /** In order of arrival; the value gives the handshake up. */
+  /** The pending handshakes, oldest first, each with the function that aborts it. */
   readonly #pending = new Map<Socket, (reason: RejectionReason) => void>();
 
   constructor(options: PeerListenerOptions) {
@@ -47,7 +47,7 @@ export class PeerListener {
     return this.#pending.size;
   }
 
-  /** @returns the port. @throws Error naming the address when it cannot be listened on. */
+  /** Starts listening. @returns the port. @throws Error naming the address if that fails */
   listen({ host, port }: HostPort): Promise<number> {
     return new Promise((resolve, reject) => {
       const onError = (cause: Error): void => {
@@ -80,7 +80,7 @@ export class PeerListener {
       oldest?.("crowded");
     }
     if (this.#isCrowded()) {
-      // Only proved connections are left, and they stay.
+      // All remaining connections are authenticated and are kept, so reject the new one.
       socket.on("error", () => undefined).destroy();
       this.#options.rejected({ type: "rejected", reason: "crowded", detail: "" }, remoteAddress);
       return;

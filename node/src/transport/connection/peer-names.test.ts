@@ -1,11 +1,11 @@
-/** A peer is a name, such as that of a pod: what the name means may change, or be nothing yet. */
+/** Tests peers with DNS names, such as pods, whose address may change or not exist yet. */
 import assert from "node:assert/strict";
 import type { LookupFunction } from "node:net";
 import { test } from "node:test";
 import { heartbeat, isConnected, startPeer, until } from "../../../testing/transport/transport.ts";
 
-/** What DNS says, one response for each time that it is asked; the last one stays. */
-function responding(responses: readonly (string | null)[], asked: string[]): LookupFunction {
+/** Returns a fake DNS lookup that gives these responses in order, and repeats the last one. */
+function fakeLookup(responses: readonly (string | null)[], asked: string[]): LookupFunction {
   return (hostname, _options, callback) => {
     const address = responses[Math.min(asked.length, responses.length - 1)] ?? null;
     asked.push(hostname);
@@ -15,11 +15,11 @@ function responding(responses: readonly (string | null)[], asked: string[]): Loo
   };
 }
 
-test("a peer's name is resolved again at each connect, until it means the peer", async (t) => {
+test("a peer's DNS name is resolved again on each attempt, until the peer is reached", async (t) => {
   const asked: string[] = [];
   const b = await startPeer(t, 2);
-  // Not in DNS yet; then what a pod left behind, where nobody listens; then the pod of today.
-  const lookup = responding([null, null, "127.0.0.254", "127.0.0.1"], asked);
+  // The name is unknown twice, then resolves to a deleted pod's address, then to the new pod.
+  const lookup = fakeLookup([null, null, "127.0.0.254", "127.0.0.1"], asked);
   const a = await startPeer(t, 1, { lookup });
   const name = "store-1.store-peers.shop.svc";
   a.transport.setPeers([{ ...b.member(), peerAddress: `${name}:${b.port}` }]);

@@ -1,4 +1,4 @@
-/** TLS between nodes: large frames, renewed certificates, impostors and damaged records. */
+/** Tests TLS between nodes: large frames, renewed certificates, impostors, damaged records. */
 import assert from "node:assert/strict";
 import { connect, createServer, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
@@ -25,7 +25,7 @@ import type { Purpose } from "./handshake.ts";
 const MEBIBYTE = 1_048_576;
 const DAY_MS = 86_400_000;
 
-test("messages of all sizes arrive whole and in order", async (t) => {
+test("messages of all sizes arrive over TLS intact and in order", async (t) => {
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
   const sizes = [[1], [3 * MEBIBYTE], [10, 300_000, 0, 262_144], [5]];
@@ -34,7 +34,7 @@ test("messages of all sizes arrive whole and in order", async (t) => {
   assert.deepEqual(b.received.map(entrySizes), sizes);
 });
 
-test("a link gets a second connection, which carries heartbeats", async (t) => {
+test("a peer link opens a second connection, which carries heartbeats", async (t) => {
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
   a.runtime.advance(defaultTransportLimits.pingMs);
@@ -47,7 +47,7 @@ test("a new certificate is in use before the old one expires; no message is lost
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
   const isRenewed = ({ logs }: TestPeer): boolean => /replacing the conn/.test(logs.join("\n"));
-  // Both replace their connections at the same moment.
+  // Advance both clocks, so that both nodes replace their connections at the same moment.
   const pass = (days: number): void => {
     for (const { runtime } of [a, b]) {
       runtime.wallAheadMs = DAY_MS * days;
@@ -79,7 +79,7 @@ test("a new certificate is in use before the old one expires; no message is lost
   }
 });
 
-test("a connection outlives new files that are wrong, and the log says so once", async (t) => {
+test("a connection stays open if the new certificate is invalid, with one warning", async (t) => {
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
   const by = await createCa("Others", validForDays(1));
@@ -97,7 +97,7 @@ test("a connection outlives new files that are wrong, and the log says so once",
   await until(() => b.received.length === 1, "the connection works");
 });
 
-test("who is let in as a stranger must be whom the members' list says", async (t) => {
+test("a peer whose certificate names another member is dropped once the members are known", async (t) => {
   const [a, c] = [await startPeer(t, 1), await startPeer(t, 3)];
   // Peer 3 has a certificate, and claims to be peer 2.
   const liar = await startPeer(t, 2, { certificate: await certificateOf(3) });
@@ -108,14 +108,14 @@ test("who is let in as a stranger must be whom the members' list says", async (t
   await until(() => (a.transport.stats().rejected.get("badCertificate") ?? 0) > 0, "for good");
 });
 
-/** Peer 2 shows its own certificate, and claims to be peer 3. */
+/** Connects with peer 2's own certificate, but claims to be peer 3. */
 async function lie(t: TestContext, to: TestPeer, purpose: Purpose): Promise<Socket> {
   const outcome = await dialAs(t, to, { purpose, self: toNodeId(3), certified: 2 });
   assert.ok(outcome.type === "proved");
   return outcome.socket;
 }
 
-test("a stranger's second connection and snapshots must come from him, too", async (t) => {
+test("an impostor's urgent and snapshot connections close once the members are known", async (t) => {
   const [a, c] = [await startPeer(t, 1), await startPeer(t, 3)];
   c.transport.setPeers([a.member()]);
   await until(() => isConnected(c, 1), "a node without members lets it in");
@@ -125,7 +125,7 @@ test("a stranger's second connection and snapshots must come from him, too", asy
   assert.ok(isConnected(c, 1));
 });
 
-/** A way to a peer. @param pass writes what was sent to it, or something else */
+/** Starts a TCP relay to a peer. @param pass forwards the bytes to the peer, or alters them */
 async function startRelay(
   t: TestContext,
   peer: TestPeer,
@@ -147,7 +147,7 @@ async function startRelay(
 
 const damagedRecord = Buffer.from(`1703030020${"00".repeat(32)}`, "hex");
 
-/** What arrives together with the end of a handshake. */
+/** The faults to inject together with the last bytes of a TLS handshake. */
 const sequels: Readonly<Record<string, (far: Socket, last: Buffer) => void>> = {
   "a damaged record": (far, last) => far.write(Buffer.concat([last, damagedRecord])),
   "a reset": (far, last) => {
@@ -157,7 +157,7 @@ const sequels: Readonly<Record<string, (far: Socket, last: Buffer) => void>> = {
 };
 
 for (const [what, finish] of Object.entries(sequels)) {
-  test(`a stranger without a certificate can't end a node with ${what}`, async (t) => {
+  test(`a client without a certificate can't crash a node with ${what}`, async (t) => {
     const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
     // The first record is the client's hello, and the last ones come together.
     const port = await startRelay(t, a, (far, bytes) => {
@@ -173,7 +173,7 @@ for (const [what, finish] of Object.entries(sequels)) {
   });
 }
 
-test("a damaged record ends a connection at once", async (t) => {
+test("a damaged TLS record closes the connection at once", async (t) => {
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   let isDamaging = false;
   const port = await startRelay(t, b, (far, bytes) => {
@@ -188,7 +188,7 @@ test("a damaged record ends a connection at once", async (t) => {
 });
 
 /** Ends a connection in the middle of a TLS record, as a broken link does. */
-test("a connection that is cut in a record is made again", async (t) => {
+test("a connection that is cut in the middle of a TLS record is reestablished", async (t) => {
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   const halves: (() => void)[] = [];
   const server = createServer({ allowHalfOpen: true }, (near) => {
@@ -200,7 +200,7 @@ test("a connection that is cut in a record is made again", async (t) => {
     }
     far.on("data", (bytes) => near.write(bytes));
     near.on("data", (bytes: Buffer) => {
-      // Its other direction stays open, and nobody ever responds.
+      // Cut only this direction. The other one stays open, but never gets a response.
       if (isCut) far.end(bytes.subarray(0, Math.ceil(bytes.length / 2)));
       else far.write(bytes);
     });

@@ -26,17 +26,17 @@ import type { RejectionReason } from "./handshake.ts";
 const BINDING_LABEL = "EXPORTER-kvcluster-peer-handshake";
 const BINDING_BYTES = 32;
 
-/** What two certificates say of a connection. */
+/** The facts about a connection that its two certificates provide. */
 export interface Secured {
-  /** Whom the peer's certificate names. */
+  /** The member name in the peer's certificate. */
   readonly member: string;
-  /** Of both certificates: a connection with another one uses at least one newer certificate. */
+  /** The fingerprints of both certificates. They change if either certificate is renewed. */
   readonly fingerprints: string;
-  /** When the first of them expires, milliseconds since 1970. */
+  /** When the first of the two certificates expires, in milliseconds since 1970. */
   readonly expiresMs: number;
 }
 
-/** Returns null if the socket is already destroyed. */
+/** Returns the details of a socket's certificates, or null if it's already destroyed. */
 export function securedBy(socket: TLSSocket): Secured | null {
   const certificates = [socket.getX509Certificate(), socket.getPeerX509Certificate()];
   const [own, peer] = certificates;
@@ -48,7 +48,7 @@ export function securedBy(socket: TLSSocket): Secured | null {
   };
 }
 
-/** The same at both ends of a TLS connection, and known to nobody else. */
+/** Returns the TLS channel binding, a value that only the connection's two ends know. */
 export function bindingOf(socket: TLSSocket): Uint8Array {
   return socket.exportKeyingMaterial(BINDING_BYTES, BINDING_LABEL, Buffer.alloc(0));
 }
@@ -72,8 +72,8 @@ interface Rejection {
 }
 
 /**
- * Why a connection that this node made ended during the TLS handshake. @param error null: without
- * one
+ * Returns why an outbound connection ended during the TLS handshake. @param error null if it closed
+ * without an error
  */
 export function tlsRejection(error: Error | null): Rejection {
   const code = String(Reflect.get(error ?? {}, "code") ?? "");
@@ -83,7 +83,7 @@ export function tlsRejection(error: Error | null): Rejection {
       detail: "the peer closed the connection during the TLS handshake",
     };
   }
-  // The network's, such as ETIMEDOUT.
+  // An error from a system call, such as ETIMEDOUT, is a network error and not a TLS error.
   if ("syscall" in error) return { reason: "closed", detail: error.message };
   if (code.startsWith("ERR_SSL_")) return { reason: "tlsFailed", detail: error.message };
   const detail = code === "" ? error.message : describeCertificateError(code);
@@ -97,17 +97,17 @@ export class SecureSockets {
   readonly #certificate: CertificateSource;
   readonly #lookup: TransportOptions["lookup"];
   readonly #server: Server;
-  /** By where they come from. */
+  /** The callbacks of the TLS handshakes in progress, by remote address. */
   readonly #entering = new Map<string, Entered>();
   #inUse: { readonly certificate: PeerCertificate; readonly context: SecureContext } | null = null;
 
   constructor(certificate: CertificateSource, lookup: TransportOptions["lookup"]) {
     this.#certificate = certificate;
     this.#lookup = lookup;
-    // It doesn't listen: connections are handed to it once they have shown that they use TLS.
+    // This server doesn't listen. It's given connections that are known to use TLS.
     this.#server = createServer({
       requestCert: true,
-      // Node would close the connection, without reporting why.
+      // Check certificates ourselves: Node would close the connection without reporting why.
       rejectUnauthorized: false,
     });
     this.#server.on("secureConnection", (socket) => {
@@ -115,7 +115,7 @@ export class SecureSockets {
       socket.on("error", () => undefined);
       const problem = this.#findProblem(socket);
       const entered = this.#entering.get(addressOf(socket));
-      // The system doesn't know the address any more if the other side has reset the connection.
+      // There's no callback if the peer has reset the connection, as its address is then unknown.
       if (entered === undefined) socket.destroy();
       else entered(problem === null ? { socket } : { reason: "badCertificate", detail: problem });
     });
@@ -125,7 +125,7 @@ export class SecureSockets {
     });
   }
 
-  /** Emits `secureConnect` once the peer has proved to be this member of the cluster. */
+  /** Connects to a member. The socket emits `secureConnect` once its certificate is verified. */
   connect(address: HostPort, member: string): TLSSocket {
     const { context, certificate } = this.#current();
     const wanted = { cluster: certificate.name.cluster, member };
@@ -142,7 +142,7 @@ export class SecureSockets {
     return socket.setNoDelay(true).setKeepAlive(true);
   }
 
-  /** Calls back once, unless the connection ends before. */
+  /** Runs the TLS handshake on a socket. Calls `done` once, unless the connection ends first. */
   accept(raw: Socket, done: Entered): void {
     awaitFirstByte(raw, (isEncrypted) => {
       if (!isEncrypted) {

@@ -1,6 +1,6 @@
 /**
- * The frames of a snapshot's own connection. Sender: begin, chunks, end. Receiver: acks with the
- * number of chunks consumed so far, and in the end the result.
+ * The frames of a snapshot connection. The sender sends `begin`, the chunks and `end`. The receiver
+ * acknowledges the number of chunks consumed so far, and finally sends the result.
  */
 import { ByteReader, DecodeError } from "../../codec/index.ts";
 import { type SnapshotMetadata, type Term, toTerm } from "../../raft/index.ts";
@@ -28,7 +28,7 @@ export function readSnapshotBegin(body: Uint8Array): SnapshotBegin {
   return begin;
 }
 
-/** Body of an end (chunks sent) and of an ack (chunks consumed). */
+/** Writes the chunk count of an end frame (chunks sent) or an ack frame (chunks consumed). */
 export function writeCount(out: SegmentWriter, chunks: number): void {
   out.fields.u32(chunks);
 }

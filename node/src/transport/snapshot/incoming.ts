@@ -1,7 +1,7 @@
 /**
- * One snapshot arriving over a connection of its own, as the driver sees it (IncomingSnapshot). A
- * chunk is acknowledged when the driver asks for the next, and the sender keeps within a window:
- * what waits here is bounded, and a sender that does not keep to it is cut off.
+ * Receives one snapshot on its own connection, and offers it to the driver (IncomingSnapshot). A
+ * chunk is acknowledged when the driver requests the next one. The sender must stay within a window
+ * of unacknowledged chunks, which bounds memory, or it's disconnected.
  */
 import { DecodeError } from "../../codec/index.ts";
 import type { NodeId, SnapshotMetadata, Term } from "../../raft/index.ts";
@@ -27,7 +27,7 @@ interface Reading {
   readonly onFailed: () => void;
 }
 
-/** `open`: chunks flow. `ended`: the driver has had the last. `over`: responded or failed. */
+/** `open`: receiving chunks. `ended`: the driver has them all. `over`: responded or failed. */
 type Phase = "open" | "ended" | "over";
 
 function nothing(): void {}
@@ -42,7 +42,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
   #waiting: Uint8Array[] = [];
   #received = 0;
   #consumed = 0;
-  /** A chunk, or the end, is at the driver or on its way there. */
+  /** Whether a chunk or the snapshot's end is being delivered to the driver, or is held by it. */
   #delivering = false;
   #endSeen = false;
   #broken = false;
@@ -71,7 +71,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
     this.#respond(true);
   }
 
-  /** @throws DecodeError when the sender breaks the rules. */
+  /** Handles a frame from the sender. @throws DecodeError if it violates the protocol */
   onFrame(type: FrameType, body: Uint8Array): void {
     this.#progressMs = this.#options.runtime.monotonicMs();
     if (this.#endSeen) throw new DecodeError(`frame ${type} after the end of a snapshot`);
@@ -89,7 +89,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
     this.#deliver();
   }
 
-  /** The connection is gone; notifies the driver unless it has all chunks or has responded. */
+  /** Handles a lost connection. Notifies the driver unless it has all chunks or has responded. */
   onClosed(reason: string): void {
     if (this.#phase !== "open") return;
     this.#phase = "over";
@@ -104,7 +104,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
   beat(nowMs: number): void {
     const { connection, limits } = this.#options;
     connection.beat(nowMs);
-    // While the driver holds a chunk or installs, it is not the sender who is slow.
+    // While the driver is busy with a chunk or the install, a stall isn't the sender's fault.
     if (this.#phase !== "open" || this.#delivering) return;
     if (nowMs - this.#progressMs > limits.snapshotStallMsMax) {
       connection.close("the sender of a snapshot made no progress for too long");

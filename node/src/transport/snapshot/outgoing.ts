@@ -1,8 +1,8 @@
 /**
- * One snapshot on its way to a peer, over a connection of its own. A window of chunks is in flight
- * at most, so memory and each turn of the loop stay bounded and heartbeats pass beside it. Ends
- * with the receiver's result, a lost connection or a stall; `done` is called exactly once and never
- * while a chunk is being read, so that the source can be closed then.
+ * Sends one snapshot to a peer on its own connection. At most a window of chunks is in flight,
+ * which bounds memory and the work per event loop turn, so heartbeats aren't delayed. It ends with
+ * the receiver's result, a lost connection or a stall. `done` is called exactly once, and never
+ * while a chunk is being read, so it can close the source.
  */
 import { DecodeError } from "../../codec/index.ts";
 import type { NodeId, Term } from "../../raft/index.ts";
@@ -57,7 +57,7 @@ export class OutgoingSnapshot {
     this.#pump();
   }
 
-  /** @throws DecodeError when the receiver says what it must not. */
+  /** Handles a frame from the receiver. @throws DecodeError if it violates the protocol */
   onFrame(type: FrameType, body: Uint8Array): void {
     this.#progressMs = this.#options.runtime.monotonicMs();
     if (type === "snapshotAck") {
@@ -81,7 +81,7 @@ export class OutgoingSnapshot {
     }
   }
 
-  /** Ends it; only the first call counts. */
+  /** Ends the snapshot transfer. Only the first call has an effect. */
   finish(delivered: boolean, reason: string): void {
     if (this.#outcome !== null) return;
     this.#outcome = delivered;

@@ -1,5 +1,5 @@
-// What the two ends of a snapshot do when the other end, though it knows the secret, breaks the
-// rules: a rogue end speaks raw frames here.
+// Tests how each end of a snapshot transfer handles an authenticated peer that violates the
+// protocol. The misbehaving peer sends raw frames.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
@@ -58,7 +58,7 @@ function count(chunks: number): (out: SegmentWriter) => void {
 }
 
 for (const [what, message, frames] of rules) {
-  test(`a sender is cut off that sends ${what}`, async (t) => {
+  test(`a snapshot sender is disconnected if it sends ${what}`, async (t) => {
     const peer = await startPeer(t, 1);
     const write = await rogueSender(t, peer);
     for (const frame of frames) write(...frame);
@@ -76,14 +76,14 @@ for (const [what, message, frames] of rules) {
   });
 }
 
-test("a snapshot's frame on a connection for messages is cut off", async (t) => {
+test("a snapshot frame on a message connection closes that connection", async (t) => {
   const peer = await startPeer(t, 1);
   const write = await rogueSender(t, peer, "messages");
   write(...chunk);
   await until(() => peer.transport.stats().protocolErrors === 1, "it is cut off");
 });
 
-test("a sender that stops in the middle is abandoned, though it responds to pings", async (t) => {
+test("a snapshot is aborted if its sender stalls, even if it still responds to pings", async (t) => {
   const peer = await startPeer(t, 1, { limits: { snapshotStallMsMax: 5_000 } });
   const write = await rogueSender(t, peer);
   write(...begin);
@@ -124,7 +124,7 @@ const responses: readonly [string, Parameters<Write>][] = [
 ];
 
 for (const [what, frame] of responses) {
-  test(`a receiver is cut off that ${what}`, async (t) => {
+  test(`a snapshot receiver is disconnected if it ${what}`, async (t) => {
     const peer = await startPeer(t, 1);
     const rogue = await rogueReceiver(t, peer.id, (write) => write(...frame));
     peer.transport.setPeers([rogue]);
@@ -137,7 +137,7 @@ for (const [what, frame] of responses) {
   });
 }
 
-test("the end is not reported while the source is being read", async (t) => {
+test("the end of a snapshot transfer isn't reported while a chunk is still being read", async (t) => {
   const peer = await startPeer(t, 1);
   const rogue = await rogueReceiver(t, peer.id, (write) => {
     write("snapshotResult", (out) => writeResult(out, false));

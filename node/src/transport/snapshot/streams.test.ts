@@ -29,7 +29,7 @@ interface TestSource extends SnapshotSource {
   readonly hash: () => string;
 }
 
-/** Chunks of pseudo-random bytes, one per turn of the loop. */
+/** Returns a snapshot source with pseudo-random chunks, one per turn of the event loop. */
 function sourceOf(chunks: number, chunkBytes: number = CHUNK): TestSource {
   const hash = createHash("sha256");
   let taken = 0;
@@ -133,7 +133,7 @@ test("a snapshot arrives whole, and its acceptance is reported to the sender", a
   assert.equal(a.transport.stats().peers[0]?.snapshotBytesSent, 40 * CHUNK);
 });
 
-test("heartbeats pass beside a snapshot of 50 MB within a window of chunks", async (t) => {
+test("during a 50 MB snapshot, heartbeats wait for only a few windows of chunks", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -155,7 +155,7 @@ test("heartbeats pass beside a snapshot of 50 MB within a window of chunks", asy
   await until(() => outcomes.length === 1, "delivered");
   assert.deepEqual(outcomes, [true]);
   assert.equal(consumed.chunks, 200);
-  // Queued behind the stream on one connection a trip would take all that fills the sockets.
+  // On a shared connection, a round trip would wait for all the chunks in the socket buffers.
   assert.ok(
     chunksPerTripMax <= 3 * defaultTransportLimits.snapshotWindowChunks,
     `${chunksPerTripMax}`,
@@ -163,7 +163,7 @@ test("heartbeats pass beside a snapshot of 50 MB within a window of chunks", asy
   assert.ok(roundTrips >= 20, `${roundTrips} round trips during the snapshot`);
 });
 
-test("a receiver that does not ask for more holds the sender within the window", async (t) => {
+test("a snapshot sender stops at its window if the receiver requests no more chunks", async (t) => {
   const a = await startPeer(t, 1, { limits: { snapshotWindowChunks: 3 } });
   const b = await startPeer(t, 2, { limits: { snapshotWindowChunks: 3 } });
   await connectAll(a, b);
@@ -212,7 +212,7 @@ test("a rejected snapshot is reported to the sender, before and while it is read
   assert.equal(isConnected(a, 2), true, "the other connection stays");
 });
 
-test("a break is reported to both sides, once", async (t) => {
+test("a broken snapshot connection is reported once to each side", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -231,7 +231,7 @@ test("a break is reported to both sides, once", async (t) => {
   assert.deepEqual(restarted, [false]);
 });
 
-test("a break before the driver reads is reported when it does", async (t) => {
+test("a snapshot connection that breaks before the first read fails that read", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -244,7 +244,7 @@ test("a break before the driver reads is reported when it does", async (t) => {
   await until(() => consumed.failed, "reported");
 });
 
-test("a break after the last chunk is not a failure: the driver decides", async (t) => {
+test("a snapshot connection that breaks after the last chunk doesn't fail the install", async (t) => {
   const a = await startPeer(t, 1);
   const b = await startPeer(t, 2);
   await connectAll(a, b);
@@ -282,7 +282,7 @@ test("a snapshot without progress is abandoned", async (t) => {
   assert.deepEqual(outcomes, [false]);
 });
 
-test("snapshots sent and received at one time are limited", async (t) => {
+test("the number of concurrent outgoing and incoming snapshots is limited", async (t) => {
   const a = await startPeer(t, 1, { limits: { snapshotsSentMax: 1 } });
   const b = await startPeer(t, 2, { limits: { snapshotsReceivedMax: 1 } });
   const c = await startPeer(t, 3);
@@ -299,7 +299,7 @@ test("snapshots sent and received at one time are limited", async (t) => {
   assert.deepEqual([first, second, third], [[true], [false], [false]]);
 });
 
-test("a chunk above the limit, or a peer that is none, ends in not delivered", async (t) => {
+test("a snapshot with an oversized chunk or an unknown peer is reported as not delivered", async (t) => {
   const a = await startPeer(t, 1, { limits: { snapshotChunkBytesMax: 1_000 } });
   const b = await startPeer(t, 2);
   await connectAll(a, b);

@@ -1,7 +1,7 @@
 /**
- * The snapshots that this node sends and receives, each on a connection of its own, with limits on
- * how many at one time. One per peer in each direction; a newer one from the same peer waits for
- * its sender to try again.
+ * Tracks the snapshots that this node sends and receives, each on its own connection, and limits
+ * how many run at once. There's one per peer in each direction. A second one from the same peer is
+ * rejected until its sender retries.
  */
 import { DecodeError } from "../../codec/index.ts";
 import type { NodeId, Term } from "../../raft/index.ts";
@@ -18,7 +18,7 @@ import { OutgoingSnapshot } from "./outgoing.ts";
 
 export interface SendSnapshot {
   readonly to: NodeId;
-  /** Where and as whom to reach it; null when it isn't a member. */
+  /** The receiver's address and identity, or null if it isn't a member. */
   readonly member: Pick<PeerLink, "address" | "incarnation" | "name"> | null;
   readonly term: Term;
   readonly source: SnapshotSource;
@@ -27,7 +27,7 @@ export interface SendSnapshot {
 
 interface Incoming {
   readonly connection: Connection;
-  /** null until the first frame came. */
+  /** The incoming snapshot, or null until its first frame arrives. */
   snapshot: ReceivedSnapshot | null;
 }
 
@@ -92,7 +92,7 @@ export class SnapshotStreams {
     return null;
   }
 
-  /** Takes a connection on which a peer will send a snapshot. */
+  /** Adopts a connection on which a peer will send a snapshot. */
   adopt(proved: ProvedSocket): void {
     const connection = this.#context.connection(proved, {
       onFrame: (type, body) => {
@@ -118,7 +118,7 @@ export class SnapshotStreams {
     }
   }
 
-  /** Ends all that goes to or comes from a peer that is no longer a member. */
+  /** Aborts all snapshots to and from a peer that is no longer a member. */
   close(peer: NodeId, reason: string): void {
     for (const [outgoing, cancel] of [...this.#outgoing]) {
       if (outgoing.to !== peer) continue;

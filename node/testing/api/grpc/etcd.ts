@@ -14,18 +14,18 @@ interface Codec<Message> {
   decode(bytes: Uint8Array): Message;
 }
 
-/** A message as it's sent. */
+/** Returns a message with its gRPC length prefix. */
 export function frame(message: Uint8Array): Buffer {
   return Buffer.concat([prefixOf(message.length), message]);
 }
 
-/** How a call ended. */
+/** The final status of a gRPC call. */
 export interface Ended {
   readonly status: number;
   readonly text: string;
 }
 
-/** One call: messages go in and come out until it ends. */
+/** A test client's gRPC call, which sends and receives messages until it ends. */
 export class TestCall<Request, Response> {
   readonly #stream: ClientHttp2Stream;
   readonly #codecs: readonly [Codec<Request>, Codec<Response>];
@@ -35,7 +35,7 @@ export class TestCall<Request, Response> {
   constructor(stream: ClientHttp2Stream, codecs: readonly [Codec<Request>, Codec<Response>]) {
     this.#stream = stream;
     this.#codecs = codecs;
-    // Thrown to the reader of the responses.
+    // Stream errors are thrown to the code that reads the responses.
     stream.on("error", () => undefined);
     this.ended = new Promise((resolve) => {
       let found: Record<string, unknown> = {};
@@ -60,13 +60,13 @@ export class TestCall<Request, Response> {
     return this;
   }
 
-  /** The client sends no more. */
+  /** Closes the client's sending side of the call. */
   end(): this {
     this.#stream.end();
     return this;
   }
 
-  /** null: there's none any more. */
+  /** Returns the next response, or null if the call has ended. */
   async next(): Promise<Response | null> {
     const { done, value } = await this.#responses.next();
     return done ? null : value;
@@ -91,21 +91,21 @@ export interface TestEtcd extends AsyncDisposable {
   readonly address: string;
   /** Lines that were logged, as JSON. */
   readonly logged: readonly string[];
-  /** What the server's data is in. */
+  /** The in-memory node that holds the server's data. */
   readonly node: MemoryNode;
   readonly service: Service;
-  /** @param grants everything by default; null: no token */
+  /** Starts a gRPC call. @param grants all permissions by default; null sends no token */
   call<Request, Response>(
     method: string,
     codecs: readonly [Codec<Request>, Codec<Response>],
     grants?: readonly Grant[] | null,
   ): TestCall<Request, Response>;
-  /** Another client, which can lose its connection. */
+  /** Connects another client, whose connection the test can break. */
   connect(options?: { readonly needsLeader: boolean }): {
     readonly call: TestEtcd["call"];
     disconnect(): void;
   };
-  /** One request, one response. @throws Error with status and text */
+  /** Sends one request and returns its response. @throws Error with the gRPC status and text */
   ask<Request, Response>(call: TestCall<Request, Response>, request: Request): Promise<Response>;
 }
 
@@ -132,7 +132,7 @@ export async function makeEtcd(...flags: readonly string[]): Promise<TestEtcd> {
   const address = await server.listen("127.0.0.1", 0);
   const session: ClientHttp2Session = connect(`http://${address}`);
   await once(session, "connect");
-  // Its calls fail, too.
+  // Session errors can be ignored, because the session's calls fail too.
   session.on("error", () => undefined);
   const callOn =
     (connection: ClientHttp2Session, needsLeader = true): TestEtcd["call"] =>

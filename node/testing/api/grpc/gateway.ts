@@ -12,23 +12,23 @@ export interface Head {
   readonly headers: Headers;
 }
 
-/** One HTTP/1.1 connection. */
+/** A client of etcd's JSON gateway on one HTTP/1.1 connection. */
 export class GatewayClient implements Disposable {
   readonly socket: Socket;
   readonly #headers: Headers;
   readonly #pieces: AsyncIterator<Buffer>;
   #pending: Buffer = Buffer.alloc(0);
 
-  /** @param to `host:port`, or a connection @param headers of every request */
+  /** @param to `host:port`, or an open socket @param headers headers to send with every request */
   constructor(to: string | Socket, headers: Headers = {}) {
     this.socket = typeof to === "string" ? connect(Number(to.split(":").at(-1)), "127.0.0.1") : to;
-    // Thrown to the reader.
+    // Socket errors are thrown to the code that reads the response.
     this.socket.on("error", () => undefined);
     this.#headers = headers;
     this.#pieces = this.socket[Symbol.asyncIterator]();
   }
 
-  /** @param target a route such as `kv/put`, or a method and a path */
+  /** Sends a request. @param target a route such as `kv/put`, or a method and a path */
   send(target: string, body: string | object = ""): this {
     const text = typeof body === "string" ? body : JSON.stringify(body);
     const headers = { host: "etcd", "content-length": Buffer.byteLength(text), ...this.#headers };
@@ -44,7 +44,7 @@ export class GatewayClient implements Disposable {
     return { status: Number(first.split(" ")[1]), headers };
   }
 
-  /** Returns "" at the end of the response. */
+  /** Returns the next chunk of the response, or "" at its end. */
   async chunk(): Promise<string> {
     const bytes = Number.parseInt(await this.#until("\r\n"), 16);
     if (bytes === 0) {

@@ -1,4 +1,4 @@
-/** Requests with every field, as the codec wants them: tests name only what matters. */
+/** Builders of etcd requests that fill in every field, so that tests set only what matters. */
 import {
   type Compare,
   Compare_CompareResult,
@@ -57,7 +57,7 @@ export function deleteOf(key: string, rangeEnd = "", prevKv = false): DeleteRang
   };
 }
 
-/** Whether the key was last changed at this revision; 0: it doesn't exist. */
+/** Builds a comparison that the key last changed at `revision`. 0 means that it doesn't exist. */
 export function changedAt(key: string, revision: bigint): Compare {
   return {
     key: bytes(key),

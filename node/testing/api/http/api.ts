@@ -19,7 +19,7 @@ import { makeSealer } from "../../service/sealer.ts";
 
 export interface TestApi extends AsyncDisposable {
   readonly server: ApiServer;
-  /** What the server was made of. */
+  /** The dependencies that the server was built from. */
   readonly setup: ServerSetup;
   readonly node: MemoryNode;
   readonly peers: ScriptedPeers;
@@ -27,11 +27,11 @@ export interface TestApi extends AsyncDisposable {
   readonly auth: Auth;
   /** Lines that were logged, as JSON. */
   readonly logged: string[];
-  /** Codes of finished requests. */
+  /** The result codes of the finished requests. */
   readonly finished: string[];
-  /** An Authorization header with these grants; everything by default. */
+  /** Returns an Authorization header with these grants, or with all permissions by default. */
   bearer(grants?: readonly Grant[], subject?: string): string;
-  /** Sends with a token for everything, unless `headers.authorization` is given. */
+  /** Sends a request with an all-permissions token, unless `headers.authorization` is given. */
   send(options: InjectOptions): Promise<LightMyRequestResponse>;
 }
 
@@ -64,14 +64,14 @@ function makeLogger(lines: string[]): ReturnType<typeof pino> {
 }
 
 /**
- * A server that is not listening yet.
+ * Creates an HTTP API server that isn't listening yet.
  * @param flags settings or tuning values, such as `--limits.keyBytesMax=8`
  */
 export function makeApi(...flags: readonly string[]): Promise<TestApi> {
   return makeApiWith(flags, null);
 }
 
-/** @param certificate null: plain HTTP */
+/** Creates an HTTP API server. @param certificate null for plain HTTP */
 export async function makeApiWith(
   flags: readonly string[],
   certificate: CertificateSource | null,
@@ -142,12 +142,12 @@ export async function makeApiWith(
   };
 }
 
-/** Lets the event loop turn until the condition holds. */
+/** Runs the event loop until the condition holds. */
 export async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await setImmediate();
 }
 
-/** The problem document of a response. */
+/** Returns the error body (problem details) of an HTTP response. */
 export function problemOf(response: LightMyRequestResponse): Problem {
   const type = response.headers["content-type"];
   if (type !== "application/problem+json") {

@@ -8,7 +8,7 @@ import { makeApi, makeApiWith, type TestApi, until } from "./api.ts";
 
 export const HOST = "Host: x";
 
-/** A raw connection: what is sent is what the test says, byte by byte. */
+/** A raw connection that sends exactly the bytes that the test provides. */
 export class Wire implements AsyncDisposable {
   readonly socket: Socket;
   received = "";
@@ -23,13 +23,13 @@ export class Wire implements AsyncDisposable {
     socket.on("close", () => {
       this.closed = true;
     });
-    // A server that cuts a connection resets it: that is what some tests wait for.
+    // A server that drops a connection resets it, and some tests wait for that reset.
     socket.on("error", () => {
       this.closed = true;
     });
   }
 
-  /** @param ca PEM of who signed the server's certificate; null: plain HTTP */
+  /** Connects to a server. @param ca the PEM of the server's CA, or null for plain HTTP */
   static async open(address: string, ca: string | null = null): Promise<Wire> {
     const at = { host: "127.0.0.1", port: Number(address.slice(address.lastIndexOf(":") + 1)) };
     const wire = new Wire(ca === null ? connect(at) : connectSecurely({ ...at, ca }));
@@ -42,7 +42,7 @@ export class Wire implements AsyncDisposable {
     return this;
   }
 
-  /** Statuses of the responses so far. */
+  /** The HTTP status codes of the responses received so far. */
   get statuses(): number[] {
     return [...this.received.matchAll(/HTTP\/1\.1 (\d{3}) /g)].map(([, status]) => Number(status));
   }
@@ -69,12 +69,12 @@ export interface Listening extends AsyncDisposable {
   open(): Promise<Wire>;
 }
 
-/** A server that listens on a free port of this machine. */
+/** Starts a server that listens on a free local port. */
 export async function listen(...flags: readonly string[]): Promise<Listening> {
   return await listenWith(await makeApi(...flags), null);
 }
 
-/** The same with TLS. */
+/** Starts a server that listens with TLS on a free local port. */
 export async function listenSecurely(...flags: readonly string[]): Promise<Listening> {
   const ca = await createCa("Tests", validForDays(1));
   const certificate = await issueCertificate(ca, ["127.0.0.1"], validForDays(1));

@@ -26,7 +26,7 @@ export function entry(index: number, term: number, bytes = 20): Entry {
   };
 }
 
-/** Entries [from, to]; a fourth argument sets the bytes of their data. */
+/** Returns the entries [from, to]. An optional fourth argument sets their data size. */
 export function entries(from: number, to: number, ...[term, bytes]: [number, number?]): Entry[] {
   return Array.from({ length: to - from + 1 }, (_, n) => entry(from + n, term, bytes ?? 20));
 }
@@ -66,7 +66,7 @@ export function openLog(files: SimulatedFiles, options: LogOptions): SegmentedLo
   return SegmentedLog.open(files, DIRECTORY, { ...options, clusterId: CLUSTER });
 }
 
-/** Opens the same files again, as after a clean stop. */
+/** Reopens a log's files, as after a clean shutdown. */
 export function reopen(test: TestLog): SegmentedLog {
   test.log.close();
   test.log = openLog(test.files, test.options);

@@ -1,6 +1,6 @@
 /**
- * Random messages between nodes, with whatever a type can hold. The tables have a row for every
- * field and every case, optional ones included: a new one doesn't compile before it is listed here.
+ * Random peer messages that cover every value that their types allow. The generator tables list
+ * every field and case, even optional ones, so a new one doesn't compile until it's listed here.
  */
 
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
@@ -21,7 +21,7 @@ import type { ForwardedProposal, PeerMessage } from "../../../src/replica/index.
 import type { Direction } from "../../../src/transport/codec/peer-message.ts";
 import type { SnapshotBegin } from "../../../src/transport/snapshot/frames.ts";
 
-/** The same values in every run. */
+/** A fixed seed gives the same values in every run. */
 const draw = seededRandom(1);
 
 function random(below: number): number {
@@ -78,7 +78,7 @@ function reason() {
 
 type Makers<T> = { readonly [Field in keyof Required<T>]: () => T[Field] };
 
-/** Every field of the table; an optional one is left out when its maker gives undefined. */
+/** Builds an object from a generator per field. Omits fields whose generator returns undefined. */
 function make<T extends object>(makers: Makers<T>): T {
   return Object.fromEntries(
     Object.entries<() => unknown>(makers)
@@ -253,7 +253,7 @@ const others: { readonly [Type in Rest]: () => PeerMessage } = {
   }),
 };
 
-/** One message of every type. */
+/** Returns one random peer message of every type. */
 export function randomMessages(direction: Direction): readonly PeerMessage[] {
   return [
     ...everyRaftMessage(direction),

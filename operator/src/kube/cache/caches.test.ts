@@ -29,7 +29,7 @@ interface Bench {
   readonly server: ScriptedApiServer;
   readonly clock: ManualClock;
   readonly caches: Caches;
-  /** Keys that were enqueued since last asked. */
+  /** Returns the keys that were enqueued since the last call. */
   readonly changed: () => readonly string[];
   readonly stop: AbortController;
   readonly ended: Promise<void>;
@@ -79,7 +79,7 @@ function child(name: string, cluster = "store"): object {
 
 type Items = Partial<Record<keyof typeof PLURALS, readonly object[]>>;
 
-/** Responds to every first list and the discovery; watches stay open. */
+/** Responds to every initial list and to API discovery, and leaves the watches open. */
 async function fill({ server }: Bench, items: Items = {}): Promise<void> {
   for (const [plural, root] of Object.entries(PLURALS)) {
     const list = await server.next(listAt(`${root}/${plural}`));
@@ -90,12 +90,12 @@ async function fill({ server }: Bench, items: Items = {}): Promise<void> {
   (await server.next(listAt(DISCOVERY))).reject(404, "NotFound");
 }
 
-/** Resolves when `isTrue`; each check lets what has arrived be handled. */
+/** Resolves when `isTrue` holds. Pending events are handled between checks. */
 async function until(isTrue: () => boolean): Promise<void> {
   while (!isTrue()) await new Promise((resolve) => setImmediate(resolve));
 }
 
-test("nothing has synced before every kind is listed and the optional ones known", async (t) => {
+test("the caches aren't synced until every kind is listed and the optional kinds are discovered", async (t) => {
   const bench = await start(t);
   assert.equal(bench.caches.hasSynced, false);
   assert.equal(bench.caches.isFresh, false);
@@ -113,7 +113,7 @@ test("nothing has synced before every kind is listed and the optional ones known
   assert.equal(bench.caches.reports().length, kinds.length);
 });
 
-test("each object is found under its cluster and only there", async (t) => {
+test("each cached object is found under its own cluster only", async (t) => {
   const bench = await start(t);
   await fill(bench, {
     kvclusters: [wireCluster()],
@@ -133,7 +133,7 @@ test("each object is found under its cluster and only there", async (t) => {
   assert.deepEqual(bench.changed(), ["shop/other", "shop/store"]);
 });
 
-test("children are selected by who manages them, pods and claims by what they are", async (t) => {
+test("children are selected by their managed-by label, pods and claims by their application label", async (t) => {
   const bench = await start(t);
   const selectors = await Promise.all(
     Object.entries(PLURALS).map(async ([plural, root]) => {
@@ -151,7 +151,7 @@ test("children are selected by who manages them, pods and claims by what they ar
   }
 });
 
-test("with namespaces listed, only those are read, each by itself", async (t) => {
+test("if namespaces are configured, only those are watched, each separately", async (t) => {
   const bench = await start(t, ["red", "blue"]);
   for (const namespace of ["red", "blue"]) {
     await bench.server.next(listAt(`/api/v1/namespaces/${namespace}/pods`));
@@ -163,7 +163,7 @@ test("with namespaces listed, only those are read, each by itself", async (t) =>
   assert.ok([...paths].every((path) => /\/namespaces\/(red|blue)\//.test(path)));
 });
 
-test("a child that changes hands means both clusters", async (t) => {
+test("a child whose cluster label changes enqueues both the old and the new cluster", async (t) => {
   const bench = await start(t);
   await fill(bench);
   bench.changed();
@@ -180,7 +180,7 @@ test("a child that changes hands means both clusters", async (t) => {
   assert.deepEqual([...seen].sort(), ["shop/other", "shop/store"]);
 });
 
-test("a shard's status starts a pass of its parent, and a parent's spec one of both", async (t) => {
+test("a shard's status change enqueues its parent, and a parent's spec change enqueues both", async (t) => {
   const bench = await start(t);
   const named = (name: string, version: string, generation = 1): object => {
     const wire = Object(wireCluster(version));
@@ -201,7 +201,7 @@ test("a shard's status starts a pass of its parent, and a parent's spec one of b
   assert.deepEqual(await change("store", "13", 2), ["shop/store", "shop/store-s1"]);
 });
 
-test("a KVCluster of which only the status is new is kept, and starts no pass", async (t) => {
+test("a status-only change of a KVCluster is cached but triggers no reconcile", async (t) => {
   const bench = await start(t);
   await fill(bench, { kvclusters: [wireCluster("10")] });
   await until(() => bench.caches.hasSynced);
@@ -233,7 +233,7 @@ test("a KVCluster of which only the status is new is kept, and starts no pass", 
   }
 });
 
-/** A watch that the test holds: silence makes the reflectors open new ones. */
+/** Advances time until the idle watches are reopened, and returns the new watch of one kind. */
 async function reopened(bench: Bench, plural: keyof typeof PLURALS): Promise<Exchange> {
   const count = Object.keys(PLURALS).length;
   await until(() => bench.clock.waiting.filter((ms) => ms === 150_000).length === count);
@@ -247,7 +247,7 @@ async function reopened(bench: Bench, plural: keyof typeof PLURALS): Promise<Exc
 
 const monitors = { resources: [{ name: "servicemonitors", kind: "ServiceMonitor" }] };
 
-test("prometheus-operator's kinds are noticed when they appear and when they go", async (t) => {
+test("the caches notice when prometheus-operator's CRDs are installed and removed", async (t) => {
   const bench = await start(t);
   await fill(bench, { kvclusters: [wireCluster()] });
   await until(() => bench.caches.hasSynced);
@@ -275,7 +275,7 @@ test("prometheus-operator's kinds are noticed when they appear and when they go"
   assert.deepEqual(bench.caches.childrenOf(KEY), []);
 });
 
-test("when the API server does not report what it serves, all stays as it was", async (t) => {
+test("a failed API discovery leaves the known capabilities unchanged", async (t) => {
   const bench = await start(t);
   await fill(bench);
   await bench.clock.timer(60_000);
@@ -291,7 +291,7 @@ test("when the API server does not report what it serves, all stays as it was", 
   assert.equal(bench.caches.capabilities.serviceMonitor, true);
 });
 
-test("five minutes without contact are too long", async (t) => {
+test("the caches are stale after five minutes without contact with the API server", async (t) => {
   const bench = await start(t);
   await fill(bench);
   await until(() => bench.caches.hasSynced);
@@ -301,7 +301,7 @@ test("five minutes without contact are too long", async (t) => {
   assert.equal(bench.caches.hasSynced, true);
 });
 
-test("stopping ends every watch and leaves no timer", async (t) => {
+test("stopping the caches ends every watch and leaves no timer", async (t) => {
   const bench = await start(t);
   await fill(bench);
   bench.stop.abort();

@@ -24,12 +24,12 @@ export interface CachesOptions {
   readonly connection: KubeConnection;
   readonly clock: KubeClock;
   readonly random: () => number;
-  /** Empty: all. */
+  /** The namespaces to watch. Empty means all. */
   readonly watchNamespaces: readonly string[];
-  /** Something of that cluster has changed. Must only note the key. */
+  /** Called when any object of a cluster changes. It must only enqueue the key. */
   readonly onChange: (key: ClusterKey) => void;
   readonly hooks?: ReflectorHooks;
-  /** Asking what the API server serves failed; asked again in a minute. */
+  /** Called when API discovery fails. Discovery is retried a minute later. */
   readonly onDiscoveryFailure?: (error: KubeError) => void;
 }
 
@@ -62,7 +62,7 @@ export class Caches {
     const { connection, clock, random, watchNamespaces, hooks } = options;
     const { onChange, onDiscoveryFailure } = options;
     const toOwner = (object: LiveObject): void => this.#enqueueOwner(object);
-    // Passes bring their own delays: a status that one of them wrote must not start another.
+    // Ignore status-only changes, so that a reconcile's status write doesn't trigger another.
     this.#clusters = new ResourceCache({
       ...{ connection, clock, random, namespaces: watchNamespaces },
       resource: resources.kvCluster,
@@ -104,7 +104,7 @@ export class Caches {
     return this.#monitoring.wasAsked && this.#required.every((cache) => cache.hasSynced);
   }
 
-  /** Every watch has heard from the API server within five minutes. */
+  /** Whether every watch has heard from the API server in the last five minutes. */
   get isFresh(): boolean {
     const reports = this.#required.map((cache) => cache.report());
     return reports.every(({ contactAgeMs }) => (contactAgeMs ?? Infinity) < CONTACT_AGE_MAX_MS);
@@ -118,7 +118,7 @@ export class Caches {
     return [this.#clusters, this.#restores, this.#pods, this.#claims, ...this.#children];
   }
 
-  /** Ends when `signal` aborts; rejects on a defect, with all watches ended. */
+  /** Runs the watches until `signal` aborts. On a bug, it stops them all and rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const life = new AbortController();
     const all = AbortSignal.any([signal, life.signal]);
@@ -130,14 +130,14 @@ export class Caches {
     }
   }
 
-  /** Resolves once everything is known, or when `signal` aborts. */
+  /** Resolves once all caches have synced, or when `signal` aborts. */
   async waitForSync(signal: AbortSignal): Promise<void> {
     while (!this.hasSynced && !signal.aborted) {
       await pause(this.#options.clock, SYNC_POLL_MS, signal);
     }
   }
 
-  /** Something has changed that concerns every cluster. */
+  /** Enqueues every cluster, after a change that affects them all. */
   enqueueAll(): void {
     for (const { metadata } of this.#clusters.all()) {
       this.#options.onChange({ namespace: metadata.namespace, name: metadata.name });
@@ -152,7 +152,7 @@ export class Caches {
     return this.#clusters.get(key);
   }
 
-  /** For any cluster of that namespace. */
+  /** Returns the KVRestores in a namespace, whichever cluster they belong to. */
   restoresIn(namespace: string): readonly LiveObject[] {
     return this.#restores.inNamespace(namespace);
   }
@@ -165,7 +165,7 @@ export class Caches {
     return ownedBy(key, INSTANCE_LABEL, this.#claims.inNamespace(key.namespace));
   }
 
-  /** All children but Secrets, pods and claims. */
+  /** Returns a cluster's child objects, except Secrets, pods and claims. */
   childrenOf(key: ClusterKey): readonly LiveObject[] {
     const children = this.#children.flatMap((cache) => cache.inNamespace(key.namespace));
     const monitoring = this.#monitoring.inNamespace(key.namespace);

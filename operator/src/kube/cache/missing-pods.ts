@@ -8,14 +8,14 @@ import type { KubeClock } from "../clock.ts";
 
 export class AbsenceMemory {
   readonly #clock: Pick<KubeClock, "now">;
-  /** By cluster, then by pod: at most one for each replica. */
+  /** When each pod was first seen missing, by cluster and pod. At most one entry per replica. */
   readonly #byCluster = new Map<string, ReadonlyMap<string, number>>();
 
   constructor(clock: Pick<KubeClock, "now">) {
     this.#clock = clock;
   }
 
-  /** @returns since when each of the pods that are missing now is, ms since the epoch */
+  /** Records the missing pods. @returns when each was first seen missing, in epoch ms */
   note(cluster: ObjectKey, missing: readonly string[]): ReadonlyMap<string, number> {
     const now = this.#clock.now();
     const before = this.#byCluster.get(keyOf(cluster));
@@ -25,7 +25,7 @@ export class AbsenceMemory {
     return since;
   }
 
-  /** The cluster is gone. */
+  /** Drops the entries of a deleted cluster. */
   forget(cluster: ObjectKey): void {
     this.#byCluster.delete(keyOf(cluster));
   }

@@ -1,6 +1,6 @@
 /**
- * Which of prometheus-operator's kinds the API server serves, now and later: asked every minute,
- * and watched while they are there.
+ * Tracks which of prometheus-operator's kinds the API server serves. It runs API discovery every
+ * minute, and watches each kind while it exists.
  */
 import type { Capabilities } from "../../model/index.ts";
 import type { KubeConnection } from "../client/connection.ts";
@@ -42,7 +42,7 @@ export class MonitoringKinds {
   }
 
   /**
-   * A kind counts once its objects are known: what cannot be seen would be written again and again.
+   * The available kinds. One counts only once synced, or its objects would be reapplied forever.
    */
   get capabilities(): Capabilities {
     return {
@@ -59,7 +59,7 @@ export class MonitoringKinds {
     return [...this.#watched.values()].map(({ cache }) => cache.report());
   }
 
-  /** Ends when `signal` aborts; rejects with what a watch throws, which is a defect. */
+  /** Runs discovery and the watches until `signal` aborts. Rejects if a watch throws (a bug). */
   async run(signal: AbortSignal): Promise<void> {
     const { promise: defect, reject } = Promise.withResolvers<never>();
     await Promise.race([this.#poll(signal, reject), defect]);
@@ -67,7 +67,7 @@ export class MonitoringKinds {
 
   async #poll(signal: AbortSignal, reject: (error: unknown) => void): Promise<void> {
     while (!signal.aborted) {
-      const served = await this.#ask(signal);
+      const served = await this.#discover(signal);
       for (const kind of OPTIONAL) {
         if (served === null) break;
         if (served.has(kind.kind)) this.#start(kind, signal, reject);
@@ -77,8 +77,8 @@ export class MonitoringKinds {
     }
   }
 
-  /** Kinds of the group; null: not known this time, so all stays as it is. */
-  async #ask(signal: AbortSignal): Promise<ReadonlySet<unknown> | null> {
+  /** Returns the kinds in the monitoring API group, or null if discovery failed this time. */
+  async #discover(signal: AbortSignal): Promise<ReadonlySet<unknown> | null> {
     const path = `/apis/${MONITORING_GROUP_VERSION}`;
     try {
       const response = await this.#options.connection.request({ method: "GET", path, signal });

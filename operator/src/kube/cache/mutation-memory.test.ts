@@ -13,7 +13,7 @@ import { Caches } from "./caches.ts";
 
 const key = { namespace: "shop", name: "store" };
 
-test("what a webhook made of an object is remembered until the cluster is gone", async (t) => {
+test("a webhook's changes to an object are remembered until the cluster is deleted", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const parts = { connection: server.connect(clock), clock, random: () => 0.5 };

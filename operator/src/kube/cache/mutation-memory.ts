@@ -1,13 +1,13 @@
 /**
- * What mutating webhooks made of the objects that this process applied. Nothing of it is stored: a
- * process that starts applies each of these objects once more.
+ * Remembers how mutating webhooks changed the objects that this process applied. This isn't
+ * persisted, so a new process applies each of these objects once more.
  */
 import { childKey, type KubeObject, type Mutation, mutationOf } from "../../model/index.ts";
 import type { ObjectKey } from "../client/objects.ts";
 
 /** How webhooks changed the objects that this process applied, by cluster. */
 export class MutationMemory {
-  /** By cluster, then by `KIND/NAME`: at most one for each of its children. */
+  /** The mutations by cluster, then by `KIND/NAME`. At most one entry per child object. */
   readonly #byCluster = new Map<string, ReadonlyMap<string, Mutation>>();
 
   of(cluster: ObjectKey): ReadonlyMap<string, Mutation> {
@@ -24,7 +24,7 @@ export class MutationMemory {
     else this.#byCluster.set(keyOf(cluster), mutations);
   }
 
-  /** The cluster is gone. */
+  /** Drops the entries of a deleted cluster. */
   forget(cluster: ObjectKey): void {
     this.#byCluster.delete(keyOf(cluster));
   }

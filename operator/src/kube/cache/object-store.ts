@@ -1,6 +1,6 @@
 /**
- * The objects of one kind as last heard, by namespace and name. Owns what counts as a change.
- * Objects are frozen; a reader keeps what it read.
+ * Caches the objects of one kind by namespace and name, and decides what counts as a change.
+ * Objects are frozen, so they never change under a reader.
  */
 import type { LiveObject } from "../client/decode-json.ts";
 import type { ObjectKey } from "../client/objects.ts";
@@ -75,7 +75,7 @@ export class ObjectStore {
     this.#onChange(before);
   }
 
-  /** Makes the store hold exactly these objects; what is missing counts as deleted. */
+  /** Replaces the store's contents with these objects. Any other object counts as deleted. */
   replace(objects: readonly LiveObject[]): void {
     const keyOf = ({ metadata }: LiveObject): string => `${metadata.namespace}/${metadata.name}`;
     const present = new Set(objects.map(keyOf));

@@ -10,7 +10,7 @@ function at(resourceVersion: string, uid = "u1") {
   return live(resources.kvCluster, "store", { metadata: { resourceVersion, uid } });
 }
 
-test("a write is the newest until the watch has brought it or something later", () => {
+test("the operator's own write overrides the cache until the watch delivers it or a later version", () => {
   const writes = new OwnWrites();
   writes.note(at("2"), "1");
   assert.equal(writes.newest(at("1")).metadata.resourceVersion, "2");
@@ -21,7 +21,7 @@ test("a write is the newest until the watch has brought it or something later", 
   assert.equal(writes.size, 0);
 });
 
-test("of a cluster that is gone nothing is kept, and its successor is taken as it is", () => {
+test("a deleted cluster's writes are forgotten and don't affect a new cluster of the same name", () => {
   const writes = new OwnWrites();
   writes.note(at("2"), "1");
   writes.forget(key);

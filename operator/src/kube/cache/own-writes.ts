@@ -7,15 +7,15 @@ import type { ObjectKey } from "../client/objects.ts";
 
 interface Written {
   readonly object: LiveObject;
-  /** Versions that this write is known to follow: each was a precondition. */
+  /** The resourceVersions known to be older than this write, because each was a precondition. */
   readonly older: ReadonlySet<string>;
 }
 
 export class OwnWrites {
-  /** By namespace and name. */
+  /** The remembered writes, by namespace and name. */
   readonly #written = new Map<string, Written>();
 
-  /** Writes that are remembered. */
+  /** The number of remembered writes. */
   get size(): number {
     return this.#written.size;
   }
@@ -30,7 +30,7 @@ export class OwnWrites {
     this.#written.set(key, { object, older: new Set([...older, from]) });
   }
 
-  /** The newer of what is cached and what we wrote. */
+  /** Returns the cached object or the operator's own write of it, whichever is newer. */
   newest(cached: LiveObject): LiveObject {
     const { uid, resourceVersion } = cached.metadata;
     const written = this.#written.get(keyOf(cached.metadata));
@@ -41,7 +41,7 @@ export class OwnWrites {
     return cached;
   }
 
-  /** The object is gone. */
+  /** Drops the remembered write of a deleted object. */
   forget(key: ObjectKey): void {
     this.#written.delete(keyOf(key));
   }

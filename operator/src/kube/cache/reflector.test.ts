@@ -53,7 +53,7 @@ function replyList(exchange: Exchange, version: string, ...items: readonly objec
   exchange.reply(200, { metadata: { resourceVersion: version }, items });
 }
 
-/** Past list and watch, with object `one` at version 5. */
+/** Starts a reflector that has listed the object `one` at version 5 and is now watching. */
 async function startWatching(t: TestContext): Promise<Bench & { readonly watch: Exchange }> {
   const bench = await start(t);
   replyList(await bench.server.next(), "5", wireObject("one", "5"));
@@ -62,7 +62,7 @@ async function startWatching(t: TestContext): Promise<Bench & { readonly watch: 
   return { ...bench, watch };
 }
 
-/** Lets what is on its way arrive: the next change of the store, seen through a marker object. */
+/** Waits for pending watch events, by sending a marker object and waiting until it's stored. */
 async function settle(bench: Bench, watch: Exchange, version: string): Promise<void> {
   watch.send("ADDED", wireObject(`marker-${version}`, version));
   while (!bench.changes.includes(`marker-${version}`)) {
@@ -77,7 +77,7 @@ function namesIn(store: ObjectStore): readonly string[] {
     .sort();
 }
 
-test("it lists in pages, then watches from the list's version with bookmarks", async (t) => {
+test("the reflector lists in pages, then watches from the list's version with bookmarks", async (t) => {
   const bench = await start(t);
   const first = await bench.server.next();
   assert.equal(first.path, "/api/v1/configmaps");
@@ -105,7 +105,7 @@ test("it lists in pages, then watches from the list's version with bookmarks", a
   );
 });
 
-test("watched changes reach the store; a clean end goes on from the last version", async (t) => {
+test("watch events reach the store, and a cleanly closed watch resumes from the last version", async (t) => {
   const bench = await startWatching(t);
   bench.watch.send("ADDED", wireObject("two", "6"));
   bench.watch.send("MODIFIED", wireObject("one", "7"));
@@ -117,7 +117,7 @@ test("watched changes reach the store; a clean end goes on from the last version
   assert.deepEqual(bench.changes, ["one", "two", "one", "one", "two"]);
 });
 
-test("a bookmark moves the version on and changes nothing", async (t) => {
+test("a bookmark advances the resourceVersion and changes no object", async (t) => {
   const bench = await startWatching(t);
   bench.watch.send("BOOKMARK", { metadata: { resourceVersion: "90" } });
   bench.watch.end();
@@ -137,7 +137,7 @@ test("cached objects are frozen JSON of the right kind, without managedFields", 
   assert.ok(Object.isFrozen(Object(object["data"]).a));
 });
 
-test("lists that fail are tried again with growing delays, for ever", async (t) => {
+test("failed lists are retried forever with growing delays", async (t) => {
   const bench = await start(t, 0.25);
   const delays: number[] = [600, 1200, 2400, 4800, 9600, 19_200, 22_500, 22_500];
   for (const delay of delays) {
@@ -151,7 +151,7 @@ test("lists that fail are tried again with growing delays, for ever", async (t) 
   assert.equal(bench.log.at(-1), "listed 0: start");
 });
 
-test("a server that is too busy is asked again when it says", async (t) => {
+test("the reflector retries an overloaded server after its Retry-After delay", async (t) => {
   const bench = await start(t);
   const busy = { "retry-after": "7" };
   (await bench.server.next()).reject(429, "TooManyRequests", busy);
@@ -160,7 +160,7 @@ test("a server that is too busy is asked again when it says", async (t) => {
   replyList(await bench.server.next(), "5");
 });
 
-test("a list that hangs is given up after 30 s and asked again", async (t) => {
+test("a list that hangs times out after 30 s and is retried", async (t) => {
   const bench = await start(t);
   const hung = await bench.server.next();
   bench.clock.advance(30_000);
@@ -172,7 +172,7 @@ test("a list that hangs is given up after 30 s and asked again", async (t) => {
   assert.deepEqual(bench.log, ["timeout, again in 800", "listed 0: start"]);
 });
 
-test("a rejected watch is opened again from where it was, without a list", async (t) => {
+test("a rejected watch is reopened at the same version, without a new list", async (t) => {
   const bench = await start(t);
   replyList(await bench.server.next(), "5");
   (await bench.server.next()).reject(503, "ServiceUnavailable");
@@ -182,7 +182,7 @@ test("a rejected watch is opened again from where it was, without a list", async
   assert.deepEqual([watch.query("watch"), watch.query("resourceVersion")], ["true", "5"]);
 });
 
-test("a connection reset in the middle of a watch loses nothing", async (t) => {
+test("a connection reset in the middle of a watch loses no event", async (t) => {
   const bench = await startWatching(t);
   await settle(bench, bench.watch, "6");
   bench.watch.reset();
@@ -196,7 +196,7 @@ test("a connection reset in the middle of a watch loses nothing", async (t) => {
   assert.deepEqual(namesIn(bench.store), ["marker-6", "marker-8"]);
 });
 
-test("an event shows that the server is well again: delays begin again", async (t) => {
+test("a received watch event resets the retry backoff", async (t) => {
   const bench = await start(t);
   for (const delay of [800, 1600]) {
     (await bench.server.next()).reject(500, "InternalError");
@@ -211,7 +211,7 @@ test("an event shows that the server is well again: delays begin again", async (
   await bench.clock.timer(800);
 });
 
-test("410 within a watch lists again, and what went meanwhile is noticed", async (t) => {
+test("a 410 during a watch triggers a relist, which detects objects deleted in the meantime", async (t) => {
   const bench = await startWatching(t);
   bench.watch.send("ERROR", { kind: "Status", code: 410, reason: "Expired", message: "too old" });
   await bench.watch.closed();
@@ -222,7 +222,7 @@ test("410 within a watch lists again, and what went meanwhile is noticed", async
   assert.equal(bench.log.at(-1), "listed 1: gone");
 });
 
-test("410 over and over is not hammered", async (t) => {
+test("repeated 410 responses are retried with backoff", async (t) => {
   const bench = await start(t);
   replyList(await bench.server.next(), "5");
   (await bench.server.next()).reject(410, "Expired");
@@ -234,7 +234,7 @@ test("410 over and over is not hammered", async (t) => {
   replyList(await bench.server.next(), "7");
 });
 
-test("a list whose continuation expired begins from its first page", async (t) => {
+test("a list whose continue token expired restarts from the first page", async (t) => {
   const bench = await start(t);
   const first = await bench.server.next();
   first.reply(200, { metadata: { resourceVersion: "7", continue: "page-2" }, items: [] });
@@ -258,7 +258,7 @@ test("a watch that is silent for 150 s is dropped and opened again", async (t) =
   assert.equal(bench.log.at(-1), "timeout, again in 800");
 });
 
-test("a server that closes watches at once is not hammered", async (t) => {
+test("watches that the server closes immediately are reopened with backoff", async (t) => {
   const bench = await startWatching(t);
   bench.watch.end();
   await bench.clock.timer(800);
@@ -289,7 +289,7 @@ test("stopping ends an open watch and leaves no timer", async (t) => {
   assert.deepEqual(bench.clock.waiting, []);
 });
 
-test("everything is listed again every ten minutes, only differences are changes", async (t) => {
+test("the reflector relists every ten minutes and reports only objects that differ", async (t) => {
   const bench = await startWatching(t);
   const silence = 149_000;
   for (let version = 6; version < 10; version++) {
@@ -311,7 +311,7 @@ test("everything is listed again every ten minutes, only differences are changes
   assert.deepEqual(bench.changes.slice(count).sort(), [...markers, "two"].sort());
 });
 
-test("what makes no sense is a failure like others, and everything is listed again", async (t) => {
+test("a malformed watch event counts as a failure and triggers a relist", async (t) => {
   const bench = await startWatching(t);
   bench.watch.send("ADDED", { metadata: { name: "nameless" } });
   await bench.clock.timer(800);

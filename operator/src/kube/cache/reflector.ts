@@ -22,14 +22,14 @@ export interface ReflectorHooks {
   readonly onListed?: (kind: string, reason: RelistReason, objects: number) => void;
   readonly onWatch?: (kind: string, isOpen: boolean) => void;
   readonly onEvent?: (kind: string) => void;
-  /** A list or watch failed; it is tried again after `retryMs`. */
+  /** Called when a list or watch fails. The reflector retries after `retryMs`. */
   readonly onFailure?: (kind: string, error: KubeError, retryMs: number) => void;
 }
 
 export interface ReflectorOptions {
   readonly connection: KubeConnection;
   readonly clock: KubeClock;
-  /** 0 to 1, for jitter. */
+  /** Returns a random number from 0 to 1, for jitter. */
   readonly random: () => number;
   readonly scope: ListScope;
   readonly store: ObjectStore;
@@ -41,7 +41,7 @@ const BACKOFF_MAX_MS = 30_000;
 const WATCH_SECONDS_MIN = 240;
 const WATCH_SECONDS_MAX = 300;
 const RELIST_MS = 600_000;
-/** Bookmarks come each minute; after two and a half without a sign the connection is dead. */
+/** Bookmarks arrive every minute, so a watch that is silent for this long is considered dead. */
 const INACTIVITY_MS = 150_000;
 /** A watch that ends sooner than this without an event counts as failed. */
 const WATCH_MS_MIN = 1000;
@@ -50,7 +50,7 @@ export class Reflector {
   readonly scope: ListScope;
   readonly #options: ReflectorOptions;
   readonly #kind: string;
-  /** null: list first. */
+  /** The resourceVersion to watch from, or null if a list is needed first. */
   #version: string | null = null;
   #reason: RelistReason = "start";
   #listedAt = 0;
@@ -65,22 +65,22 @@ export class Reflector {
     this.#kind = options.scope.resource.kind;
   }
 
-  /** The store was complete once; since then it is at worst late. */
+  /** Whether the first list has completed. After that, the store is at worst stale. */
   get hasSynced(): boolean {
     return this.#hasSynced;
   }
 
-  /** ms on the monotonic clock of the API server's last sign of life here; null: never yet. */
+  /** When the API server last responded, in monotonic ms. Null if it never has. */
   get lastContact(): number | null {
     return this.#lastContact;
   }
 
-  /** As `lastContact`, of the last change of an object. */
+  /** When an object last changed, in monotonic ms. Null if none has. */
   get lastEvent(): number | null {
     return this.#lastEvent;
   }
 
-  /** Ends only when `signal` aborts. Anything thrown is a defect, and must crash the process. */
+  /** Lists and watches until `signal` aborts. Any error is a bug and must crash the process. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
@@ -182,7 +182,7 @@ export class Reflector {
       this.#version = null;
       this.#reason = this.#hasSynced ? "gone" : "start";
     }
-    // One 410 is normal. Repeated ones are not.
+    // A single 410 Gone is routine, but repeated ones count as failures.
     const isRoutine = isKubeError(error, "gone") && this.#failures === 0;
     const askedMs = Math.min(BACKOFF_MAX_MS, error.retryAfterMs ?? 0);
     const retryMs = isRoutine ? 0 : Math.max(askedMs, this.#backoff());
@@ -191,12 +191,12 @@ export class Reflector {
     if (retryMs > 0) await pause(this.#options.clock, retryMs, signal);
   }
 
-  /** What cannot be decoded, or a version that is rejected, will not get better by watching on. */
+  /** Whether an error needs a relist: an undecodable event or a rejected resourceVersion. */
   #isUnusable(error: KubeError): boolean {
     return isKubeError(error, "malformed", "invalid");
   }
 
-  /** 0.8 s, doubled up to 30 s, with up to half of it more or less. */
+  /** Returns the retry delay: 0.8 s, doubling up to 30 s, with ±50 % jitter. */
   #backoff(): number {
     const plain = Math.min(BACKOFF_MAX_MS, BACKOFF_BASE_MS * 2 ** Math.min(this.#failures, 10));
     return Math.min(BACKOFF_MAX_MS, plain * (0.5 + this.#options.random()));

@@ -1,4 +1,4 @@
-/** All that is known of one kind: a reflector and a store for each namespace that is watched. */
+/** The cache of one kind: a reflector and a store for each watched namespace. */
 import type { LiveObject } from "../client/decode-json.ts";
 import type { ObjectKey } from "../client/objects.ts";
 import type { Resource } from "../client/resources.ts";
@@ -9,21 +9,21 @@ export interface ResourceCacheOptions
   extends Pick<ReflectorOptions, "connection" | "clock" | "random" | "hooks"> {
   readonly resource: Resource;
   readonly labelSelector?: string;
-  /** Empty: all. */
+  /** The namespaces to watch. Empty means all. */
   readonly namespaces: readonly string[];
   readonly onChange: OnChange;
-  /** Default: each version. */
+  /** Decides which updates count as changes. By default, every new version does. */
   readonly isChange?: IsChange;
 }
 
-/** For readiness and metrics. Ages in ms; null: never. */
+/** A cache's state, for readiness and metrics. Ages are in ms, and null means never. */
 export interface CacheReport {
   readonly kind: string;
   readonly objects: number;
   readonly hasSynced: boolean;
-  /** Of the reflector that has heard nothing for longest. */
+  /** The longest time that any of the reflectors has gone without hearing from the API server. */
   readonly contactAgeMs: number | null;
-  /** Since the last change of any object. */
+  /** The time since any object last changed. */
   readonly eventAgeMs: number | null;
 }
 
@@ -53,7 +53,7 @@ export class ResourceCache {
     return this.#parts.every(({ reflector }) => reflector.hasSynced);
   }
 
-  /** Ends only when `signal` aborts; see `Reflector.run`. */
+  /** Runs the reflectors until `signal` aborts. See `Reflector.run`. */
   async run(signal: AbortSignal): Promise<void> {
     await Promise.all(this.#parts.map(({ reflector }) => reflector.run(signal)));
   }

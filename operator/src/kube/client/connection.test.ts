@@ -19,7 +19,7 @@ async function failure(promise: Promise<unknown>): Promise<KubeError> {
   return error as KubeError;
 }
 
-test("a request goes out whole, with our token and the content type it needs", async (t) => {
+test("a request is sent with its unmodified body, the operator's token and the right content type", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const response = server.connect(new ManualClock()).request({
     method: "PATCH",
@@ -40,7 +40,7 @@ test("a request goes out whole, with our token and the content type it needs", a
   assert.deepEqual(await response, { also: "whole" });
 });
 
-test("what goes through a connection within a signal is given up when that aborts", async (t) => {
+test("requests on a connection that is bound to a signal are canceled when the signal aborts", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const whole = server.connect(new ManualClock());
   const lease = new AbortController();
@@ -63,7 +63,7 @@ test("what goes through a connection within a signal is given up when that abort
   assert.equal(server.count, 3);
 });
 
-test("each rejection of the API server has its stable code", async (t) => {
+test("each error response of the API server maps to a stable code", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const connection = server.connect(new ManualClock());
   const cases = [
@@ -90,7 +90,7 @@ test("each rejection of the API server has its stable code", async (t) => {
   }
 });
 
-test("an apply with a field that no schema knows is invalid, though it says 500", async (t) => {
+test("an apply with an unknown field is reported as invalid, although the server returns 500", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const failed = failure(server.connect(new ManualClock()).request({ ...post, retriesMax: 0 }));
   const why = ".spec.ingress[0].from[0].podSelectr: field not declared in schema";
@@ -101,7 +101,7 @@ test("an apply with a field that no schema knows is invalid, though it says 500"
   assert.ok(error.message.endsWith(why));
 });
 
-test("what a server says about a secret body is not repeated", async (t) => {
+test("an error omits the server's message if the request body was secret", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const request = { ...post, isConcealed: true };
   const failed = failure(server.connect(new ManualClock()).request(request));
@@ -109,7 +109,7 @@ test("what a server says about a secret body is not repeated", async (t) => {
   assert.doesNotMatch((await failed).message, /hunter2/);
 });
 
-test("a read is repeated after 5xx with growing delays, at most three times", async (t) => {
+test("a read is retried after a 5xx with growing delays, at most three times", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const failed = failure(server.connect(clock).request(get));
@@ -124,7 +124,7 @@ test("a read is repeated after 5xx with growing delays, at most three times", as
   assert.deepEqual(clock.waiting, []);
 });
 
-test("a write is not repeated after 5xx or a reset: it may have been done", async (t) => {
+test("a write isn't retried after a 5xx or a reset, because it may have taken effect", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const connection = server.connect(new ManualClock());
   const rejected = failure(connection.request(post));
@@ -136,7 +136,7 @@ test("a write is not repeated after 5xx or a reset: it may have been done", asyn
   assert.equal(server.count, 2);
 });
 
-test("after 429 also a write waits as long as Retry-After says, then goes again", async (t) => {
+test("after a 429, even a write is retried once the Retry-After delay has passed", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const response = server.connect(clock).request(post);
@@ -147,7 +147,7 @@ test("after 429 also a write waits as long as Retry-After says, then goes again"
   assert.deepEqual(await response, { done: true });
 });
 
-test("a Retry-After beyond our patience is left to the caller", async (t) => {
+test("a Retry-After delay that is too long is left to the caller", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const failed = failure(server.connect(new ManualClock()).request(get));
   (await server.next()).reject(429, "TooManyRequests", { "retry-after": "600" });
@@ -155,7 +155,7 @@ test("a Retry-After beyond our patience is left to the caller", async (t) => {
   assert.deepEqual([error.code, error.retryAfterMs], ["tooManyRequests", 600_000]);
 });
 
-test("a request that hangs times out, whether before or within its response", async (t) => {
+test("a request that hangs times out, both before and during its response", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const connection = server.connect(clock);
@@ -174,7 +174,7 @@ test("a request that hangs times out, whether before or within its response", as
   assert.deepEqual(clock.waiting, []);
 });
 
-test("giving up ends a request and the delay before a repetition", async (t) => {
+test("aborting cancels both a running request and one that is waiting for a retry", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const connection = server.connect(clock);
@@ -191,7 +191,7 @@ test("giving up ends a request and the delay before a repetition", async (t) => 
   assert.equal(server.count, 2);
 });
 
-test("after a 401 a request is sent once more, with proof read again", async (t) => {
+test("after a 401, a request is retried once with reloaded credentials", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const config = new KubeConfig();
   const user = { name: "tester", token: "old" };
@@ -212,7 +212,7 @@ test("after a 401 a request is sent once more, with proof read again", async (t)
   assert.equal(server.count, 2);
 });
 
-test("requests one after the other share connections", async (t) => {
+test("sequential requests reuse connections", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const connection = server.connect(new ManualClock());
   const stop = new AbortController();
@@ -224,12 +224,12 @@ test("requests one after the other share connections", async (t) => {
     (await server.next()).reply(200, {});
     await response;
   }
-  // The next may begin before the last one's connection is free again.
+  // A request may start before the previous one has released its connection.
   assert.ok(server.connections <= 3, `${server.connections} connections`);
   stop.abort();
 });
 
-test("after a minute our proof is read again: tokens are rotated", async (t) => {
+test("credentials are reloaded after a minute, because tokens are rotated", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const config = new KubeConfig();
   const user = { name: "tester", token: "old" };
@@ -250,14 +250,14 @@ test("after a minute our proof is read again: tokens are rotated", async (t) => 
   assert.equal(await proofOf(), "Bearer new");
 });
 
-test("a response that is no JSON is malformed", async (t) => {
+test("a response that isn't JSON is reported as malformed", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const failed = failure(server.connect(new ManualClock()).request(post));
   (await server.next()).reply(200, "<html>");
   assert.equal((await failed).code, "malformed");
 });
 
-test("nobody listening is unavailable, and the error says why", async (t) => {
+test("a refused connection is reported as unavailable, with its cause", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const connection = server.connect(systemClock);
   await server.stop();
@@ -266,7 +266,7 @@ test("nobody listening is unavailable, and the error says why", async (t) => {
   assert.match(error.message, /ECONNREFUSED/);
 });
 
-test("without KUBECONFIG and outside a pod there is no cluster, and no file is guessed", () => {
+test("loading the configuration fails without KUBECONFIG outside a pod, and tries no default file", () => {
   assert.throws(
     () => loadKubeConfig({ HOME: "/root" }),
     /neither KUBECONFIG nor a service account/,

@@ -1,7 +1,7 @@
 /**
- * The wire to the API server: JSON requests and streams over the client library's authentication
- * and HTTP. Bodies go out and come in as they are, never through the library's models, which drop
- * fields they do not know. Owns time limits, retries and the translation of failures.
+ * Sends JSON requests and streams to the API server, using the client library's authentication and
+ * HTTP. Bodies bypass the library's models, which drop unknown fields. Also handles timeouts,
+ * retries and the mapping of failures to error codes.
  */
 import {
   IsomorphicFetchHttpLibrary,
@@ -16,26 +16,26 @@ import { resourceIn } from "./resources.ts";
 
 export interface KubeRequest {
   readonly method: "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
-  /** From the root, names encoded: `/api/v1/…`. */
+  /** The absolute URL path, with encoded names: `/api/v1/…`. */
   readonly path: string;
   readonly query?: Readonly<Record<string, string>>;
-  /** Sent as JSON. */
+  /** The request body, which is sent as JSON. */
   readonly body?: unknown;
-  /** Default `application/json`. */
+  /** The body's content type. Default: `application/json`. */
   readonly contentType?: string;
   readonly signal?: AbortSignal | undefined;
-  /** For the whole response, each attempt; of a stream for its beginning. Default 30 s. */
+  /** The timeout of each attempt: for the whole response, or a stream's start. Default: 30 s. */
   readonly timeoutMs?: number;
-  /** Attempts after the first, default 3: reads after 429, 5xx and failures, writes after 429. */
+  /** Maximum retries, default 3. Writes retry on 429, reads also on 5xx and network errors. */
   readonly retriesMax?: number;
-  /** The body is secret: nothing that the server says of it is repeated. */
+  /** Whether the body is secret. If so, errors omit the server's message, which may quote it. */
   readonly isConcealed?: boolean;
 }
 
 export interface ConnectionOptions {
   readonly config: KubeConfig;
   readonly clock: KubeClock;
-  /** 0 to 1, for jitter. */
+  /** Returns a random number from 0 to 1, for jitter. */
   readonly random: () => number;
   readonly onResponse?: (response: KubeResponse) => void;
 }
@@ -43,22 +43,22 @@ export interface ConnectionOptions {
 /** For metrics: a request that completed or failed. */
 export interface KubeResponse {
   readonly method: string;
-  /** Plural of what was asked for: `pods`; the path of what is no resource. */
+  /** The plural name of the requested resource, such as `pods`, or else the request's path. */
   readonly resource: string;
-  /** HTTP; 0 without a response. */
+  /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
-  /** Until the response began. */
+  /** The time until the response began. */
   readonly durationMs: number;
 }
 
 const TIMEOUT_MS = 30_000;
 const RETRIES_MAX = 3;
 const RETRY_BASE_MS = 250;
-/** Longer than this we do not hold a worker, whatever `Retry-After` says. */
+/** The longest `Retry-After` delay for which a request may block a worker. */
 const RETRY_AFTER_MAX_MS = 10_000;
 const USER_AGENT = "kvcluster-operator";
 
-/** What one connection hands on to another. */
+/** The state that a connection passes to the connections derived from it. */
 interface Shared {
   readonly credentials?: Credentials;
   readonly signal?: AbortSignal;
@@ -77,7 +77,7 @@ export class KubeConnection {
     this.#signal = shared.signal;
   }
 
-  /** The same connection, whose requests are given up when `signal` aborts. */
+  /** Returns a view of this connection whose requests are canceled when `signal` aborts. */
   within(signal: AbortSignal): KubeConnection {
     return new KubeConnection(this.#options, {
       credentials: this.#credentials,
@@ -85,7 +85,7 @@ export class KubeConnection {
     });
   }
 
-  /** The decoded body of a 2xx response. @throws KubeError */
+  /** Sends a request and returns the decoded body of its 2xx response. @throws KubeError */
   async request(wanted: KubeRequest): Promise<unknown> {
     const request = this.#limited(wanted);
     const text = await this.#repeat(request, () => this.#attempt(request));
@@ -97,8 +97,8 @@ export class KubeConnection {
   }
 
   /**
-   * Opens a stream; it ends with the server's end, or throws. Its silence is the caller's to judge.
-   * Ends also when `signal` aborts. @throws KubeError
+   * Opens a stream that lasts until the server closes it, it fails or `signal` aborts. The caller
+   * must detect an idle stream. @throws KubeError
    */
   async stream(wanted: KubeRequest): Promise<AsyncIterable<Uint8Array>> {
     const request = this.#limited(wanted);
@@ -150,7 +150,7 @@ export class KubeConnection {
     }
   }
 
-  /** ms to wait before another attempt; null when one might do harm or be in vain. */
+  /** Returns the ms to wait before a retry, or null if a retry would be unsafe or pointless. */
   #retryDelay(request: KubeRequest, error: unknown, retries: number): number | null {
     if (request.signal?.aborted === true || !(error instanceof KubeError)) return null;
     // The credentials may have been rotated, so retry once with the current ones.
@@ -181,7 +181,7 @@ export class KubeConnection {
     return new Deadline(this.#options.clock, request.timeoutMs ?? TIMEOUT_MS, request.signal);
   }
 
-  /** The response, its body unread; 2xx only. */
+  /** Sends one attempt and returns its response with the body unread. Throws unless it's 2xx. */
   async #send(request: KubeRequest, deadline: Deadline): Promise<ResponseContext> {
     const { clock, onResponse } = this.#options;
     const startedAt = clock.monotonic();
@@ -246,7 +246,7 @@ function contextOf(server: string, request: KubeRequest): RequestContext {
   return context;
 }
 
-/** What undici hides behind "fetch failed". */
+/** Returns the underlying cause that undici hides behind "fetch failed". */
 function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   return error.cause instanceof Error ? `${error.message}: ${error.cause.message}` : error.message;

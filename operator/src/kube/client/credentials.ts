@@ -1,13 +1,13 @@
 /**
- * Where the API server is and how we prove who we are: in-cluster or from KUBECONFIG. The library
- * makes a new connection pool for each request, that is, a TLS handshake each; here one is kept for
- * a minute at a time, so that rotated tokens and certificates are taken up.
+ * The API server's address and the operator's credentials, in-cluster or from KUBECONFIG. The
+ * client library creates a connection pool, and so a TLS handshake, for each request. This module
+ * keeps a pool for a minute, so that rotated tokens and certificates are still picked up.
  */
 import { HttpMethod, KubeConfig, RequestContext } from "@kubernetes/client-node";
 import type { KubeClock } from "../clock.ts";
 import { KubeError } from "./kube-error.ts";
 
-/** Undici's; its package is the library's affair. */
+/** Undici's dispatcher type, derived this way because only the client library depends on undici. */
 export type Dispatcher = NonNullable<ReturnType<RequestContext["getDispatcher"]>>;
 
 interface Access {
@@ -15,13 +15,13 @@ interface Access {
   readonly dispatcher: Dispatcher | undefined;
 }
 
-/** As client-go: a token file is read again after a minute. */
+/** As in client-go, a token file is reread after a minute. */
 const ACCESS_AGE_MAX_MS = 60_000;
 
 /**
- * The configuration of `KUBECONFIG` if that is set, else of the pod we run in. A `~/.kube/config`
- * is never picked up by accident.
- * @throws KubeError invalid: neither is there, or the file cannot be read
+ * Loads the configuration from `KUBECONFIG` if that is set, or else from the operator's pod. A
+ * `~/.kube/config` is never picked up by accident.
+ * @throws KubeError invalid: neither exists, or the file can't be read
  */
 export function loadKubeConfig(env: Readonly<Record<string, string | undefined>>): KubeConfig {
   const config = new KubeConfig();
@@ -40,7 +40,7 @@ export function loadKubeConfig(env: Readonly<Record<string, string | undefined>>
 }
 
 export class Credentials {
-  /** `https://HOST:PORT`, no slash at the end. */
+  /** The API server's URL, `https://HOST:PORT`, without a trailing slash. */
   readonly server: string;
   readonly #config: KubeConfig;
   readonly #clock: KubeClock;
@@ -61,8 +61,8 @@ export class Credentials {
   }
 
   /**
-   * The next request authenticates again and over new connections: after a 401, and after a
-   * silence, since the connection that was silent once must not be waited for twice.
+   * Makes the next request reload the credentials and open new connections. Called after a 401, and
+   * after a timeout, so that a dead connection isn't used again.
    */
   forget(): void {
     this.#access = null;
@@ -94,8 +94,8 @@ export class Credentials {
 }
 
 /**
- * One TCP connection for each request in flight. Over HTTP/2 all watches would hang on one: when
- * that is cut, all go silent, and every new request joins them.
+ * Forces HTTP/1.1, so that each request has its own TCP connection. With HTTP/2, all watches would
+ * share one, and if it broke silently, they and every new request would hang.
  */
 function http1(dispatcher: Dispatcher | undefined): Dispatcher | undefined {
   return dispatcher?.compose((dispatch) => (options, handler) => {

@@ -26,40 +26,40 @@ export function listOf(value: unknown): readonly unknown[] {
   return Array.isArray(value) ? value : [];
 }
 
-/** The records in a list; whatever else is in it is left out. */
+/** Returns the JSON objects in an array, and skips its other elements. */
 export function recordsOf(value: unknown): readonly JsonRecord[] {
   return listOf(value).filter(isRecord);
 }
 
-/** The value at the end of a path of field names; undefined as soon as one is missing. */
+/** Returns the value at a path of field names, or undefined if any of them is missing. */
 export function at(value: unknown, ...path: readonly string[]): unknown {
   let here: unknown = value;
   for (const field of path) here = isRecord(here) ? here[field] : undefined;
   return here;
 }
 
-/** ms since the epoch of an RFC 3339 time; null when it is none. */
+/** Parses an RFC 3339 time to ms since the epoch. Returns null for any other value. */
 export function timeOf(value: unknown): number | null {
   const ms = typeof value === "string" ? Date.parse(value) : Number.NaN;
   return Number.isNaN(ms) ? null : ms;
 }
 
-/** A live object: its key and version are there for certain. */
+/** An object read from the API server, which always has a name, a namespace and a version. */
 export interface LiveObject extends KubeObject {
   readonly metadata: KubeObject["metadata"] & {
     readonly uid: string;
     readonly resourceVersion: string;
     readonly creationTimestamp?: string;
-    /** Of kinds whose spec the API server counts. */
+    /** The spec's generation, for kinds whose spec changes the API server counts. */
     readonly generation?: number;
   };
 }
 
 /**
- * An object of a list, a watch or a GET, frozen through and through. `managedFields` is left out:
- * the operator doesn't read it, and it is half of the memory.
- * @param type fills in what the items of a list do not carry
- * @throws TypeError when it has no name, namespace, uid or resourceVersion
+ * Decodes and deep-freezes an object from a list, a watch or a GET. Drops `managedFields`, which
+ * the operator doesn't read and which takes half of the memory.
+ * @param type the apiVersion and kind, which the items of a list lack
+ * @throws TypeError if the object has no name, namespace, uid or resourceVersion
  */
 export function decodeObject(
   value: unknown,
@@ -86,12 +86,12 @@ export function isOwnedBy(metadata: unknown, uid: string): boolean {
   return recordsOf(at(metadata, "ownerReferences")).some((owner) => owner["uid"] === uid);
 }
 
-/** Whether a KVCluster of another uid owns it: an earlier one of the same name. */
+/** Reports whether an earlier KVCluster with the same name but another uid owns an object. */
 export function isOwnedByEarlier(metadata: unknown, uid: string): boolean {
   return ownersOf(metadata).some((owner) => owner.kind === "KVCluster" && owner.uid !== uid);
 }
 
-/** The owner references as they are on the wire, whatever else they hold. */
+/** Returns an object's owner references unmodified, including any unknown fields. */
 export function ownersOf(metadata: unknown): readonly OwnerReference[] {
   return recordsOf(at(metadata, "ownerReferences")).filter(isOwnerReference);
 }
@@ -100,7 +100,7 @@ function isOwnerReference(owner: JsonRecord): owner is JsonRecord & OwnerReferen
   return ["apiVersion", "kind", "name", "uid"].every((field) => typeof owner[field] === "string");
 }
 
-/** Freezes JSON in depth: cached objects are shared by every pass. */
+/** Deep-freezes a JSON value, because all reconciles share the cached objects. */
 export function freeze<T>(value: T): T {
   if (typeof value === "object" && value !== null && !Object.isFrozen(value)) {
     Object.freeze(value);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { errorOfResponse } from "./kube-error.ts";
 
-test("a pod that two budgets select cannot be evicted, however often it is tried", () => {
+test("evicting a pod that two PodDisruptionBudgets select is a permanent error", () => {
   const message =
     "Internal error occurred: This pod has more than one PodDisruptionBudget, which the " +
     "eviction subresource does not support.";

@@ -8,7 +8,7 @@ import { isRecord, numberOf, recordOf, recordsOf, textOf } from "./decode-json.t
 export interface KubeErrorDetails extends ErrorOptions {
   /** HTTP status; null when there was no response. */
   readonly status?: number | null;
-  /** What the API server asked us to wait. */
+  /** How long the API server asked the client to wait before a retry. */
   readonly retryAfterMs?: number | null;
 }
 
@@ -33,13 +33,13 @@ export function isKubeError(error: unknown, ...codes: readonly KubeErrorCode[]):
 }
 
 export interface FailedResponse {
-  /** `GET /api/v1/…`, without query. */
+  /** The request's method and path, such as `GET /api/v1/…`, without the query. */
   readonly asked: string;
   readonly status: number;
   readonly body: string;
   /** Header `Retry-After`, in seconds; `""` when it was not sent. */
   readonly retryAfter: string;
-  /** The server's words might quote what was sent, and that is secret. */
+  /** Whether to omit the server's message, because it might quote a secret request body. */
   readonly isConcealed: boolean;
 }
 
@@ -71,15 +71,15 @@ const byStatus: ReadonlyMap<number, KubeErrorCode> = new Map([
 const MESSAGE_CHARACTERS_MAX = 1000;
 
 /**
- * How the API server begins when an applied object has a field that its schema does not know, or a
- * value of another type (1.37: a plain error of the apply, hence 500). It will never take it.
+ * The start of the API server's message when an applied object has an unknown field or a value of
+ * the wrong type. Kubernetes 1.37 returns 500 for it, but a retry can never succeed.
  */
 const UNTYPED_APPLY = "failed to create typed patch object";
 
 /** A pod that two budgets select can never be evicted (Kubernetes 1.37 returns 500). */
 const MANY_BUDGETS = "This pod has more than one PodDisruptionBudget";
 
-/** The error that a response other than 2xx stands for. */
+/** Converts a non-2xx response to a KubeError. */
 export function errorOfResponse(response: FailedResponse): KubeError {
   const { asked, status, body, isConcealed } = response;
   const said = parseStatus(body);
@@ -99,7 +99,7 @@ export function errorOfResponse(response: FailedResponse): KubeError {
   });
 }
 
-/** What rejects an eviction, with its numbers; null: it is no budget. */
+/** Returns the message of the disruption budget that blocked an eviction, or null if none did. */
 function budgetIn(reported: Readonly<Record<string, unknown>>): string | null {
   const causes = recordsOf(recordOf(reported["details"])?.["causes"]);
   const cause = causes.find(({ reason }) => reason === "DisruptionBudget");
@@ -129,7 +129,7 @@ function parseStatus(body: string): Readonly<Record<string, unknown>> {
     const reported: unknown = JSON.parse(body);
     return isRecord(reported) ? reported : {};
   } catch {
-    // Not from the API server's own handlers: a proxy's page, or nothing. Report the text itself.
+    // The body is empty or a proxy's error page, not a Status. The caller reports the raw text.
     return {};
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Single objects of the API server: read by name, server-side apply, create, patch, delete. Every
- * body goes out as it was given, whole, under one field manager.
+ * Operations on single Kubernetes objects: get, server-side apply, create, patch and delete. Every
+ * body is sent unmodified, under one field manager.
  */
 import { FIELD_MANAGER, type KubeObject } from "../../model/index.ts";
 import type { KubeConnection, KubeRequest } from "./connection.ts";
@@ -13,7 +13,7 @@ export interface ObjectKey {
   readonly name: string;
 }
 
-/** One object by name. */
+/** Identifies one Kubernetes object by its resource, namespace and name. */
 export interface Target {
   readonly resource: Resource;
   readonly key: ObjectKey;
@@ -22,17 +22,17 @@ export interface Target {
 export type CallOptions = Pick<KubeRequest, "signal" | "retriesMax" | "timeoutMs" | "isConcealed">;
 
 export interface DeleteOptions {
-  /** Only the object of this uid: a younger one of the same name stays. */
+  /** The uid of the object to delete, so that a newer object of the same name is kept. */
   readonly uid: string;
   readonly propagation?: "Background" | "Orphan";
-  /** 0: without waiting for its kubelet. Left out: as the object says. */
+  /** The grace period. 0 doesn't wait for the kubelet. Defaults to the object's own. */
   readonly graceSeconds?: number;
 }
 
 const APPLY = "application/apply-patch+yaml";
 const MERGE_PATCH = "application/merge-patch+json";
 
-/** Reads without resourceVersion, that is, the newest state. Null when there is none. */
+/** Reads an object's latest state (no resourceVersion). Returns null if it doesn't exist. */
 export async function readObject(
   connection: KubeConnection,
   target: Target,
@@ -49,9 +49,9 @@ export async function readObject(
 }
 
 /**
- * Server-side apply of a complete intent, taking over fields that others set. A
- * `resourceVersion` in its metadata is a precondition. The response is the object as it is now.
- * JSON is YAML, so the content type is right. @throws KubeError conflict: it has another version
+ * Server-side applies a complete object, taking over fields that others set, and returns the
+ * result. A `resourceVersion` in its metadata is a precondition. The YAML content type is correct
+ * because JSON is YAML. @throws KubeError conflict: the live object has another version
  */
 export async function applyObject(
   connection: KubeConnection,
@@ -71,7 +71,7 @@ export async function applyObject(
   return decode(resource, response);
 }
 
-/** @throws KubeError alreadyExists */
+/** Creates an object. @throws KubeError alreadyExists */
 export async function createObject(
   connection: KubeConnection,
   object: KubeObject,
@@ -89,8 +89,8 @@ export async function createObject(
 }
 
 /**
- * Asks the API server whether it would create the object, webhooks included. Nothing is stored. An
- * object of that name is no obstacle: that is checked last. @throws KubeError invalid, forbidden
+ * Dry-runs the creation of an object, including webhooks. An existing object of that name doesn't
+ * matter, because the API server checks for it last. @throws KubeError invalid, forbidden
  */
 export async function validateObject(
   connection: KubeConnection,
@@ -105,7 +105,7 @@ export async function validateObject(
   }
 }
 
-/** Writes the whole object with the resourceVersion in it. @throws KubeError conflict */
+/** Replaces an object, with its resourceVersion as a precondition. @throws KubeError conflict */
 export async function replaceObject(
   connection: KubeConnection,
   object: LiveObject,
@@ -135,14 +135,14 @@ export async function patchObject(
     query: { fieldManager: FIELD_MANAGER },
     contentType: MERGE_PATCH,
     body: patch,
-    // The response, and so a complaint about it, holds the whole object.
+    // The response contains the whole Secret, so an error about the response could leak it.
     isConcealed: target.resource.kind === "Secret",
   });
 }
 
 /**
- * Deletes the object of that name and uid. One that is gone already is what was wanted.
- * @throws KubeError conflict when another object has the name now
+ * Deletes the object with this name and uid. Succeeds if it's already deleted.
+ * @throws KubeError conflict if another object has the name now
  */
 export async function deleteObject(
   connection: KubeConnection,
@@ -166,9 +166,9 @@ export async function deleteObject(
 }
 
 /**
- * Asks for the deletion of the pod of that name and uid as a drain does: counted against its
- * PodDisruptionBudget. One that is gone already is what was wanted.
- * @throws KubeError disruptionBudget: the budget rejects; conflict: another pod has the name now
+ * Evicts the pod with this name and uid, respecting its PodDisruptionBudget as a node drain does.
+ * Succeeds if the pod is already deleted.
+ * @throws KubeError disruptionBudget: the budget forbids it; conflict: another pod has the name
  */
 export async function evictPod(
   connection: KubeConnection,

@@ -1,4 +1,4 @@
-/** Lists of objects, asked for in pages, so that neither side ever holds one huge response. */
+/** Lists objects in pages, so that neither client nor server holds one huge response. */
 import type { KubeConnection } from "./connection.ts";
 import { at, decodeObject, type LiveObject, listOf, textOf } from "./decode-json.ts";
 import { KubeError } from "./kube-error.ts";
@@ -6,29 +6,29 @@ import { pathOf, type Resource } from "./resources.ts";
 
 export interface ListScope {
   readonly resource: Resource;
-  /** null: all namespaces. */
+  /** The namespace to list, or null for all namespaces. */
   readonly namespace: string | null;
   readonly labelSelector?: string;
-  /** `metadata.name=NAME`: reads one object with the right to list. */
+  /** A selector such as `metadata.name=NAME`, which reads one object with only list permission. */
   readonly fieldSelector?: string;
 }
 
 export interface ListOptions {
   readonly signal?: AbortSignal;
-  /** Default: as `KubeRequest`. The reflector repeats by itself. */
+  /** Maximum retries, by default as in `KubeRequest`. The reflector does its own retries. */
   readonly retriesMax?: number;
   readonly onPage?: () => void;
 }
 
 export interface ObjectList {
-  /** To watch from. */
+  /** The list's resourceVersion, from which a watch can start. */
   readonly resourceVersion: string;
   readonly objects: readonly LiveObject[];
 }
 
 const PAGE_SIZE = 500;
 
-/** All objects as of one moment of now. @throws KubeError gone when paging took too long */
+/** Returns a consistent, current list of objects. @throws KubeError gone if paging is too slow */
 export async function listObjects(
   connection: KubeConnection,
   scope: ListScope,
@@ -65,7 +65,7 @@ export function selectorOf(scope: ListScope): Readonly<Record<string, string>> {
   };
 }
 
-/** @throws KubeError malformed */
+/** Decodes one object of a list or a watch. @throws KubeError malformed */
 export function decodeItem(scope: ListScope, item: unknown): LiveObject {
   try {
     return decodeObject(item, scope.resource);

@@ -57,7 +57,7 @@ export const resources: Readonly<Record<ResourceName, Resource>> = {
   lease: resource("coordination.k8s.io/v1", "Lease", "leases"),
 };
 
-/** The resource of an object we mean to write. @throws TypeError for a kind that is not ours */
+/** Returns the API resource of an object to write. @throws TypeError for an unknown kind */
 export function resourceOf(type: { readonly apiVersion: string; readonly kind: string }): Resource {
   const found = Object.values(resources).find(
     (candidate) => candidate.kind === type.kind && candidate.apiVersion === type.apiVersion,
@@ -68,17 +68,17 @@ export function resourceOf(type: { readonly apiVersion: string; readonly kind: s
   return found;
 }
 
-export interface Instance {
-  /** null: all namespaces (lists and watches only). */
+export interface ObjectAddress {
+  /** The namespace, or null for all namespaces (lists and watches only). */
   readonly namespace: string | null;
   readonly name?: string;
   readonly subresource?: "status" | "eviction";
 }
 
 /** The path of a collection or, with a name, of an object. */
-export function pathOf(resource: Resource, instance: Instance): string {
+export function pathOf(resource: Resource, address: ObjectAddress): string {
   const group = resource.apiVersion.includes("/") ? "/apis" : "/api";
-  const { namespace, name, subresource } = instance;
+  const { namespace, name, subresource } = address;
   return [
     `${group}/${resource.apiVersion}`,
     ...(namespace === null ? [] : ["namespaces", encodeURIComponent(namespace)]),
@@ -88,7 +88,7 @@ export function pathOf(resource: Resource, instance: Instance): string {
   ].join("/");
 }
 
-/** The plural in a path that `pathOf` made; another path is returned unchanged. */
+/** Returns the resource's plural name in a path from `pathOf`. Other paths are returned as is. */
 export function resourceIn(path: string): string {
   const [, plural] =
     /^\/apis?(?:\/[^/]+){1,2}?\/(?:namespaces\/[^/]+\/)?([a-z]+)(?:\/|$)/.exec(path) ?? [];

@@ -13,18 +13,18 @@ async function readAll(text: string, size: number): Promise<readonly WatchEvent[
   return events;
 }
 
-test("events are whole wherever the network cuts them, also within a character", async () => {
+test("watch events are reassembled wherever the stream is split, even within a character", async () => {
   const events = ["ü", "😀", "{}\\n"].map((name) => ({ type: "ADDED", object: { name } }));
   const text = `${events.map((event) => JSON.stringify(event)).join("\n")}\n\n`;
   for (const size of [1, 2, 3, 7, 1000]) assert.deepEqual(await readAll(text, size), events);
 });
 
-test("an event that was cut off by the end is left out: it comes again", async () => {
+test("an incomplete event at the end of the stream is dropped, because the next watch resends it", async () => {
   const text = '{"type":"BOOKMARK","object":{}}\n{"type":"ADDED","obj';
   assert.deepEqual(await readAll(text, 5), [{ type: "BOOKMARK", object: {} }]);
 });
 
-test("what is no JSON, and a line without end, are rejected", async () => {
+test("invalid JSON and overlong lines in a watch stream are rejected", async () => {
   await assert.rejects(readAll("<html>\n", 100), { code: "malformed" });
   const endless = "x".repeat(17 * 1024 * 1024);
   await assert.rejects(readAll(endless, 1024 * 1024), { code: "malformed" });

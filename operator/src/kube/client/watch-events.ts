@@ -1,17 +1,17 @@
-/** A watch's stream as events: JSON lines of whatever length, cut anywhere by the network. */
+/** Parses a watch stream into events. Its JSON lines can be split anywhere by the network. */
 import { at, textOf } from "./decode-json.ts";
 import { KubeError } from "./kube-error.ts";
 
 export interface WatchEvent {
-  /** `ADDED`, `MODIFIED`, `DELETED`, `BOOKMARK` or `ERROR`. */
+  /** The event's type: `ADDED`, `MODIFIED`, `DELETED`, `BOOKMARK` or `ERROR`. */
   readonly type: string;
   readonly object: unknown;
 }
 
-/** An object may have 1.5 MiB in etcd; a line without end is no watch. */
+/** The longest line of a watch stream. etcd limits objects to 1.5 MiB, so more is an error. */
 const LINE_CHARACTERS_MAX = 16 * 1024 * 1024;
 
-/** @throws KubeError malformed, and whatever the stream throws */
+/** Yields a watch's events. @throws KubeError malformed, and any error of the stream */
 export async function* watchEvents(
   chunks: AsyncIterable<Uint8Array>,
 ): AsyncGenerator<WatchEvent, void, undefined> {
@@ -32,7 +32,7 @@ function parse(line: string): WatchEvent {
     const event: unknown = JSON.parse(line);
     return { type: textOf(at(event, "type")) ?? "", object: at(event, "object") };
   } catch {
-    // The line itself may be huge; what matters is that the watch must be opened again.
+    // Don't quote the line, which may be huge. The caller only needs to reopen the watch.
     throw new KubeError("malformed", `a watch sent ${line.length} characters of invalid JSON`);
   }
 }

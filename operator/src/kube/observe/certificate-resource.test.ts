@@ -11,7 +11,7 @@ import { readCertManager } from "./certificate-resource.ts";
 
 const cluster = clusterWith({ tls: { mode: "CertManager", issuerRef: { name: "company" } } });
 
-test("a Certificate is read with the right to list alone", async (t) => {
+test("reading a Certificate needs only the list permission", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const reading = readCertManager(server.connect(new ManualClock()), cluster);
   const list = await server.next();
@@ -23,7 +23,7 @@ test("a Certificate is read with the right to list alone", async (t) => {
   assert.deepEqual([certificate, objects.length], [true, 1]);
 });
 
-test("without cert-manager, or the right to use it, the rest of the cluster is seen", async (t) => {
+test("the rest of a cluster is observed even if cert-manager is missing or access to it is denied", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const connection = server.connect(new ManualClock());
   for (const [status, reason, certificate] of [

@@ -16,9 +16,9 @@ import { listObjects } from "../client/page-list.ts";
 import { resources } from "../client/resources.ts";
 
 export interface CertManagerView {
-  /** Whether Kubernetes has the kind. */
+  /** Whether the API server serves cert-manager's Certificate kind. */
   readonly certificate: boolean;
-  /** One at most. */
+  /** The cluster's Certificate, as a list of at most one object. */
   readonly objects: readonly LiveObject[];
 }
 
@@ -37,8 +37,8 @@ export async function readCertManager(
     return { certificate: true, objects };
   } catch (error) {
     if (isKubeError(error, "notFound")) return { certificate: false, objects: [] };
-    // A right that is missing must not keep members from being repaired. Creating the Certificate
-    // fails for the same reason, and that is reported.
+    // A missing permission must not block the repair of members. Creating the Certificate fails for
+    // the same reason, and that failure is reported.
     if (isKubeError(error, "forbidden")) return { certificate: true, objects: [] };
     throw error;
   }

@@ -1,4 +1,4 @@
-/** A live PersistentVolumeClaim as `plan` sees it. */
+/** Converts a live PersistentVolumeClaim to the planner's view of it. */
 import {
   CLASS_ANNOTATION,
   CONTENTS_ANNOTATION,
@@ -37,7 +37,7 @@ function resizeErrorOf(status: unknown): string | null {
   return (textOf(error["message"]) || String(error["type"])).slice(0, MESSAGE_CHARACTERS_MAX);
 }
 
-/** Null for a claim that carries the labels but is of no pod. */
+/** Returns the planner's view of a claim, or null if it has our labels but fits no pod's name. */
 export function observeClaim(cluster: KVCluster, claim: LiveObject): ObservedClaim | null {
   const { name, uid, creationTimestamp, deletionTimestamp } = claim.metadata;
   const [template = ""] = name.split("-", 1);

@@ -1,4 +1,4 @@
-/** Everything of Kubernetes around one KVCluster, from the caches or read again. */
+/** Observes all Kubernetes objects of one KVCluster, from the caches or with fresh reads. */
 import {
   CLUSTER_LABEL,
   childNames,
@@ -53,7 +53,7 @@ export interface ObserveParts {
   readonly absences: AbsenceMemory;
 }
 
-/** What can be taken from the caches, or must be read again before what cannot be undone. */
+/** The live objects of a cluster. They're cached, but read afresh before an irreversible step. */
 interface Raw {
   readonly statefulSet: LiveObject | null;
   readonly pods: readonly LiveObject[];
@@ -118,7 +118,7 @@ export async function observeCluster(
   };
 }
 
-/** Oldest first. One that is being deleted counts as canceled. */
+/** Returns a cluster's KVRestores, oldest first. One that is being deleted counts as canceled. */
 function restoresOf({ metadata }: KVCluster, all: readonly unknown[]): readonly KVRestore[] {
   return all
     .filter(isKVRestore)
@@ -164,7 +164,7 @@ async function readFresh(
     list(resources.claim),
     listObjects(connection, { resource: resources.kvRestore, namespace }),
   ]);
-  // One that lost our label is as good as absent: the intent puts the label back.
+  // A StatefulSet that lost our label counts as missing, so the next apply restores the label.
   const statefulSet = found !== null && labelOf(found, CLUSTER_LABEL) === name ? found : null;
   const others = cachedChildren.filter((child) => !isStatefulSet(child, name));
   const children = statefulSet === null ? others : [...others, statefulSet];
@@ -179,7 +179,7 @@ function byKindAndName(children: readonly LiveObject[]): ReadonlyMap<string, Kub
   return new Map(children.map((child) => [`${child.kind}/${child.metadata.name}`, child]));
 }
 
-/** They are others' and so in no cache. By list, which the operator may, and one at a time. */
+/** Reads the keys of the user's ConfigMaps, which aren't cached. Uses list, as get is denied. */
 async function readConfigMaps(
   connection: KubeConnection,
   cluster: KVCluster,
@@ -215,11 +215,11 @@ async function readArchiveClaim(
 
 interface FoundSecrets {
   readonly secrets: ReadonlyMap<string, ObservedSecret>;
-  /** `KIND/NAME` */
+  /** Secrets that have one of our names but aren't ours, as `KIND/NAME`. */
   readonly unmanaged: readonly string[];
 }
 
-/** By name, for the operator may not list Secrets. */
+/** Reads a cluster's Secrets one by one, because the operator may not list Secrets. */
 async function readSecrets(connection: KubeConnection, cluster: KVCluster): Promise<FoundSecrets> {
   const { namespace } = cluster.metadata;
   const secrets = new Map<string, ObservedSecret>();
@@ -228,7 +228,7 @@ async function readSecrets(connection: KubeConnection, cluster: KVCluster): Prom
     const target = { resource: resources.secret, key: { namespace, name } };
     const secret = await readObject(connection, target, { isConcealed: true });
     if (secret === null) return;
-    // One that we own goes with the KVCluster, even if somebody has removed its label.
+    // An owned Secret is deleted with the KVCluster, so it's ours even if its label was removed.
     const isOurs =
       contents === null ||
       labelOf(secret, CLUSTER_LABEL) === storeOf(cluster).name ||
@@ -240,7 +240,7 @@ async function readSecrets(connection: KubeConnection, cluster: KVCluster): Prom
   return { secrets, unmanaged };
 }
 
-/** Claims that nodes would mount by name though they lack our label. */
+/** Finds claims that lack our label but that the nodes would mount because of their names. */
 async function findUnmanagedClaims(
   connection: KubeConnection,
   { metadata: { name, namespace }, spec, status }: KVCluster,
@@ -258,7 +258,7 @@ async function findUnmanagedClaims(
   return (
     found
       .filter((claim) => claim !== null)
-      // One that the StatefulSet has made since the list was read is ours.
+      // Skip claims with our label: the StatefulSet created them after the list was read.
       .filter((claim) => labelOf(claim, INSTANCE_LABEL) !== name)
       .map(({ kind, metadata }) => `${kind}/${metadata.name}`)
   );

@@ -48,7 +48,7 @@ test("a pod with TLS is observed with the Secret of its certificate", () => {
   assert.deepEqual([scheme, certificateSecret], ["https", "store-certificate"]);
 });
 
-test("a running pod is observed with all that plan reads", () => {
+test("a running pod is observed with every field that the planner reads", () => {
   assert.deepEqual(podWith(runningStatus), {
     name: "store-2",
     ordinal: 2,
@@ -69,7 +69,7 @@ test("a running pod is observed with all that plan reads", () => {
   });
 });
 
-test("a pod that only the node controller calls not ready is on a machine that is silent", () => {
+test("a pod that only the node controller marks as not ready is observed as having a silent kubelet", () => {
   const conditions = (ready: string, containers: string): object => ({
     ...runningStatus,
     conditions: [
@@ -110,7 +110,7 @@ test("a claim shows a resize error, and whether it can hold data before it is bo
   assert.equal(claimWith({ spec })?.isUnprovisioned, undefined);
 });
 
-test("a pod that has just been made has neither address nor readiness", () => {
+test("a newly created pod has no address and isn't ready", () => {
   const pod = podWith({});
   assert.deepEqual(
     [pod?.phase, pod?.ip, pod?.isReady, pod?.problem],
@@ -119,12 +119,12 @@ test("a pod that has just been made has neither address nor readiness", () => {
   assert.equal(pod?.readySince, Date.parse("2026-01-01T00:00:00Z"));
 });
 
-test("a pod that is being deleted reports until when its grace lasts", () => {
+test("a terminating pod reports when its grace period ends", () => {
   const pod = podWith(runningStatus, { deletionTimestamp: "2026-01-01T01:00:00Z" });
   assert.equal(pod?.deletingUntil, Date.parse("2026-01-01T01:00:00Z"));
 });
 
-test("what is wrong with a pod is named by its reason first", () => {
+test("the description of a pod's problem starts with its reason", () => {
   const waiting = (reason: string, message?: string): object => ({
     phase: "Running",
     containerStatuses: [{ name: "node", state: { waiting: { reason, message } } }],
@@ -156,7 +156,7 @@ test("what is wrong with a pod is named by its reason first", () => {
   for (const [status, problem] of cases) assert.equal(podWith(status)?.problem, problem);
 });
 
-test("a crash loop reads the same while it waits and while an attempt runs", () => {
+test("a crash loop is described identically during the backoff and during a restart attempt", () => {
   const crashed = (minutes: number, state: object): object => ({
     phase: "Running",
     containerStatuses: [
@@ -181,7 +181,7 @@ test("a crash loop reads the same while it waits and while an attempt runs", () 
   assert.equal(podWith(crashed(10, { running: {} }))?.problem, null, "it ran for long before");
 });
 
-test("pods and claims that only carry the labels are none of the cluster's", () => {
+test("pods and claims that have the cluster's labels but not its names are ignored", () => {
   assert.equal(observePod("store", live(resources.pod, "store-debug")), null);
   assert.equal(observePod("store", live(resources.pod, "other-0")), null);
   const cluster = clusterWith();
@@ -190,7 +190,7 @@ test("pods and claims that only carry the labels are none of the cluster's", () 
   }
 });
 
-test("a claim is observed with its sizes and whose it is", () => {
+test("a claim is observed with its sizes and its owner", () => {
   const spec = { resources: { requests: { storage: "2Gi" } } };
   const status = { phase: "Bound", capacity: { storage: "1Gi" } };
   const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: CLUSTER_UID };
@@ -221,7 +221,7 @@ test("a claim is observed with its sizes and whose it is", () => {
   assert.equal(claim({ deletionTimestamp: "2026-01-01T01:00:00Z" })?.isDeleting, true);
 });
 
-test("a claim's name has its volume generation, and its annotations a recovery's commit", () => {
+test("a claim's volume generation is read from its name, and a recovery's commit from its annotations", () => {
   const claim = (name: string, annotations = {}): ReturnType<typeof observeClaim> =>
     observeClaim(clusterWith(), live(resources.claim, name, { metadata: { annotations } }));
   assert.deepEqual(

@@ -1,4 +1,4 @@
-/** A live Pod as `plan` sees it: where it is, whether it is ready, and what is wrong with it. */
+/** Converts a live Pod to the planner's view: its location, its readiness and its problem. */
 import {
   ACCESS_ANNOTATION,
   NODE_CONTAINER,
@@ -18,15 +18,15 @@ import {
   timeOf,
 } from "../client/decode-json.ts";
 
-/** What every container waits for at first. */
+/** The waiting reasons that every container has during a normal start. */
 const USUAL: ReadonlySet<string> = new Set(["ContainerCreating", "PodInitializing"]);
 const CRASH_LOOP = "CrashLoopBackOff";
-/** After a longer run, a kubelet restarts a container without waiting. */
+/** A kubelet restarts a container without backoff if it ran for longer than this. */
 const SHORT_RUN_MS = 600_000;
 const MESSAGE_CHARACTERS_MAX = 300;
 const PHASES: readonly ObservedPod["phase"][] = ["Pending", "Running", "Succeeded", "Failed"];
 
-/** Null for a pod that carries the labels but is none of the StatefulSet's. */
+/** Returns the planner's view of a pod, or null if it has our labels but isn't a node's pod. */
 export function observePod(cluster: string, pod: LiveObject): ObservedPod | null {
   const { name, uid, creationTimestamp, deletionTimestamp } = pod.metadata;
   const ordinal = ordinalOf(cluster, name);
@@ -51,11 +51,11 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
     phase: PHASES.find((phase) => phase === at(status, "phase")) ?? "Unknown",
     isReady: ready?.["status"] === "True",
     readySince: timeOf(ready?.["lastTransitionTime"]) ?? timeOf(creationTimestamp) ?? 0,
-    // Kubernetes sets it to the time of the request plus the grace.
+    // Kubernetes sets deletionTimestamp to the time of the request plus the grace period.
     deletingUntil: timeOf(deletionTimestamp),
     restarts: numberOf(container?.["restartCount"]) ?? 0,
     isStarted: container?.["started"] === true,
-    // The node controller changes Ready only; a kubelet keeps the two conditions equal.
+    // A kubelet keeps Ready and ContainersReady equal. The node controller changes only Ready.
     isKubeletSilent:
       ready?.["status"] === "False" &&
       conditionOf(status, "ContainersReady")?.["status"] === "True",
@@ -78,8 +78,8 @@ function conditionOf(status: unknown, type: string): JsonRecord | undefined {
 }
 
 /**
- * `REASON` or `REASON: MESSAGE`: of the pod, of a container that waits or died, of scheduling.
- * @param main if given, the problem of any other container names that container
+ * Describes a problem of a pod, a container or scheduling, as `REASON` or `REASON: MESSAGE`.
+ * @param main the main container. If given, a problem of any other one names that container.
  */
 export function problemOf(status: unknown, main?: string): string | null {
   const whole = textOf(at(status, "reason"));
@@ -116,8 +116,8 @@ function containerProblem(container: JsonRecord): string | null {
 }
 
 /**
- * Between its waits, a container that crashes again and again runs for a moment. That is no other
- * problem, and each change of the words would be an Event.
+ * Reports whether a container is crash-looping, even during its brief runs between backoffs. The
+ * problem must read the same throughout, because each new wording would create an Event.
  */
 function isCrashLoop(container: JsonRecord): boolean {
   const lastRun = at(container, "lastState", "terminated");

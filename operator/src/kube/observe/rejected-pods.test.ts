@@ -10,7 +10,7 @@ import { readRejections } from "./rejected-pods.ts";
 const set = live(resources.statefulSet, "store", { spec: { replicas: 2 } });
 const cluster = { namespace: "shop", name: "store" };
 const pods = [live(resources.pod, "store-0")];
-/** When a new `ManualClock` begins. */
+/** The start time of a new `ManualClock`. */
 const SEEN_MS = 1_000_000;
 const START = "2026-01-01T00:00:00Z";
 
@@ -22,7 +22,7 @@ function outcomeOf(error: string | null): string {
   return error === null ? "successful" : `failed error: ${error}`;
 }
 
-/** As the StatefulSet controller writes it, which still uses the API of before. */
+/** Returns an Event as the StatefulSet controller writes it, with the legacy API's fields. */
 function event(pod: string, error: string | null, [first, last]: readonly [number, number]) {
   return {
     metadata: {
@@ -37,8 +37,8 @@ function event(pod: string, error: string | null, [first, last]: readonly [numbe
   };
 }
 
-/** No Event reports since when: this process has seen it missing for so long. */
-function untold(seenMs: number): RejectedPod {
+/** Returns a missing pod that no Event explains, first seen missing at `seenMs`. */
+function unexplained(seenMs: number): RejectedPod {
   return { name: "store-1", why: null, since: seenMs };
 }
 
@@ -46,15 +46,15 @@ const QUOTA = 'pods "store-1" is forbidden: exceeded quota';
 
 test("a missing pod is explained by the last attempt to create it", async (t) => {
   const cases: readonly (readonly [readonly object[], readonly RejectedPod[]])[] = [
-    [[], [untold(SEEN_MS)]],
-    [[event("store-0", QUOTA, [1, 2])], [untold(SEEN_MS)]],
+    [[], [unexplained(SEEN_MS)]],
+    [[event("store-0", QUOTA, [1, 2])], [unexplained(SEEN_MS)]],
     [
       [event("store-1", QUOTA, [10, 70])],
       [{ name: "store-1", why: QUOTA, since: Date.parse(at(10)) }],
     ],
-    // It was there in between, and was deleted: whoever did that knows.
-    [[event("store-1", QUOTA, [10, 70]), event("store-1", null, [80, 80])], [untold(SEEN_MS)]],
-    // The same rejection again counts on in the same Event.
+    // The pod was created after the rejection and then deleted, so the rejection is obsolete.
+    [[event("store-1", QUOTA, [10, 70]), event("store-1", null, [80, 80])], [unexplained(SEEN_MS)]],
+    // A repeated rejection increments the count of the same Event.
     [
       [event("store-1", QUOTA, [10, 95]), event("store-1", null, [80, 80])],
       [{ name: "store-1", why: QUOTA, since: Date.parse(at(80)) }],
@@ -73,7 +73,7 @@ test("a missing pod is explained by the last attempt to create it", async (t) =>
   }
 });
 
-test("Events are read only when a pod is missing, and may be forbidden", async (t) => {
+test("Events are read only when a pod is missing, and a denied read isn't an error", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const parts = { connection: server.connect(clock), absences: new AbsenceMemory(clock) };
@@ -83,10 +83,10 @@ test("Events are read only when a pod is missing, and may be forbidden", async (
   assert.equal(server.count, 0);
   const reading = readRejections(parts, cluster, { statefulSet: set, pods });
   (await server.next()).reply(403, { reason: "Forbidden", code: 403 });
-  assert.deepEqual(await reading, [untold(SEEN_MS)]);
+  assert.deepEqual(await reading, [unexplained(SEEN_MS)]);
 });
 
-test("a pod counts as missing since it was first seen missing, until it is there", () => {
+test("a pod counts as missing from when it was first seen missing until it exists", () => {
   let now = 1_000;
   const absences = new AbsenceMemory({ now: () => now });
   const sinceOf = (...missing: string[]): readonly (readonly [string, number])[] => [

@@ -23,7 +23,7 @@ interface Seen {
   readonly pods: readonly LiveObject[];
 }
 
-/** Pods that the StatefulSet is to have and that don't exist, with what is known of the reason. */
+/** Returns the StatefulSet's pods that should exist but don't, with the reason if it's known. */
 export async function readRejections(
   { connection, absences }: RejectionParts,
   cluster: ObjectKey,
@@ -53,16 +53,16 @@ async function readEvents(
   try {
     return (await listObjects(connection, scope)).objects;
   } catch (error) {
-    // The explanation is missing then, and nothing else.
+    // A failed read of the Events is harmless: only the explanation is missing.
     if (!isKubeError(error)) throw error;
     return [];
   }
 }
 
-/** `create Pod store-0 in StatefulSet store failed error: …`; the same for the pod's claim. */
+/** Matches notes like `create Pod store-0 in StatefulSet store failed error: …`, or a claim's. */
 const REPORTED = / Pod (\S+) in StatefulSet \S+ (?:failed error: (.*)|successful)$/s;
 
-/** Null when the last attempt succeeded, so that the pod was there, or when nothing is known. */
+/** Returns why a pod's creation was rejected. Null if unknown or the last attempt succeeded. */
 function rejectionOf(pod: string, events: readonly LiveObject[]): RejectedPod | null {
   const attempts = events
     .flatMap((event) => {
@@ -82,7 +82,7 @@ function rejectionOf(pod: string, events: readonly LiveObject[]): RejectedPod | 
   };
 }
 
-/** ms since the epoch. Kubernetes' own controllers still write the deprecated fields. */
+/** Returns an Event's first and last time in epoch ms. Controllers still use deprecated fields. */
 function timesOf(event: LiveObject): { readonly first: number; readonly last: number } {
   const created = timeOf(event.metadata.creationTimestamp) ?? 0;
   const first = timeOf(event["deprecatedFirstTimestamp"]) ?? timeOf(event["eventTime"]) ?? created;

@@ -24,7 +24,7 @@ function ended(message: string, exitCode = 1): object {
   };
 }
 
-test("the tool's result is read from its termination message", () => {
+test("the restore tool's result is read from its termination message", () => {
   const result = { identity: { clusterId: "abc" }, keys: 7, revision: 9 };
   assert.deepEqual(outcomeOf({ phase: "Succeeded", ...ended(JSON.stringify(result)) }), {
     ...{ type: "restored", clusterId: "abc", keys: 7, revision: 9 },
@@ -36,7 +36,7 @@ test("the tool's result is read from its termination message", () => {
   assert.equal(outcomeOf({ phase: "Succeeded", ...ended("{") })?.type, "failed");
 });
 
-test("a failure has the tool's reason, or the kubelet's when that ended it", () => {
+test("a failed restore has the tool's reason, or the kubelet's if the kubelet ended the pod", () => {
   const cutOff = "the file is truncated after 5 bytes\n";
   assert.deepEqual(outcomeOf({ phase: "Failed", ...ended(cutOff) }), {
     ...{ type: "failed", why: "the file is truncated after 5 bytes" },
@@ -49,7 +49,7 @@ test("a failure has the tool's reason, or the kubelet's when that ended it", () 
   assert.deepEqual(outcomeOf({ phase: "Failed", conditions, ...ended("") }), { type: "disrupted" });
 });
 
-test("the result counts although an injected sidecar keeps the pod running", () => {
+test("the restore tool's result counts even if an injected sidecar keeps the pod running", () => {
   const done = outcomeOf({ phase: "Running", ...ended('{"identity":{"clusterId":"abc"}}', 0) });
   assert.equal(done?.type, "restored");
   const failed = { phase: "Running", ...ended("the file is truncated") };
@@ -58,7 +58,7 @@ test("the result counts although an injected sidecar keeps the pod running", () 
   assert.deepEqual(outcomeOf({ ...failed, conditions }), { type: "disrupted" });
 });
 
-test("a pod that waits names its problem, and one of an earlier KVCluster is leaving", () => {
+test("a waiting restore pod reports its problem, and one of an earlier KVCluster counts as leaving", () => {
   const waiting = { reason: "ImagePullBackOff" };
   const status = { phase: "Pending", containerStatuses: [{ state: { waiting } }] };
   assert.deepEqual(outcomeOf(status), { type: "running", problem: "ImagePullBackOff" });
@@ -89,7 +89,7 @@ test("a recovery's pod reports what is on a volume, and an incomplete report is 
   assert.deepEqual(inspect({ ...member, lastIndex: undefined }), [failed]);
 });
 
-test("a pod that the kubelet restarts reports its last error, and then its plan", () => {
+test("a plan pod that the kubelet restarts reports its last error, and later its restore plan", () => {
   const planned = (status: object): unknown => {
     const parts = { metadata: { ownerReferences: [owner] }, spec: { restartPolicy: "OnFailure" } };
     const pod = live(resources.pod, "store-plan", { ...parts, status });

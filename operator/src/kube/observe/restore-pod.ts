@@ -68,7 +68,7 @@ function observe<Result>(
   { metadata, spec, status }: LiveObject,
   decode: (message: string) => Result,
 ): Omit<ObservedRestorePod, "outcome"> & { readonly outcome: Result | RestoreOutcome } {
-  // An earlier KVCluster of this name has another store.
+  // A pod owned by an earlier KVCluster of this name belongs to a different store.
   const isOurs = isOwnedBy(metadata, storeOf(cluster).uid);
   const deletingUntil = timeOf(metadata.deletionTimestamp);
   const retry = at(spec, "restartPolicy") === "OnFailure" ? retryOf(status) : null;
@@ -94,7 +94,7 @@ function hasCondition(status: unknown, type: string): boolean {
   );
 }
 
-/** For a pod that the kubelet restarts. Returns null while the tool runs, or if it succeeded. */
+/** Returns the last failure of a pod that the kubelet restarts. Null if running or successful. */
 function retryOf(status: unknown): RestoreOutcome | null {
   if (at(status, "phase") === "Failed") return { type: "disrupted" };
   const tool = toolOf(status);
@@ -105,7 +105,7 @@ function retryOf(status: unknown): RestoreOutcome | null {
   return { type: "retrying", why: errorIn(output?.trim() || problemOf(status)) };
 }
 
-/** The tool's `CODE: message`, without the progress lines before it. */
+/** Extracts the tool's `CODE: message` from its output, without the progress lines before it. */
 function errorIn(output: string | null): string {
   const lines = (output ?? "it failed").split("\n");
   const start = lines.findLastIndex((line) => /^[A-Z]\w+: /.test(line));

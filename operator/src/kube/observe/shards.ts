@@ -19,7 +19,7 @@ import { resources } from "../client/resources.ts";
 import { observeClaim } from "./claim.ts";
 import { observePod } from "./pod.ts";
 
-/** @throws KubeError malformed: the resource breaks the schema, though the CRD was checked */
+/** Decodes a live KVCluster. @throws KubeError malformed if it violates the checked CRD schema */
 export function decodeCluster(live: LiveObject | null): KVCluster | null {
   if (live === null) return null;
   const decoded = decodeKVCluster(live);
@@ -28,7 +28,7 @@ export function decodeCluster(live: LiveObject | null): KVCluster | null {
   throw new KubeError("malformed", `KVCluster ${namespace}/${name}: ${decoded.why}`);
 }
 
-/** A fresh read covers the KVClusters. Their objects are cached, and deleted only by UID. */
+/** Observes a cluster's shards or parent. Their child objects always come from the cache. */
 export async function observeRelatives(
   { connection, caches }: { readonly connection: KubeConnection; readonly caches: Caches },
   cluster: KVCluster,

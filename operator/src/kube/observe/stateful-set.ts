@@ -1,4 +1,4 @@
-/** A live StatefulSet as `plan` sees it. */
+/** Converts a live StatefulSet to the planner's view of it. */
 import {
   CLASS_ANNOTATION,
   generationOfTemplate,
@@ -27,7 +27,7 @@ export function observeStatefulSet(set: LiveObject): ObservedStatefulSet {
     replicas: numberOf(at(spec, "replicas")) ?? 1,
     generation,
     observedGeneration,
-    // Until the controller has seen the spec, its revision is of an older one.
+    // Until the controller has observed the current spec, updateRevision refers to an older one.
     updateRevision: observedGeneration < generation ? null : textOf(at(status, "updateRevision")),
     image: textOf(containers.find(({ name }) => name === NODE_CONTAINER)?.["image"]) ?? "",
     claimSize: textOf(at(claim, "spec", "resources", "requests", "storage")) ?? "",

@@ -1,4 +1,4 @@
-/** Certificates as nodes and clients use them: issued into Secrets, then shown in a handshake. */
+/** Tests certificates end to end: they're issued into Secrets and then used in a handshake. */
 import assert from "node:assert/strict";
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -47,7 +47,7 @@ class Secrets {
   }
 }
 
-/** What a client says to the server's certificate. */
+/** Performs a TLS handshake with the store's certificate. Returns "trusted" or the error code. */
 async function shakeHands(secrets: Secrets, ca: string, host: string): Promise<string> {
   const [cert, key] = ["tls.crt", "tls.key"].map((one) => secrets.text("store-certificate", one));
   const server = createTlsServer({ cert, key }).on("tlsClientError", () => undefined);
@@ -108,7 +108,7 @@ test("each member has a certificate of its own, which names it and its cluster",
   );
 });
 
-test("a member keeps its key when its certificate is renewed, unless it is lost", async (t) => {
+test("a member keeps its private key when its certificate is renewed, unless the key was lost", async (t) => {
   const secrets = await Secrets.start(t);
   const users = clusterWith({ tls: { mode: "Disabled" } });
   const read = (file: string): string => secrets.text("store-peer-certificates", file);
@@ -126,7 +126,7 @@ test("a member keeps its key when its certificate is renewed, unless it is lost"
   }
 });
 
-test("nodes that started before their keys were deleted are known", async (t) => {
+test("the operator identifies pods that started before the Secret with their keys was deleted", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const madeAt = (name: string, seconds: number): void => {
@@ -139,7 +139,7 @@ test("nodes that started before their keys were deleted are known", async (t) =>
   assert.deepEqual(certificates.formerKeys, { from: 90_000, until: 190_000 });
 });
 
-test("nothing is renewed before it is due, and then only that", async (t) => {
+test("a certificate is renewed only when it's due, and its CA is left unchanged", async (t) => {
   const secrets = await Secrets.start(t);
   const renew = (days: number): Promise<void> =>
     renewCertificates(secrets.connection, cluster, Date.now() + days * DAY);
@@ -155,7 +155,7 @@ test("nothing is renewed before it is due, and then only that", async (t) => {
   assert.equal(after?.issuer, first.caCerts[0]?.id);
 });
 
-test("a lost CA is followed by another, and clients keep their trust", async (t) => {
+test("a lost CA gets a successor, and clients still trust the existing certificates", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const { caCertsText, certificates } = await secrets.observe();
@@ -170,14 +170,14 @@ test("a lost CA is followed by another, and clients keep their trust", async (t)
     assert.ok(now.caCertsText.includes(caCertsText));
     assert.ok(now.caCerts.some(({ hasKey }) => hasKey));
   }
-  // A certificate without its key is none.
+  // A certificate whose private key is unusable counts as missing.
   Object.assign(secrets.all.get("store-certificate")?.data ?? {}, { "tls.key": "bm9uZQ==" });
   await renewCertificates(secrets.connection, cluster, Date.now() + 2_000);
   const { caCertsText: newest } = await secrets.observe();
   assert.equal(await shakeHands(secrets, newest, "store"), "trusted");
 });
 
-test("CAs that would keep a node from starting are written again", async (t) => {
+test("a CA bundle that would keep a node from starting is rewritten", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const { caCertsText } = await secrets.observe();
@@ -229,7 +229,7 @@ test("a Secret that a deleted KVCluster still owns is recognized", async (t) => 
   );
 });
 
-test("while nodes change to the user's certificate, the operator's is renewed", async (t) => {
+test("the operator's certificate is still renewed while nodes switch to the user's certificate", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const before = secrets.text("store-certificate", "tls.crt");
@@ -255,7 +255,7 @@ test("a private key beside the user's CAs isn't published", async (t) => {
   assert.equal(certificates.caCertsText, String(new X509Certificate(cert)));
 });
 
-test("a Secret of others stays as it is", async (t) => {
+test("a certificate Secret that the operator didn't create is left unchanged", async (t) => {
   const secrets = await Secrets.start(t);
   const metadata = { name: "store-certificate", namespace: "shop", uid: "1", resourceVersion: "1" };
   secrets.all.set("store-certificate", { metadata, data: { "tls.crt": "eA==" } });
@@ -268,7 +268,7 @@ test("a Secret of others stays as it is", async (t) => {
   assert.equal(secrets.all.size, 1);
 });
 
-test("a certificate of the user's own is checked before nodes get it", async () => {
+test("a user-provided certificate is validated before nodes get it", async () => {
   const ca = await createCa("mine", validForDays(1));
   const other = await createCa("mine", validForDays(1));
   const pair = await issueCertificate(ca, serviceHosts(cluster), validForDays(1));

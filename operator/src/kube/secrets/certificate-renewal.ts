@@ -35,13 +35,13 @@ import {
 } from "./certificate-secrets.ts";
 
 interface Signer extends CertificatePair {
-  /** Fingerprint. */
+  /** The fingerprint of the signing CA. */
   readonly id: string;
 }
 
 /**
- * Issues what is due now. Stopped in between, the next pass goes on.
- * @throws KubeError invalid: others have made a Secret of that name
+ * Issues the CA and the certificates that are due. If interrupted, the next reconcile continues.
+ * @throws KubeError invalid: an unrelated Secret has the same name
  */
 export async function renewCertificates(
   connection: KubeConnection,
@@ -60,7 +60,7 @@ export async function renewCertificates(
   const caCerts: readonly Signer[] = [...made, ...kept];
   const names = namesOf(cluster);
   const published = { "ca.crt": caCerts.map(({ cert }) => cert).join("") };
-  // Before anything that it signs: a key that is lost can't sign the next certificate.
+  // Store a new CA before anything that it signs, so that its key can't be lost after use.
   if (made.length > 0) {
     const keys = { "ca.key": caCerts.map(({ key }) => key).join("") };
     const next = {
@@ -97,7 +97,7 @@ async function makeCa(
   { ca }: Renewal,
 ): Promise<readonly Signer[]> {
   if (ca === null) return [];
-  // X.509 allows no longer common name. Clients tell CAs apart by their keys.
+  // X.509 limits a common name to 64 characters. Clients distinguish CAs by their keys anyway.
   const commonName = `KVCluster ${namespace}/${name}`.slice(0, 64);
   const pair = await createCa(commonName, toValidity(ca));
   return [{ ...pair, id: new X509Certificate(pair.cert).fingerprint256 }];
@@ -111,7 +111,7 @@ interface Issuing {
   readonly secrets: OwnSecrets;
 }
 
-/** Nothing for a certificate that stays. Members keep their keys: a pod that runs sees no other. */
+/** Issues the due certificates. Members keep their keys, as a running pod can't load a new one. */
 async function issue(
   cluster: KVCluster,
   { renewal: { names, signer, lifetime }, caCerts, secrets }: Issuing,
@@ -140,7 +140,7 @@ interface NextSecret {
   readonly data: Readonly<Record<string, string>>;
 }
 
-/** @throws KubeError conflict, alreadyExists: somebody else was faster */
+/** Writes a Secret. @throws KubeError conflict or alreadyExists after a concurrent write */
 async function write(
   connection: KubeConnection,
   cluster: KVCluster,

@@ -30,7 +30,7 @@ import { readObject } from "../client/objects.ts";
 import { resources } from "../client/resources.ts";
 import { observeOwnership } from "../observe/ownership.ts";
 
-/** The operator's Secrets; null: there is none, or the cluster doesn't use it. */
+/** The operator's certificate Secrets. Each is null if it's missing or unused. */
 export interface OwnSecrets {
   readonly ca: LiveObject | null;
   readonly certificate: LiveObject | null;
@@ -51,7 +51,7 @@ function blocksIn(pem: string): readonly string[] {
   return pem.match(/-----BEGIN ([A-Z ]+)-----[^-]+-----END \1-----\n?/g) ?? [];
 }
 
-/** Null for anything that is none, as after an edit by hand: it is issued again. */
+/** Parses a certificate. Returns null if it's invalid, as after a manual edit, so it's reissued. */
 function parse(pem: string): X509Certificate | null {
   try {
     return new X509Certificate(pem);
@@ -60,12 +60,12 @@ function parse(pem: string): X509Certificate | null {
   }
 }
 
-/** Nothing else of the text: a private key in it must not be published. */
+/** Returns only the certificates in a PEM text, so that a private key in it isn't published. */
 function certificatesIn(pem: string): readonly X509Certificate[] {
   return blocksIn(pem).flatMap((one) => parse(one) ?? []);
 }
 
-/** Whether nodes take a text for CAs. They reject all of it for one part that is none. */
+/** Reports whether nodes accept a PEM text as a CA bundle. One invalid block fails all of it. */
 function areCaCerts(pem: string): boolean {
   const parts = pem.split(/^(?=-----BEGIN )/m).filter((part) => part.startsWith("-----BEGIN "));
   return parts.length > 0 && parts.every((part) => parse(part) !== null);
@@ -79,7 +79,7 @@ function isKeyOf(certificate: X509Certificate, pem: string): boolean {
   }
 }
 
-/** The key that a member has, if another certificate can be made for it. */
+/** Returns a member's existing private key, if it can be reused for a new certificate. */
 export function memberKey({ peers }: OwnSecrets, member: string): { readonly key?: string } {
   const key = textIn(peers, `${member}.key`);
   try {
@@ -97,15 +97,15 @@ function lifetimeOf({ validFromDate, validToDate }: X509Certificate): Lifetime {
   };
 }
 
-/** A CA with what it takes to publish it and to sign with it. */
+/** A CA with its certificate, for publishing, and its private key, for signing. */
 export interface Ca extends ObservedCa {
   readonly parsed: X509Certificate;
   readonly cert: string;
-  /** Empty: lost. */
+  /** The CA's private key. Empty if it was lost. */
   readonly key: string;
 }
 
-/** Also those that clients still trust though their key is lost. */
+/** Returns the cluster's CAs, including those that clients still trust but whose key is lost. */
 export function caCertsIn(secrets: OwnSecrets): readonly Ca[] {
   const keys = blocksIn(textIn(secrets.ca, "ca.key"));
   const certificates = foundOf(secrets).flatMap((secret) =>
@@ -124,7 +124,7 @@ export function caCertsIn(secrets: OwnSecrets): readonly Ca[] {
 
 function isNamed(certificate: X509Certificate, host: string): boolean {
   if (isIP(host) !== 0) return certificate.checkIP(host) !== undefined;
-  // OpenSSL finds no host for a name such as *.internal, and doesn't check URIs.
+  // OpenSSL's host check doesn't match a name such as *.internal, and doesn't check URIs.
   const name = host.includes("://") ? `URI:${host}` : `DNS:${host}`;
   if (certificate.subjectAltName?.split(", ").includes(name)) return true;
   return certificate.checkHost(host.replace("*", "any")) !== undefined;
@@ -138,18 +138,18 @@ function isSignedBy(certificate: X509Certificate, issuer: X509Certificate): bool
   return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }
 
-/** Where a certificate is, and what it should name. */
-interface Instance {
+/** A certificate's location in its Secret, and the hosts that it should cover. */
+interface CertificateSlot {
   readonly name: string;
-  /** Without `.crt` and `.key`. */
+  /** The certificate's file name in the Secret, without `.crt` or `.key`. */
   readonly file: string;
   readonly hosts: readonly string[];
 }
 
-/** None without a key that fits, and without CAs that let a node start. */
+/** Observes a certificate. It counts as missing without a matching key or a valid CA bundle. */
 function observe(
   secret: LiveObject | null,
-  { name, file, hosts }: Instance,
+  { name, file, hosts }: CertificateSlot,
   caCerts: readonly Ca[],
 ): readonly ObservedCertificate[] {
   const parsed = parse(textIn(secret, `${file}.crt`));
@@ -159,17 +159,17 @@ function observe(
   return [{ name, ...lifetimeOf(parsed), issuer, lacks: lackedBy(parsed, hosts) }];
 }
 
-/** Between the clocks of API servers. A cluster's first pods are made right after its Secrets. */
+/** Tolerated clock skew between API servers. The first pods are created right after the Secrets. */
 const SKEW_MS_MAX = 10_000;
 
-/** When pods were made whose keys the Secret doesn't have any more. */
+/** Returns the period in which pods were created whose keys the Secret no longer has. */
 function formerKeysOf({ ca, peers }: OwnSecrets): Pick<ObservedCertificates, "formerKeys"> {
   const [from, until] = [ca, peers].map((one) => timeOf(one?.metadata.creationTimestamp));
   if (from == null || until == null) return {};
   return { formerKeys: { from: from - SKEW_MS_MAX, until: until - SKEW_MS_MAX } };
 }
 
-/** Of the operator's own. */
+/** Returns the observed state of the CAs and certificates that the operator issued. */
 export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertificates {
   const caCerts = caCertsIn(secrets);
   const clients = { name: CLIENTS_CERTIFICATE, file: "tls", hosts: certificateHosts(cluster) };
@@ -181,8 +181,8 @@ export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertif
     certificates: [
       ...observe(secrets.certificate, clients, caCerts),
       ...certifiedMembers(cluster).flatMap((name) => {
-        const instance = { name, file: name, hosts: memberHosts(cluster, name) };
-        return observe(secrets.peers, instance, caCerts);
+        const slot = { name, file: name, hosts: memberHosts(cluster, name) };
+        return observe(secrets.peers, slot, caCerts);
       }),
     ],
     ...formerKeysOf(secrets),
@@ -191,7 +191,7 @@ export function factsOf(cluster: KVCluster, secrets: OwnSecrets): ObservedCertif
 
 export interface FoundCertificates {
   readonly certificates: ObservedCertificates;
-  /** Secrets of others that have the names of ours: `KIND/NAME`. */
+  /** Unrelated Secrets that have the same names as the operator's, as `KIND/NAME`. */
   readonly unmanaged: readonly string[];
 }
 
@@ -230,7 +230,7 @@ async function readUnusedCertificate(
   return secret === null ? [] : [secret];
 }
 
-/** One that lost its label counts if we own it: it has to be disowned before it can be retained. */
+/** Reports whether a Secret has our label or owner. Retaining it needs the owner removed. */
 function isGenerated({ metadata }: KVCluster, secret: LiveObject): boolean {
   return (
     labelOf(secret, CLUSTER_LABEL) === metadata.name || isOwnedBy(secret.metadata, metadata.uid)
@@ -263,14 +263,14 @@ export async function readOwnSecrets(
   return { ca, certificate, peers };
 }
 
-/** `KIND/NAME` */
+/** Returns the Secrets that lack the cluster's label, as `KIND/NAME`. */
 export function unmanagedAmong(cluster: KVCluster, secrets: OwnSecrets): readonly string[] {
   return foundOf(secrets)
     .filter((secret) => labelOf(secret, CLUSTER_LABEL) !== storeOf(cluster).name)
     .map((secret) => `${secret.kind}/${secret.metadata.name}`);
 }
 
-/** Whether clients that trust the CAs trust a certificate, with those sent along. */
+/** Reports whether a certificate chains to one of the CAs, given the intermediates sent with it. */
 function isTrusted(
   certificate: X509Certificate,
   sent: readonly X509Certificate[],
@@ -285,7 +285,7 @@ function isTrusted(
   return isTrusted(next, others, caCerts);
 }
 
-/** Why nodes or clients could not use a certificate of the user's own; null when they can. */
+/** Returns why nodes or clients can't use a user-provided certificate, or null if they can. */
 export function validateCertificate(secret: LiveObject, cluster: KVCluster): string | null {
   const missing = ["tls.key", "ca.crt"].find((key) => textIn(secret, key) === "");
   if (missing !== undefined) return `it has no key ${missing}`;

@@ -26,7 +26,7 @@ function errorOf(secret: LiveObject, key: string): string | null {
   return observeSecret(secret, clusterWith(), key).error;
 }
 
-test("each generated Secret is one that nodes can use, and none is like another", () => {
+test("each generated Secret is valid for the nodes and has unique contents", () => {
   const cases = [
     ["jwtSecret", "jwt-secret"],
     ["peerSecret", "peer-secret"],
@@ -42,7 +42,7 @@ test("each generated Secret is one that nodes can use, and none is like another"
   assert.match(text, /^[0-9a-f]{64}$/);
 });
 
-test("a Secret is owned only when it shall go with its KVCluster", () => {
+test("a Secret has an owner only if it should be deleted with its KVCluster", () => {
   const isOwned = (secret: LiveObject): boolean =>
     observeSecret(secret, clusterWith(), "jwt-secret").isOwned;
   assert.equal(isOwned(make("jwtSecret", true)), true);
@@ -51,7 +51,7 @@ test("a Secret is owned only when it shall go with its KVCluster", () => {
   assert.equal(owner?.uid, CLUSTER_UID);
 });
 
-test("a key ring that another controller makes is recognized", () => {
+test("a key ring that another controller manages is recognized", () => {
   const secret = make("keyRing", true);
   const controllerOf = (one: LiveObject): string | undefined =>
     observeSecret(one, clusterWith(), "key-ring.json").keyRing?.controller;
@@ -62,20 +62,20 @@ test("a key ring that another controller makes is recognized", () => {
   assert.equal(controllerOf({ ...secret, metadata }), "ExternalSecret k");
 });
 
-test("bytes are read as the node reads the file: without one line end", () => {
+test("a Secret's value is read as a node reads its file, without one trailing newline", () => {
   const read = (text: string): string =>
     new TextDecoder().decode(secretBytes(withKey("k", text), "k") ?? undefined);
   assert.deepEqual(["ab", "ab\n", "ab\r\n", "ab\n\n"].map(read), ["ab", "ab", "ab", "ab\n"]);
   assert.equal(secretBytes(withKey("k", "x"), "other"), null);
 });
 
-test("secrets that are missing or too short are errors that do not quote them", () => {
+test("a missing or too short secret is an error that doesn't quote the secret", () => {
   assert.equal(errorOf(withKey("other", "x"), "jwt-secret"), "it has no key jwt-secret");
   const error = errorOf(withKey("jwt-secret", "hunter2"), "jwt-secret");
   assert.equal(error, "jwt-secret has 7 bytes, at least 32 are needed");
 });
 
-test("a peer secret may have the new and the old secret, each on its line", () => {
+test("a peer secret may hold the new and the old secret on separate lines", () => {
   const error = (text: string): string | null =>
     errorOf(withKey("peer-secret", text), "peer-secret");
   const secret = "s".repeat(32);
@@ -86,7 +86,7 @@ test("a peer secret may have the new and the old secret, each on its line", () =
   assert.equal(error(`\x01${secret}\nshort`), null, "random bytes are one secret");
 });
 
-test("key rings that the node would reject are errors that do not quote them", () => {
+test("a key ring that nodes would reject is an error that doesn't quote the key ring", () => {
   const key = Buffer.alloc(32, "K").toString("base64");
   const ring = { version: 1, id: "ring", active: "k1", keys: { k1: key } };
   const error = (text: string): string | null =>

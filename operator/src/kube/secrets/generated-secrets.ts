@@ -18,7 +18,7 @@ import { generateKeyRing, KEY_RING_KEY, observeKeyRing, validateKeyRing } from "
 
 type Contents = CreateSecretAction["contents"];
 
-/** Keys in the Secrets; the files of `paths` are named by them. */
+/** The data key in each kind of Secret, which is also the name of the mounted file. */
 export const secretKeys: Readonly<Record<Contents, string>> = {
   jwtSecret: "jwt-secret",
   keyRing: KEY_RING_KEY,
@@ -54,7 +54,7 @@ function generate(contents: Contents): string {
   }
 }
 
-/** The bytes under a key of a Secret, as the node reads the file: without one line end. */
+/** Returns a value of a Secret as a node reads its file: without one trailing newline. */
 export function secretBytes(secret: LiveObject, key: string): Uint8Array | null {
   const encoded = textOf(at(secret, "data", key));
   if (encoded === null) return null;
@@ -63,7 +63,7 @@ export function secretBytes(secret: LiveObject, key: string): Uint8Array | null 
   return bytes.subarray(0, end);
 }
 
-/** @param key the key in it that pods need */
+/** Returns the planner's view of a Secret. @param key the data key that pods need */
 export function observeSecret(secret: LiveObject, cluster: KVCluster, key: string): ObservedSecret {
   const data = at(secret, "data");
   const ring = key === secretKeys.keyRing ? observeRing(secret) : null;
@@ -88,13 +88,13 @@ function observeRing(secret: LiveObject): ObservedKeyRing | null {
   return { ...ring, controller: `${other.kind} ${other.name}` };
 }
 
-/** Why nodes could not start with it; null when they can. */
+/** Returns why nodes couldn't start with a Secret, or null if they can. */
 function findError(secret: LiveObject, key: string): string | null {
   const bytes = secretBytes(secret, key);
   if (bytes === null) return `it has no key ${key}`;
   if (key === secretKeys.keyRing) return validateKeyRing(new TextDecoder().decode(bytes));
   if (key === secretKeys.peerSecret) return validatePeerSecret(bytes, key);
-  // The header for the download of a backup can be anything.
+  // The remaining kind of Secret, the HTTP header for a backup download, can have any value.
   if (key !== secretKeys.jwtSecret) return null;
   return findShort([bytes], key);
 }
@@ -105,10 +105,10 @@ function findShort(secrets: readonly Uint8Array[], key: string): string | null {
   return `${key} has ${short.length} bytes, at least ${SECRET_BYTES} are needed`;
 }
 
-/** One secret, or during a rotation the new and the old one, each on a line of its own. */
+/** Validates a peer secret: one secret, or during a rotation the new and the old, one per line. */
 function validatePeerSecret(bytes: Uint8Array, key: string): string | null {
   const text = Buffer.from(bytes).toString("latin1");
-  // Random bytes are one secret, whatever line breaks they hold.
+  // Binary contents are a single secret, even if they contain line breaks.
   if (!/^[\x20-\x7e\r\n]*$/.test(text)) return findShort([bytes], key);
   const lines = text.split(/\r?\n/).filter((line) => line !== "");
   return lines.length === 1 || lines.length === 2

@@ -23,7 +23,7 @@ interface Ring {
 const first = generateKeyRing();
 const { id, active, keys }: Ring = JSON.parse(first);
 
-test("a new key becomes the active one, and the others stay until they are deleted", async (t) => {
+test("a new encryption key becomes the active one, and older keys stay until they're deleted", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const connection = server.connect(new ManualClock());
   const begin = async (text: string, action: KeyAction): Promise<{ done: Promise<void> }> => {
@@ -33,7 +33,7 @@ test("a new key becomes the active one, and the others stay until they are delet
     read.reply(200, wireObject("store-keyring", "7", { data: { "key-ring.json": base64(text) } }));
     return { done };
   };
-  /** What the action makes of a key ring. */
+  /** Executes a key action on a key ring, and returns the resulting key ring. */
   const change = async (text: string, action: KeyAction): Promise<string> => {
     const { done } = await begin(text, action);
     const written = await server.next();
@@ -57,7 +57,7 @@ test("a new key becomes the active one, and the others stay until they are delet
   const marked = JSON.stringify({ ...JSON.parse(first), ...replaced });
   const kept = JSON.parse(await change(marked, { type: "rotateKey", ...about }));
   assert.partialDeepStrictEqual(kept, replaced, "a leaked recovery key must stay replaced");
-  // It was done before.
+  // Repeating a rotation that has already happened changes nothing.
   await changesNothing(rotated, { type: "rotateKey", ...about });
   const old = { type: "deleteKeys", secret: "store-keyring", keys: [active, ring.active] } as const;
   await changesNothing(rotated, { ...old, activeKey: active });
@@ -65,7 +65,7 @@ test("a new key becomes the active one, and the others stay until they are delet
   assert.deepEqual(Object.keys(left.keys), [ring.active], "the active key is never deleted");
 });
 
-test("keys that a key service has encrypted are taken, and recognized", () => {
+test("keys that a key service has encrypted are accepted and reported as wrapped", () => {
   const wrapped = JSON.stringify({ version: 1, id, active, keys: { [active]: "kms-v2:Cg==" } });
   assert.equal(validateKeyRing(wrapped), null);
   const known = { active, keys: [active], createdAt: 5 };

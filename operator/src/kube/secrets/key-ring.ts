@@ -1,6 +1,6 @@
 /**
- * The key ring in its Secret, in the nodes' format (docs/adr/0003-encryption.md): made, judged and
- * changed. Keys appear in no error and no log.
+ * Creates, validates and changes the key ring in its Secret, in the nodes' format
+ * (docs/adr/0003-encryption.md). Keys never appear in an error or a log.
  */
 import { randomBytes } from "node:crypto";
 import { parseDocument } from "yaml";
@@ -11,21 +11,21 @@ import { KubeError } from "../client/kube-error.ts";
 import { patchObject, readObject } from "../client/objects.ts";
 import { resources } from "../client/resources.ts";
 
-/** Key of the Secret. */
+/** The data key under which the Secret stores the key ring. */
 export const KEY_RING_KEY = "key-ring.json";
 
 const KEY_BYTES = 32;
 const KEY_ID = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;
 const PLAIN_KEY = /^[A-Za-z0-9+/]{43}=$/;
 const RECIPIENT = /^age1[0-9a-z]+$/;
-/** By a key service. */
+/** Matches an encryption key that a key service (KMS) has encrypted. */
 const WRAPPED_KEY = /^kms-v2:[A-Za-z0-9+/]+={0,2}$/;
 
 interface KeyRing {
   readonly id: string;
   readonly active: string;
   readonly keys: Readonly<Record<string, string>>;
-  /** Only nodes use it, but every change must keep it. */
+  /** The operator doesn't use this field, but must preserve it for the nodes in every change. */
   readonly replacedRecoveryKeys?: unknown;
 }
 
@@ -47,7 +47,7 @@ export function generateKeyRing(): string {
   return write({ id, active, keys: { [active]: newKey() } });
 }
 
-/** What the node would reject, in the node's order; never quotes what may be a key. */
+/** Returns the first error that a node would find in a key ring. Never quotes a possible key. */
 export function validateKeyRing(text: string): string | null {
   const ring = parseRing(text);
   const error = ring === null ? " is neither JSON nor YAML with a mapping" : errorOf(ring);
@@ -82,7 +82,7 @@ function areReplacements(value: unknown): boolean {
   });
 }
 
-/** Every scalar stays text, as the node reads it. */
+/** Parses a key ring's YAML. Every scalar stays a string, as it does in the node. */
 function parseRing(text: string): Readonly<Record<string, unknown>> | null {
   const document = parseDocument(text, { schema: "failsafe", prettyErrors: false });
   if (document.errors.length > 0) return null;
@@ -90,12 +90,12 @@ function parseRing(text: string): Readonly<Record<string, unknown>> | null {
     const ring: unknown = document.toJS({ maxAliasCount: 0 });
     return isRecord(ring) ? ring : null;
   } catch {
-    // An alias; the cause would quote the Secret, and the caller reports that it cannot be used.
+    // The YAML has an alias. Drop the error, which would quote the Secret; the caller reports it.
     return null;
   }
 }
 
-/** @returns null for one that nodes would reject */
+/** Parses and validates a key ring. Returns null if nodes would reject it. */
 function readRing(text: string): KeyRing | null {
   const ring = validateKeyRing(text) === null ? parseRing(text) : null;
   if (ring === null || !isRecord(ring["keys"])) return null;
@@ -114,12 +114,12 @@ export function observeKeyRing(text: string, createdAt: number): ObservedKeyRing
 
 export type KeyAction = Extract<KubeAction, { readonly type: "rotateKey" | "deleteKeys" }>;
 
-/** @returns null when there is nothing to do: somebody has changed the active key since */
+/** Returns the key ring after an action, or null if the active key changed since it was planned. */
 function changeRing(ring: KeyRing, action: KeyAction): KeyRing | null {
   if (ring.active !== action.activeKey) return null;
   if (action.type === "rotateKey") {
     const active = newKeyId();
-    // An ID that is drawn twice must not replace a key.
+    // If the random ID collides with an existing one, the existing key must win.
     return { ...ring, active, keys: { [active]: newKey(), ...ring.keys } };
   }
   const isKept = ([id]: readonly [string, string]): boolean =>
@@ -128,7 +128,7 @@ function changeRing(ring: KeyRing, action: KeyAction): KeyRing | null {
 }
 
 /**
- * Works on the Secret as it is now, and writes only if nobody else does in between.
+ * Changes the key ring in a freshly read Secret. The write fails if another one came in between.
  * @throws KubeError conflict, invalid
  */
 export async function changeKeyRing(

@@ -48,7 +48,7 @@ function kids({ issuer }: Bench): unknown {
   return Object(JSON.parse(view.jwks)).keys.map((key: { kid: string }) => key.kid);
 }
 
-test("issuer and keys are read from the API server itself", async (t) => {
+test("the token issuer and its keys are read from the API server itself", async (t) => {
   const bench = await start(t);
   assert.equal(bench.issuer.view.type, "unknown");
   await reading(bench, [{ kty: "RSA", kid: "a" }]);
@@ -61,14 +61,14 @@ test("issuer and keys are read from the API server itself", async (t) => {
   assert.equal(bench.changes(), 1);
 });
 
-test("the same keys in another order are no change", async (t) => {
+test("the same signing keys in a different order don't count as a change", async (t) => {
   const bench = await start(t);
   await reading(bench, [{ kty: "RSA", kid: "a" }, { kid: "b" }]);
   await reading(bench, [{ kid: "b" }, { kid: "a", kty: "RSA" }]);
   assert.equal(bench.changes(), 1);
 });
 
-test("a failure keeps what was known", async (t) => {
+test("a failed read keeps the last known issuer and keys", async (t) => {
   const bench = await start(t);
   await reading(bench, [{ kid: "a" }]);
   const done = bench.issuer.refresh(alive);
@@ -77,7 +77,7 @@ test("a failure keeps what was known", async (t) => {
   assert.deepEqual([kids(bench), bench.failures], [["a"], ["forbidden"]]);
 });
 
-test("a failure before anything is known reports why", async (t) => {
+test("a failure before the first successful read reports its cause", async (t) => {
   const bench = await start(t);
   const done = bench.issuer.refresh(alive);
   (await bench.server.next()).reject(403, "Forbidden");
@@ -85,7 +85,7 @@ test("a failure before anything is known reports why", async (t) => {
   assert.match(String(kids(bench)), /openid-configuration returned 403 Forbidden/);
 });
 
-test("a new key counts at once, an old one goes when it is missing twice", async (t) => {
+test("a new signing key is added at once, and an old one is removed after two reads without it", async (t) => {
   const bench = await start(t);
   await reading(bench, [{ kid: "a" }]);
   await reading(bench, [{ kid: "b" }]);
@@ -94,7 +94,7 @@ test("a new key counts at once, an old one goes when it is missing twice", async
   assert.deepEqual(kids(bench), ["b"]);
 });
 
-test("API servers with different issuers cause one change, not one a reading", async (t) => {
+test("API servers with different issuers cause one change, not one per read", async (t) => {
   const bench = await start(t);
   const issuers = (): unknown => Object(bench.issuer.view).issuers;
   const keys = [{ kid: "a" }];
@@ -110,7 +110,7 @@ test("API servers with different issuers cause one change, not one a reading", a
   assert.deepEqual(issuers(), ["https://new"], "the migration ended a day ago");
 });
 
-test("a response without keys never empties what nodes believe", async (t) => {
+test("a response without keys never removes the keys that nodes trust", async (t) => {
   const bench = await start(t);
   await reading(bench, [{ kid: "a" }]);
   await reading(bench, []);
@@ -118,7 +118,7 @@ test("a response without keys never empties what nodes believe", async (t) => {
   assert.deepEqual([kids(bench), bench.failures], [["a"], ["malformed", "malformed"]]);
 });
 
-test("keys are read again every five minutes, and sooner while nothing is known", async (t) => {
+test("signing keys are reread every five minutes, and sooner until the first read succeeds", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const connection = server.connect(clock);

@@ -1,8 +1,8 @@
 /**
- * The API server's token issuer and signing keys, so that nodes can verify service accounts. Read
- * every few minutes; what was known stays known while the API server does not respond. API servers
- * behind one address may differ while the control plane migrates or rotates: an issuer is kept for
- * a day after it was last seen, and a key goes when two readings of its issuer in a row lack it.
+ * The API server's token issuer and signing keys, so that nodes can verify service accounts.
+ * They're polled every few minutes, and the last values are kept while the API server is down. API
+ * servers behind one address may differ during a migration or rotation. So an issuer is kept for a
+ * day after it was last seen, and a key until two reads of its issuer in a row lack it.
  */
 import type { IssuerView } from "../../model/index.ts";
 import type { KubeConnection } from "../client/connection.ts";
@@ -19,31 +19,31 @@ export interface TokenIssuerOptions {
 }
 
 const REFRESH_MS = 300_000;
-/** While nothing is known yet. */
+/** The retry interval until the issuer has been read for the first time. */
 const RETRY_MS = 15_000;
-/** Each issuer that comes or goes restarts every node. */
+/** How long an unseen issuer is kept. Adding or removing an issuer restarts every node. */
 const ISSUER_KEPT_MS = 86_400_000;
-/** The ones seen last. */
+/** Maximum number of issuers. The most recently seen ones are kept. */
 const ISSUERS_MAX = 4;
 
 interface Seen {
-  /** Of the last reading. */
+  /** The issuer's keys in the latest read. */
   readonly last: readonly string[];
-  /** Those and the ones of the reading before. */
+  /** The issuer's keys in the latest two reads. */
   readonly keys: readonly string[];
   readonly at: number;
 }
 
 interface Reading {
   readonly issuer: string;
-  /** By canonical JSON, sorted. */
+  /** The signing keys as canonical JSON, sorted. */
   readonly keys: readonly string[];
 }
 
 /** Polls the API server's OIDC discovery document and signing keys. */
 export class TokenIssuer {
   readonly #options: TokenIssuerOptions;
-  /** By issuer, the one seen last at the end. */
+  /** The keys of each issuer, with the most recently seen issuer last. */
   readonly #seen = new Map<string, Seen>();
   #firstAt: number | null = null;
   #view: IssuerView = { type: "unknown", why: "the API server has not been asked yet" };
@@ -56,7 +56,7 @@ export class TokenIssuer {
     return this.#view;
   }
 
-  /** Reads now and then until `signal` aborts. */
+  /** Polls the issuer and its keys until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.refresh(signal);
@@ -115,7 +115,7 @@ export class TokenIssuer {
   }
 }
 
-/** The same key in the same words, whatever the order of its fields. */
+/** Serializes a key to JSON that doesn't depend on the order of its fields. */
 function canonical(key: JsonRecord): string {
   return JSON.stringify(
     Object.fromEntries(Object.entries(key).sort(([a], [b]) => (a < b ? -1 : 1))),

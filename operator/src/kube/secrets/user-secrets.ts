@@ -16,7 +16,7 @@ import { resources } from "../client/resources.ts";
 import { observeOwnership } from "../observe/ownership.ts";
 import { secretBytes } from "./generated-secrets.ts";
 
-/** The keys of a Secret. `hashes` has one on each line, the current one first. */
+/** The data keys of a user's Secret. `hashes` has one hash per line, the current one first. */
 type Key = "username" | "password" | "generation" | "hashes";
 
 const CONCEALED = { isConcealed: true };

@@ -4,7 +4,7 @@ import Type from "typebox";
 import { ADMIN_ISSUER, CERTIFICATE_ISSUER } from "../names.ts";
 import { checked, flag, list, objectName, oneOf, text, whole } from "./fields.ts";
 
-/** Names of the keys that the operator configures itself. */
+/** Issuer names that are reserved for the token keys that the operator configures itself. */
 const reservedNames = ["admin", "kubernetes", ADMIN_ISSUER];
 
 const nameRule = {
@@ -103,7 +103,7 @@ const issuer = Type.Object(
         message: "give exactly one of publicKey, jwks and jwksUrl",
       },
       {
-        // A node with another one doesn't start.
+        // A node wouldn't start with a console client ID that violates this rule.
         rule:
           "!has(self.consoleClientId) || self.consoleClientId in self.audiences && " +
           "self.issuer.matches('^https://[A-Za-z0-9.-]+(:[0-9]{1,5})?(/[^ ]*)?$')",

@@ -236,7 +236,7 @@ export const archiveRestoreSchema = Type.Object(
   },
 );
 
-/** Longer lists and texts are cut. */
+/** Size limits of the backup status. Longer lists and strings are truncated. */
 export const backupLimits = { periods: 10, keys: 256, characters: 256 } as const;
 
 function string(description: string): TString {

@@ -1,4 +1,4 @@
-/** Schema of `spec.bootstrap`: what the store begins with. */
+/** Schema of `spec.bootstrap`: the initial data of a store. */
 import Type from "typebox";
 import { archiveRestoreSchema } from "./backup-schema.ts";
 import { checked, objectName, text, whole } from "./fields.ts";

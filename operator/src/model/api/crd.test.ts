@@ -10,13 +10,13 @@ function judge(version: string): string | undefined {
     ?.code;
 }
 
-test("a CRD of the same or a newer version is good enough", () => {
+test("a CRD with the same or a newer schema version is accepted", () => {
   assert.equal(judge(String(SCHEMA_VERSION)), undefined);
   assert.equal(judge(String(SCHEMA_VERSION + 1)), undefined);
   assert.equal(judge("999999999"), undefined);
 });
 
-test("an older CRD is rejected, with what to do", () => {
+test("an older CRD is rejected with instructions for upgrading it", () => {
   const error = checkSchemaVersion(
     "kvclusters.kvcluster.io",
     { [SCHEMA_VERSION_ANNOTATION]: "9" },
@@ -45,7 +45,7 @@ test("a CRD without a version is rejected", () => {
   );
 });
 
-/** The schema but for what people read. */
+/** Returns a schema without its human-readable texts. */
 function withoutWords(schema: Json): string {
   return JSON.stringify(schema, (key, value) =>
     ["description", "message"].includes(key) && typeof value === "string" ? undefined : value,

@@ -9,15 +9,15 @@ import { restoreStructure } from "./restore-schema.ts";
 import { rootStructure } from "./schema.ts";
 
 /**
- * Annotation of the CRD. Development builds had `kvcluster.io/schema-version`, whose higher numbers
- * must not pass for later releases.
+ * The CRD's annotation with its schema version. Development builds used another one,
+ * `kvcluster.io/schema-version`, whose higher numbers must not be mistaken for later releases.
  */
 export const SCHEMA_VERSION_ANNOTATION = "kvcluster.io/crd-schema-version";
 
 /** The CRD schema version that this operator needs at least. */
 export const SCHEMA_VERSION = 1;
 
-/** `code` is stable; `message` says what to do. */
+/** Why a CRD's schema version is unusable. `code` is stable, and `message` describes the fix. */
 export interface SchemaError {
   readonly code: "CRD_OLD" | "CRD_UNVERSIONED";
   readonly message: string;
@@ -27,7 +27,7 @@ const REMEDY =
   "apply the CRDs that belong to this operator (crds/, or the " +
   "chart with crds.create=true), and the operator will start; clusters keep serving meanwhile";
 
-/** Judges the annotations of the live CRD; null when this operator may work with it. */
+/** Checks the schema version in a live CRD's annotations. Returns null if it's supported. */
 export function checkSchemaVersion(
   name: string,
   annotations: Readonly<Record<string, string>> | undefined,
@@ -52,7 +52,7 @@ export function checkSchemaVersion(
   };
 }
 
-/** Names of the kind. */
+/** The API names of the KVCluster kind. */
 export const resourceNames = {
   kind: "KVCluster",
   listKind: "KVClusterList",
@@ -65,13 +65,13 @@ interface Definition {
   readonly names: JsonObject & { readonly kind: string; readonly plural: string };
   readonly structure: JsonObject;
   readonly columns: readonly JsonObject[];
-  /** Besides `status`. */
+  /** The CRD's subresources other than `status`. */
   readonly subresources: JsonObject;
 }
 
 const age: JsonObject = { name: "Age", type: "date", jsonPath: ".metadata.creationTimestamp" };
 
-/** `apiextensions.k8s.io/v1`, plain JSON. */
+/** Builds an `apiextensions.k8s.io/v1` CustomResourceDefinition as plain JSON. */
 function buildCrd({ names, structure, columns, subresources }: Definition): JsonObject {
   const properties = {
     apiVersion: { type: "string", description: `${API_GROUP}/${API_VERSION}` },

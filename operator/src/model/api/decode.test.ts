@@ -31,7 +31,7 @@ test("an object of an older CRD gets the defaults that it lacks", () => {
   assert.equal(spec.repair.replaceAfterSeconds, 600);
 });
 
-test("a number among the resources is the text that it stands for", () => {
+test("a numeric resource quantity is decoded as a string", () => {
   const { spec } = decoded({
     metadata,
     spec: { resources: { limits: { cpu: 2, memory: "1Gi" } } },
@@ -39,11 +39,11 @@ test("a number among the resources is the text that it stands for", () => {
   assert.deepEqual(spec.resources, { limits: { cpu: "2", memory: "1Gi" } });
 });
 
-test("fields of a newer CRD do no harm", () => {
+test("unknown fields of a newer CRD are tolerated", () => {
   assert.equal(decoded({ metadata, spec: { replicas: 5, novelty: true } }).spec.replicas, 5);
 });
 
-test("status is handed on as it is", () => {
+test("decoding leaves the status unchanged", () => {
   const status = { clusterId: "5f0c", replicas: 3 };
   assert.deepEqual(decoded({ metadata, spec: {}, status }).status, status);
 });
@@ -62,7 +62,7 @@ test("values in the status that only a newer operator knows are not an error", (
   });
 });
 
-test("what cannot be a KVCluster is an error that names the field", () => {
+test("an invalid KVCluster is an error that names the field", () => {
   assert.match(errorOf(null), /not an object/);
   assert.match(errorOf([]), /not an object/);
   assert.match(errorOf({ spec: {} }), /^it must have required properties metadata/);

@@ -1,6 +1,6 @@
 /**
- * From JSON of the API server to a KVCluster. Fills in defaults that an object from before a
- * change of the CRD lacks, and reads numbers among quantities as the texts that they stand for.
+ * Decodes the API server's JSON to a KVCluster. Fills in the defaults that an object stored under
+ * an older CRD lacks, and converts numeric quantities to strings.
  */
 import { Value } from "typebox/value";
 import { fillDefaults } from "./defaults.ts";
@@ -12,7 +12,7 @@ import type { KVCluster, KVRestore } from "./types.ts";
 
 export type Decoded =
   | { readonly type: "cluster"; readonly cluster: KVCluster }
-  /** `why` names the field and what is wrong with it. */
+  /** The object is invalid. `why` names the field and what is wrong with it. */
   | { readonly type: "invalid"; readonly why: string };
 
 function asText(quantity: Json): Json {
@@ -33,14 +33,14 @@ function isOneOf(values: readonly string[], value: unknown): boolean {
 }
 
 /**
- * A newer operator may have written values that this one doesn't know, before a downgrade. They
- * must not keep it from the cluster: it writes the status again.
+ * Removes status values that only a newer operator knows, which can remain after a downgrade. They
+ * must not block the reconcile, which rewrites the status anyway.
  */
 function withKnownValues(status: JsonObject): JsonObject {
   const { conditions, members } = status;
   const known = (member: Json): Json => {
     if (!isJsonObject(member)) return member;
-    // Who may vote counts, so that no majority is assumed that there isn't.
+    // Count an unknown role as a voter, so that the operator never assumes a false majority.
     const role = isOneOf(memberRoles, member["role"]) ? member["role"] : "voter";
     const health = isOneOf(memberHealths, member["health"]) ? member["health"] : "unknown";
     return { ...member, role, health } as JsonObject;
@@ -54,7 +54,7 @@ function withKnownValues(status: JsonObject): JsonObject {
   };
 }
 
-/** Takes what the API server sent; never throws. */
+/** Decodes and validates a KVCluster from the API server's JSON. Never throws. */
 export function decodeKVCluster(json: unknown): Decoded {
   if (!isJsonObject(json)) return { type: "invalid", why: "it is not an object" };
   const filled = fillDefaults(rootStructure, json);
@@ -75,7 +75,7 @@ function isKVCluster(value: unknown): value is KVCluster {
   return Value.Check(kvClusterSchema, value);
 }
 
-/** False for a KVRestore that only a newer operator understands. */
+/** Reports whether a value is a valid KVRestore. One that needs a newer operator isn't. */
 export function isKVRestore(value: unknown): value is KVRestore {
   return Value.Check(kvRestoreSchema, value);
 }

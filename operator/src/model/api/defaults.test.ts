@@ -25,16 +25,16 @@ const schema: JsonObject = {
   },
 };
 
-test("absent fields get their default, and that default is filled in as well", () => {
+test("absent fields get their defaults, including the defaults nested in those", () => {
   assert.deepEqual(fillDefaults(schema, {}), { size: "1Gi", nested: { on: true, n: 1 } });
 });
 
-test("what is given stays, false, empty and zero too", () => {
+test("explicit values are kept, including false, empty and zero", () => {
   const given = { plain: "", size: "", nested: { on: false, n: 0 }, items: [], map: {} };
   assert.deepEqual(fillDefaults(schema, given), given);
 });
 
-test("defaults reach into lists and maps", () => {
+test("defaults are filled in inside lists and maps", () => {
   const filled = fillDefaults(schema, { items: [{}, { verb: "write" }], map: { x: {} } });
   assert.deepEqual(filled, {
     items: [{ verb: "read" }, { verb: "write" }],
@@ -44,7 +44,7 @@ test("defaults reach into lists and maps", () => {
   });
 });
 
-test("null counts as absent only where a default stands", () => {
+test("null counts as absent only for a field that has a default", () => {
   const filled = fillDefaults(schema, { size: null, plain: null, nested: { n: null } });
   assert.deepEqual(filled, { size: "1Gi", plain: null, nested: { on: true, n: 1 } });
 });
@@ -54,7 +54,7 @@ test("fields that the schema does not know are kept", () => {
   assert.deepEqual(fillDefaults(schema, given), given);
 });
 
-test("filling twice is filling once, and the given value is left alone", () => {
+test("filling in defaults is idempotent and doesn't modify its input", () => {
   const given = Object.freeze({ spec: Object.freeze({}) });
   const once = fillDefaults(rootStructure, given);
   assert.deepEqual(fillDefaults(rootStructure, once), once);

@@ -1,10 +1,10 @@
 /**
- * Fills defaults in as the API server does (KEP 1027, "Defaulting"): from the same schema, top
- * down, a `null` where a default stands counting as absent.
+ * Fills in defaults as the API server does (KEP 1027, "Defaulting"): from the same schema, top
+ * down. A `null` counts as absent if the field has a default.
  */
 import { isJsonObject, type Json, type JsonObject, objectIn } from "./json.ts";
 
-/** `value` with the defaults of the structural schema; itself unchanged. */
+/** Returns `value` with the structural schema's defaults filled in, without modifying it. */
 export function fillDefaults(schema: JsonObject, value: Json): Json {
   if (Array.isArray(value)) {
     const items = objectIn(schema, "items");

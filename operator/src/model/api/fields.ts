@@ -1,6 +1,6 @@
 /**
- * Builders for one field's schema: type, bounds, default, meaning, and the rules that the API
- * server evaluates (CEL). Every list, map and text has a maximum: CEL's cost is estimated from it.
+ * Builders for one field's schema: type, bounds, default, description and CEL validation rules.
+ * Every list, map and string has a maximum size, from which the API server estimates CEL's cost.
  */
 import Type, {
   type TArray,
@@ -25,12 +25,12 @@ interface WithRules {
   readonly "x-kubernetes-validations"?: readonly Rule[];
 }
 
-/** Rules as the schema's keyword. */
+/** Returns CEL rules as a schema's `x-kubernetes-validations` keyword. */
 export function checked(rules: readonly Rule[] | undefined): WithRules {
   return rules === undefined ? {} : { "x-kubernetes-validations": rules };
 }
 
-/** A text of at most `max` characters. */
+/** Returns the schema of a string of at most `max` characters. */
 export function text(
   description: string,
   options: Rules & { readonly max: number; readonly min?: number; readonly default?: string },
@@ -44,7 +44,7 @@ export function text(
   });
 }
 
-/** One of a few words. */
+/** Returns the schema of a string enum. */
 export function oneOf<const T extends string>(
   description: string,
   options: { readonly values: readonly T[]; readonly default?: T },
@@ -61,7 +61,7 @@ export function flag(description: string, preset: boolean): TBoolean {
   return Type.Boolean({ description, default: preset });
 }
 
-/** A whole number within bounds. */
+/** Returns the schema of a bounded integer. */
 export function whole(
   description: string,
   options: { readonly min: number; readonly max: number; readonly default: number },
@@ -74,10 +74,10 @@ export function whole(
   });
 }
 
-/** A field that tells the items of a list apart. */
+/** The name of a field that uniquely identifies the items of a list. */
 type ListKey = "name" | "type" | "id" | "prefix";
 
-/** A list; `unique`: by value (`set`), or by the field that is named. Otherwise replaced whole. */
+/** Returns a list's schema. `unique` is `set` or the key field. Without it, the list is atomic. */
 export function list<T extends TSchema>(
   items: T,
   options: Rules & {
@@ -104,7 +104,7 @@ function uniqueness(by: "value" | ListKey | undefined): Readonly<Record<string, 
   return { "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": [by] };
 }
 
-/** Text → text. */
+/** Returns the schema of a map from strings to strings. */
 export function textMap(
   description: string,
   options: Rules & {
@@ -123,7 +123,7 @@ export function textMap(
   );
 }
 
-/** A piece of Kubernetes' own API, handed on as it is; the API server judges it there. */
+/** Returns the schema of an embedded Kubernetes type, which is passed on without validation. */
 export function opaque(description: string): TUnsafe<Readonly<Record<string, unknown>>> {
   return Type.Unsafe<Readonly<Record<string, unknown>>>({
     type: "object",
@@ -132,12 +132,10 @@ export function opaque(description: string): TUnsafe<Readonly<Record<string, unk
   });
 }
 
-/** A piece of Kubernetes' API in a list by name: `EnvVar`, `Volume`, `Container`. */
+/** An embedded Kubernetes type in a list keyed by name: `EnvVar`, `Volume` or `Container`. */
 type NamedPiece = { readonly name: string } & Readonly<Record<string, unknown>>;
 
-/**
- * The same for lists that Kubernetes merges by name. A rule sees the name only.
- */
+/** Returns the schema of an embedded Kubernetes type with a name. Rules see only the name. */
 export function namedPiece(description: string, rules?: readonly Rule[]): TUnsafe<NamedPiece> {
   return Type.Unsafe<NamedPiece>(
     Type.Object(
@@ -147,7 +145,7 @@ export function namedPiece(description: string, rules?: readonly Rule[]): TUnsaf
   );
 }
 
-/** Quantities by resource name. A bare number (`cpu: 2`) is read as text when it is decoded. */
+/** Returns the schema of resource quantities. A bare number (`cpu: 2`) is decoded as a string. */
 export function quantityMap(description: string): TUnsafe<Readonly<Record<string, string>>> {
   return Type.Unsafe<Readonly<Record<string, string>>>({
     type: "object",
@@ -173,7 +171,7 @@ const reservedLabels = ["name", "instance", "managed-by"].map(
   (word) => `app.kubernetes.io/${word}`,
 );
 
-/** Labels of a child, over those that the operator sets. */
+/** Returns the schema of labels that a user adds to a child object. */
 export function labels(description: string): TUnsafe<Readonly<Record<string, string>>> {
   return textMap(description, {
     valueMax: 63,
@@ -200,7 +198,7 @@ export function labels(description: string): TUnsafe<Readonly<Record<string, str
   });
 }
 
-/** Annotations of a child, beside those that the operator sets. */
+/** Returns the schema of annotations that a user adds to a child object. */
 export function annotations(description: string): TUnsafe<Readonly<Record<string, string>>> {
   return textMap(description, {
     valueMax: 16_384,
@@ -219,7 +217,7 @@ export function annotations(description: string): TUnsafe<Readonly<Record<string
   });
 }
 
-/** The name of a Kubernetes object. */
+/** Returns the schema of a Kubernetes object's name. */
 export function objectName(description: string): TString {
   return text(description, {
     max: 253,

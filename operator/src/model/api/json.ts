@@ -1,4 +1,4 @@
-/** Plain JSON, as schemas and Kubernetes objects are. */
+/** Types and helpers for plain JSON, such as schemas and Kubernetes objects. */
 
 export type Json = null | boolean | number | string | readonly Json[] | JsonObject;
 
@@ -10,7 +10,7 @@ export function isJsonObject(value: unknown): value is JsonObject {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-/** A field that is an object; empty when it is anything else. */
+/** Returns a field's value if it's an object, and an empty object otherwise. */
 export function objectIn(holder: JsonObject, key: string): JsonObject {
   const value = holder[key];
   return isJsonObject(value) ? value : {};

@@ -33,7 +33,7 @@ const reservedContainers: Rule = {
 
 const nameOnly = Type.Object({ name: objectName("Name of a Secret.") });
 
-/** More of what the pods have already: no name twice, and none of the operator's own. */
+/** Returns the schema of a list of pod additions, whose names must be unique and not reserved. */
 function pieces(
   each: string,
   reserved: Rule,

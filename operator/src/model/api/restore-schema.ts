@@ -9,7 +9,7 @@ import { metadataSchema } from "./schema.ts";
 import { conditionFields } from "./status-schema.ts";
 import { structuralSchema } from "./structural.ts";
 
-/** Longer texts are truncated. */
+/** Maximum length of a message about a volume. Longer ones are truncated. */
 export const VOLUME_MESSAGE_CHARACTERS_MAX = 1_000;
 
 function string(description: string, max = 253): TString {

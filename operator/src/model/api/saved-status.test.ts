@@ -5,14 +5,14 @@ import { observeSavedStatus, patchedMetadata } from "../desired/metadata.ts";
 import { SAVED_STATUS_ANNOTATION } from "../names.ts";
 import { readSavedStatus, saveStatus } from "./saved-status.ts";
 
-test("only what can't be observed again is saved, and only once there is a cluster ID", () => {
+test("only status fields that can't be observed again are saved, and only once there is a cluster ID", () => {
   const saved = { clusterId: "c1", image: "kv:1" };
   const annotations = saveStatus(clusterWith({}, { ...saved, leader: "store-0" }));
   assert.deepEqual(readSavedStatus(annotations), saved);
   assert.deepEqual(saveStatus(clusterWith({}, { image: "kv:2" })), {});
 });
 
-test("an invalid annotation is ignored, and so is an unknown field", () => {
+test("an invalid saved-status annotation is ignored, and so is an unknown field in it", () => {
   const read = (text: string): unknown => readSavedStatus({ [SAVED_STATUS_ANNOTATION]: text });
   for (const text of ["", "{", "null", "[]", '{"image":"kv:1"}', '{"clusterId":"c","image":1}']) {
     assert.equal(read(text), null, text);
@@ -20,7 +20,7 @@ test("an invalid annotation is ignored, and so is an unknown field", () => {
   assert.deepEqual(read('{"clusterId":"c","newer":1}'), { clusterId: "c" });
 });
 
-test("another cluster's annotation stays on a claim until a member uses the claim", () => {
+test("another cluster's saved status stays on a claim until a member uses the claim", () => {
   const annotations = saveStatus(clusterWith({}, { clusterId: "earlier" }));
   const metadata = { name: "data-store-3", namespace: "test", annotations };
   const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata };

@@ -27,7 +27,7 @@ export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & 
 
 type Annotations = Readonly<Record<string, string>>;
 
-/** Records only that there may be a shard map, so that the next KVCluster asks for it. */
+/** A placeholder that marks the store as sharded, so that a recreated KVCluster reads the map. */
 const SHARDED: KVClusterStatus["sharding"] = { ready: "", mapVersion: 1, shards: [] };
 
 function savedPartOf(status: object): object {
@@ -53,7 +53,7 @@ export function isFromOtherCluster(saved: SavedStatus, { status }: KVCluster): b
   return ![status?.clusterId, status?.recoveredFrom].includes(saved.clusterId);
 }
 
-/** Returns null if the annotation is missing or invalid. Ignores the fields of newer versions. */
+/** Parses the saved status, ignoring unknown fields. Null if it's missing or invalid. */
 export function readSavedStatus(annotations: Annotations = {}): SavedStatus | null {
   const text = annotations[SAVED_STATUS_ANNOTATION];
   if (text === undefined) return null;

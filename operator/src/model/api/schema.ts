@@ -1,6 +1,6 @@
 /**
- * The schema of a KVCluster: for the compiler, for the API server (as the structural schema of the
- * CRD), for filling in defaults and for decoding. The one source of them all.
+ * The schema of a KVCluster. It's the single source of the TypeScript types, the CRD's structural
+ * schema, the defaults and the decoder.
  */
 import Type, { type TUnsafe } from "typebox";
 import { checked } from "./fields.ts";
@@ -57,7 +57,7 @@ const root = Type.Object(
           "shards are named NAME-s15: restore a backup into a KVCluster with a shorter name",
       },
       {
-        // The API server knows no bound for string(), so appending it exceeds the cost budget.
+        // The API server can't bound string()'s length, so concatenation exceeds the CEL budget.
         rule:
           "!has(self.spec.shardOf) || (self.metadata.name.startsWith(self.spec.shardOf.name + " +
           "'-s') && self.metadata.name.substring(size(self.spec.shardOf.name) + 2) == " +
@@ -92,7 +92,7 @@ const root = Type.Object(
   },
 );
 
-/** Structural schema of the whole object but for `apiVersion`, `kind` and `metadata`. */
+/** Structural schema of the whole object except `apiVersion`, `kind` and `metadata`. */
 export const rootStructure: JsonObject = structuralSchema(root);
 
 function follows(object: "self" | "oldSelf"): string {

@@ -1,6 +1,6 @@
 /**
- * Schema of `spec.settings`: those settings of the nodes that depend on how a store is used. Within
- * these bounds, no combination is rejected by a node (`node-config.test.ts`).
+ * Schema of `spec.settings`: the node settings that depend on how a store is used. A node accepts
+ * every combination within these bounds (`node-config.test.ts`).
  */
 import Type, { type TInteger, type TOptional } from "typebox";
 import { checked, list, oneOf, text } from "./fields.ts";

@@ -59,7 +59,7 @@ export const shardingSchema = Type.Object(
     description:
       "Spreads the keys over several Raft groups behind the same Service. Adding this field " +
       "rolls the pods. Removing it moves all data to shard 0 first.",
-    // Not a rule of the list, because the API server checks a field's default against its rules.
+    // This rule is on the parent object, because the list's own default would violate it.
     ...checked([
       {
         rule: "size(self.prefixes) > 0",

@@ -265,7 +265,7 @@ export const specSchema = Type.Object(
               max: 65_536,
               rules: [
                 {
-                  // With others, no node would start any more.
+                  // Require valid PEM, because no node would start with anything else.
                   rule:
                     "self.matches('^([^-]*-----BEGIN CERTIFICATE-----[A-Za-z0-9+/=[:space:]]+" +
                     "-----END CERTIFICATE-----)+[^-]*$')",

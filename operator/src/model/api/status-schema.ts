@@ -126,7 +126,7 @@ const storageMove = Type.Object(
   { description: "Set while members move to `spec.storage.storageClassName`." },
 );
 
-/** Longer lists and texts are cut. */
+/** Size limits of the status. Longer lists and strings are truncated. */
 export const statusLimits = {
   rejections: 16,
   symptoms: 64,
@@ -231,7 +231,7 @@ export const statusSchema = Type.Object(
   },
   {
     description: "The observed state, written by the operator.",
-    // Without it, GitOps tools take a new KVCluster for ready before the operator has seen it.
+    // Without this default, GitOps tools consider a KVCluster ready before the operator sees it.
     default: { observedGeneration: -1 },
   },
 );

@@ -16,7 +16,7 @@ test("optional fields and fields with a default are not required", () => {
   assert.deepEqual(schema["required"], ["a"]);
 });
 
-test("literals become an enum, records additional properties, integers get a width", () => {
+test("literals become an enum, records become additionalProperties, and integers get a format", () => {
   const schema = structuralSchema(
     Type.Object({
       word: Type.Union([Type.Literal("x"), Type.Literal("y")], { default: "x" }),
@@ -33,7 +33,7 @@ test("literals become an enum, records additional properties, integers get a wid
   });
 });
 
-test("an object that may be left out gets its fields' defaults as its own", () => {
+test("an optional object gets a default that consists of its fields' defaults", () => {
   const inner = Type.Object({
     size: Type.String({ default: "1Gi" }),
     name: Type.Optional(Type.String()),
@@ -54,7 +54,7 @@ test("an object that may be left out gets its fields' defaults as its own", () =
   assert.deepEqual(schema["required"], ["needy"]);
 });
 
-test("a keyword that CRDs lack is a mistake, not dropped", () => {
+test("a schema keyword that CRDs don't support throws instead of being dropped", () => {
   const schema = Type.Object({ list: Type.Array(Type.String(), { uniqueItems: true }) });
   assert.throws(
     () => structuralSchema(schema),
@@ -75,7 +75,7 @@ function* schemasIn(schema: Json | undefined, path: string): Iterable<[string, J
   yield* schemasIn(additionalProperties, `${path}{}`);
 }
 
-test("every text, list, map and number of the spec has a maximum", () => {
+test("every string, list, map and number in the spec has a maximum", () => {
   const properties = rootStructure["properties"];
   const spec = isJsonObject(properties) ? properties["spec"] : undefined;
   const schemas = [...schemasIn(spec, "spec")];
@@ -92,7 +92,7 @@ test("every text, list, map and number of the spec has a maximum", () => {
   );
 });
 
-test("every field says what it means", () => {
+test("every field of the schema has a description", () => {
   const silent = [...schemasIn(rootStructure, "")].filter(
     ([path, { description }]) =>
       !/(\[\]|\{\})$/.test(path) && (typeof description !== "string" || description.length < 3),

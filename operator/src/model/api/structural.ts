@@ -1,6 +1,6 @@
 /**
- * Turns a TypeBox schema into a structural OpenAPI v3 schema, the dialect of CRDs. An unknown
- * keyword is a mistake of ours and throws: none is dropped in silence.
+ * Converts a TypeBox schema to a structural OpenAPI v3 schema, the dialect of CRDs. An unknown
+ * keyword is a bug, so it throws instead of being silently dropped.
  */
 import type { TSchema } from "typebox";
 import { fillDefaults } from "./defaults.ts";
@@ -51,7 +51,7 @@ function convertNumber({ type, maximum }: JsonObject): JsonObject {
   return { format: typeof maximum === "number" && maximum <= INT32_MAX ? "int32" : "int64" };
 }
 
-/** Literals become an enum; a number or a text stays what it is, marked as such. */
+/** Converts a union: literals become an enum, and number-or-string becomes int-or-string. */
 function convertChoices(schema: JsonObject, path: string): JsonObject {
   const choices = schema["anyOf"];
   if (!Array.isArray(choices)) return {};
@@ -82,8 +82,8 @@ function convertObject(schema: JsonObject, path: string): JsonObject {
 }
 
 /**
- * An object all of whose required fields have defaults may be left out itself. Its default has them
- * filled in: the API server judges a default by the rules before it fills anything in.
+ * Gives an object a default if all its required fields have one. That default includes the fields'
+ * defaults, because the API server validates it before it fills anything in.
  */
 function withDefault(schema: JsonObject): JsonObject {
   const mayBeEmpty = "properties" in schema && !("required" in schema);

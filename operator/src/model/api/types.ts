@@ -1,6 +1,6 @@
 /**
- * The `KVCluster` resource, `kvcluster.io/v1alpha1`, as the API server hands it out: with the
- * defaults of the schema, which these types follow.
+ * Types of the `KVCluster` resource (`kvcluster.io/v1alpha1`) as the API server returns it, with
+ * the schema's defaults filled in.
  */
 import type { DocumentOf } from "@kvcluster/protocol";
 import type { kvRestoreSchema } from "./restore-schema.ts";
@@ -16,7 +16,7 @@ export type UserSpec = KVClusterSpec["auth"]["users"][number];
 export type PolicySpec = KVClusterSpec["auth"]["policies"][number];
 export type ServiceSpec = KVClusterSpec["service"];
 export type SettingsSpec = NonNullable<KVClusterSpec["settings"]>;
-/** A piece of Kubernetes' API in a list by name. */
+/** An embedded Kubernetes type, such as a volume mount, in a list keyed by name. */
 export type NamedPiece = NonNullable<KVClusterSpec["podTemplate"]["volumeMounts"]>[number];
 export type BackupSpec = NonNullable<KVClusterSpec["backup"]>;
 export type ArchiveLocation = Pick<BackupSpec, "s3" | "persistentVolumeClaim">;

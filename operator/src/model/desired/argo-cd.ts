@@ -1,7 +1,7 @@
 /**
- * What keeps Argo CD from deleting Secrets and volume claims. It takes every object without an
- * owner whose label `app.kubernetes.io/instance` is an application's name for a part of that
- * application: it prunes what isn't in Git, and deletes the rest with the application.
+ * Annotations that keep Argo CD from deleting Secrets and volume claims. Argo CD treats an
+ * ownerless object as part of the application that its `app.kubernetes.io/instance` label names. It
+ * prunes such objects if they aren't in Git, and deletes the rest with the application.
  */
 type Annotations = Readonly<Record<string, string>>;
 
@@ -11,16 +11,16 @@ const COMPARE_OPTIONS = "argocd.argoproj.io/compare-options";
 const wanted: readonly (readonly [annotation: string, option: string])[] = [
   [SYNC_OPTIONS, "Prune=false"],
   [SYNC_OPTIONS, "Delete=false"],
-  // Or the application would be out of sync for ever.
+  // Without IgnoreExtraneous, Argo CD would show the application as out of sync forever.
   [COMPARE_OPTIONS, "IgnoreExtraneous"],
 ];
 
-/** Options are separated by commas. */
+/** Returns the comma-separated options in an Argo CD annotation. */
 function optionsIn(annotations: Annotations, name: string): readonly string[] {
   return (annotations[name] ?? "").split(",").map((option) => option.trim());
 }
 
-/** The annotations that an object needs, with the options that it has already. */
+/** Returns the annotations that protect an object from Argo CD, keeping its existing options. */
 export function keepAnnotations(present: Annotations = {}): Annotations {
   const kept: Record<string, string> = {};
   for (const [name, option] of wanted) {

@@ -20,7 +20,7 @@ const inputs: DesiredInputs = inputsWith({ tls }, { capabilities });
 const name = certificateSecretName(inputs.cluster);
 const key = `Certificate/${name}`;
 
-test("cert-manager is asked for a certificate, and nodes mount its Secret", () => {
+test("with cert-manager, a Certificate is created and nodes mount its Secret", () => {
   const { spec } = childOf(inputs, key);
   assert.deepEqual(valueAt(spec, "issuerRef"), {
     ...{ name: "company", kind: "Issuer", group: "cert-manager.io" },
@@ -37,7 +37,7 @@ test("cert-manager is asked for a certificate, and nodes mount its Secret", () =
   assert.equal(valueAt(mounted, "secret", "secretName"), secretName);
 });
 
-test("nodes get the certificate of another issuer by a restart, so it can be paused", () => {
+test("changing the cert-manager issuer changes the Secret's name, so it takes a pausable restart", () => {
   const { cluster } = inputsWith({ tls: { ...tls, issuerRef: { name: "other" } } });
   assert.notEqual(certificateSecretName(cluster), name);
   const { cluster: same } = inputsWith({ tls: { ...tls, certificateLifetime: "2h", hosts: [] } });
@@ -48,7 +48,7 @@ function errorsOf(changes: Partial<Observed>): readonly string[] {
   return certManagerErrors({ ...settled(inputs), ...changes });
 }
 
-test("what keeps cert-manager from issuing is reported", () => {
+test("problems that keep cert-manager from issuing the certificate are reported", () => {
   const without = { serviceMonitor: false, prometheusRule: false, certificate: false };
   assert.match(errorsOf({ capabilities: without }).join(), /install cert-manager/);
   assert.throws(() => childOf({ ...inputs, capabilities: without }, key));

@@ -1,6 +1,6 @@
 /**
- * The Certificate of cert-manager, from which it issues what nodes show to clients. When a cluster
- * no longer uses it, it stays: nodes that haven't restarted yet need its renewals.
+ * The cert-manager Certificate for the nodes' client port. It's kept when a cluster stops using it,
+ * because nodes that haven't restarted yet still need its renewals.
  */
 import type { KVCluster } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
@@ -13,13 +13,13 @@ function isAddress(host: string): boolean {
   return /^[\d.]+$|:/.test(host);
 }
 
-/** As Go writes it, and so cert-manager. */
+/** Formats a duration in Go's canonical form, which cert-manager uses. */
 function goDuration(text: string): string {
   const minutes = durationMs(text) / 60_000;
   return `${Math.floor(minutes / 60)}h${minutes % 60}m0s`;
 }
 
-/** None without cert-manager. */
+/** Returns the cluster's Certificate, or an empty list without cert-manager. */
 export function certificates({ cluster, capabilities }: DesiredInputs): readonly KubeObject[] {
   const { issuerRef } = cluster.spec.tls;
   if (issuerRef === undefined || capabilities.certificate !== true) return [];
@@ -44,7 +44,7 @@ function subjectsOf(cluster: KVCluster): object {
 function rules(cluster: KVCluster): object {
   return {
     secretName: certificateSecretName(cluster),
-    // It renews it when a third of this is left.
+    // cert-manager renews the certificate when a third of this duration is left.
     duration: goDuration(cluster.spec.tls.certificateLifetime),
     privateKey: { algorithm: "ECDSA", rotationPolicy: "Always" },
     usages: ["digital signature", "server auth"],

@@ -11,10 +11,10 @@ const withOffers = inputsWith(
   {},
   { capabilities: { serviceMonitor: false, prometheusRule: false } },
 );
-/** Made by the last release. */
+/** The inputs of an existing cluster, as the last release created it. */
 const existing = { ...withOffers, cluster: clusterWith({}, { clusterId: "a" }) };
 
-test("a KVCluster has these children, what pods need before the pods", () => {
+test("a KVCluster has the expected children, with the pods' dependencies before the StatefulSet", () => {
   assert.deepEqual(desiredChildren(withOffers).map(childKey), [
     "ServiceAccount/store",
     "ConfigMap/store-config",
@@ -27,7 +27,7 @@ test("a KVCluster has these children, what pods need before the pods", () => {
   ]);
 });
 
-test("every child is the KVCluster's, found by its labels, and carries its intent's hash", () => {
+test("every child is owned by the KVCluster, and has its labels and the hash of its desired state", () => {
   const inputs = inputsWith(fullSpec);
   for (const child of desiredChildren(inputs)) {
     const { namespace, labels = {}, annotations = {}, ownerReferences } = child.metadata;
@@ -49,12 +49,12 @@ test("every child is the KVCluster's, found by its labels, and carries its inten
   }
 });
 
-test("no two kinds of children of two clusters of one namespace share a name by accident", () => {
+test("children of two clusters in one namespace never get the same name by accident", () => {
   const names = Object.values(childNames("store"));
   assert.ok(names.every((name) => name === "store" || name.startsWith("store-")));
 });
 
-test("children depend on what they are made from, not on when or by which operator", () => {
+test("children depend only on their inputs, not on the time or the operator's version", () => {
   for (const spec of [{}, fullSpec]) {
     const before = inputsWith(spec);
     const after = inputsWith(spec, {
@@ -70,22 +70,22 @@ test("children depend on what they are made from, not on when or by which operat
 });
 
 /**
- * A change here is a roll of every cluster when its operator is upgraded. That must be meant, and
- * said in the release notes.
+ * A change of the pod template restarts every cluster when the operator is upgraded. It must be
+ * intentional, and mentioned in the release notes.
  */
-test("the pod template of a default cluster is the one of the last release", () => {
+test("the pod template of a default cluster is unchanged since the last release", () => {
   const spec = childOf(existing, "StatefulSet/store")["spec"];
   const { template, volumeClaimTemplates } = spec as Record<string, unknown>;
   assert.equal(stableHash({ template, volumeClaimTemplates }), "db180ed82793fcaa");
 });
 
-test("what is switched off is not desired", () => {
+test("children that the spec disables aren't created", () => {
   const keys = (spec: object): readonly string[] => desiredChildren(inputsWith(spec)).map(childKey);
   assert.ok(keys({}).includes("NetworkPolicy/store"));
   assert.ok(!keys({ networkPolicy: { enabled: false } }).includes("NetworkPolicy/store"));
 });
 
-test("monitors are desired when spec and API server have them, the dashboard by itself", () => {
+test("monitors need both the spec and their CRDs, but the dashboard needs only the spec", () => {
   const monitors = (spec: object, serviceMonitor: boolean, prometheusRule: boolean): unknown =>
     desiredChildren(inputsWith(spec, { capabilities: { serviceMonitor, prometheusRule } }))
       .map(childKey)
@@ -96,7 +96,7 @@ test("monitors are desired when spec and API server have them, the dashboard by 
   assert.deepEqual(monitors({ monitoring: off }, true, false), ["ConfigMap/store-dashboard"]);
 });
 
-test("each field of the spec that children are made from changes some child", () => {
+test("every relevant field of the spec changes at least one child", () => {
   const changes: readonly object[] = [
     { imagePullPolicy: "Always" },
     { storage: { size: "11Gi" } },

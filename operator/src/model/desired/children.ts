@@ -1,4 +1,4 @@
-/** All children of a KVCluster, in the order in which they are made: what pods need comes first. */
+/** Builds all children of a KVCluster in creation order, with the pods' dependencies first. */
 
 import type { KubeObject } from "../kube-object.ts";
 import { childNames } from "../names.ts";
@@ -19,7 +19,7 @@ import { buildPodDisruptionBudget } from "./pod-disruption-budget.ts";
 import { buildClientService, buildHeadlessService } from "./services.ts";
 import { buildStatefulSet } from "./stateful-set.ts";
 
-/** Everything but Secrets and claims, each with the hash of its intent. */
+/** Returns all children except Secrets and claims, each with the hash of its desired state. */
 export function desiredChildren(inputs: DesiredInputs): readonly KubeObject[] {
   if (isShard(inputs.cluster)) {
     const own = [buildConfigMap, buildHeadlessService, buildPodDisruptionBudget, buildStatefulSet];
@@ -43,7 +43,7 @@ export function desiredChildren(inputs: DesiredInputs): readonly KubeObject[] {
   return children.map(withIntent);
 }
 
-/** What the API server does not know is made when it does. */
+/** Returns the monitoring objects. Each is omitted until the API server serves its kind. */
 function monitoringChildren(inputs: DesiredInputs): readonly KubeObject[] {
   const { cluster, capabilities } = inputs;
   const { serviceMonitor, prometheusRule, dashboard } = cluster.spec.monitoring;
@@ -56,7 +56,7 @@ function monitoringChildren(inputs: DesiredInputs): readonly KubeObject[] {
   ];
 }
 
-/** Whether a pod of a node starts only with this child, or finds the others only by it. */
+/** Reports whether a node's pod needs this child to start or to find its peers. */
 export function isNeededByPods(cluster: string, child: KubeObject): boolean {
   const names = childNames(cluster);
   return [

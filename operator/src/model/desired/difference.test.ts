@@ -18,7 +18,7 @@ function compare(intent: object, live: object): string | null {
   return differsFrom(thing(intent), thing(live));
 }
 
-test("what the API server and others added is no difference", () => {
+test("fields that the API server or others added don't count as a difference", () => {
   const live = thing(
     {
       type: "ClusterIP",
@@ -46,7 +46,7 @@ test("a field that differs or is absent is reported with its path and both value
   assert.ok((message ?? "").length < 160, message ?? "");
 });
 
-test("lists that are maps are compared by keys, in any order, and may have more items", () => {
+test("lists with merge keys are compared by key, in any order, and may have extra items", () => {
   const cases = [
     [
       { containers: [{ name: "b", image: "2" }] },
@@ -99,7 +99,7 @@ test("lists that are maps are compared by keys, in any order, and may have more 
   );
 });
 
-test("other lists are taken whole: one item more, less or elsewhere is a difference", () => {
+test("other lists are compared as a whole: an added, missing or moved item is a difference", () => {
   const peers = [{ podSelector: {} }, { ipBlock: { cidr: "10.0.0.0/8" } }];
   assert.equal(compare({ from: peers }, { from: structuredClone(peers) }), null);
   assert.equal(
@@ -110,7 +110,7 @@ test("other lists are taken whole: one item more, less or elsewhere is a differe
   assert.notEqual(compare({ command: ["a", "b"] }, { command: ["b", "a"] }), null);
 });
 
-test("a rule that somebody widened or narrowed inside such a list is found", () => {
+test("a rule that someone widened or narrowed inside an atomic list is a difference", () => {
   const intent = {
     ingress: [{ ports: [{ port: 1, protocol: "TCP" }], from: [{ podSelector: {} }] }],
   };
@@ -125,7 +125,7 @@ test("a rule that somebody widened or narrowed inside such a list is found", () 
   assert.match(compare(intent, narrowed) ?? "", /podSelector is absent, wanted \{\}/);
 });
 
-test("amounts are compared as amounts, and only amounts", () => {
+test("quantities are compared by value, and other strings literally", () => {
   const resources = (memory: string, cpu: string): object => ({
     resources: { limits: { memory, cpu }, requests: { storage: memory } },
   });
@@ -137,13 +137,13 @@ test("amounts are compared as amounts, and only amounts", () => {
   assert.notEqual(compare({ value: "1Gi" }, { value: "1024Mi" }), null);
 });
 
-test("what the API server drops because it is empty is no difference, zero and false are", () => {
+test("an empty field that the API server drops isn't a difference, but a missing zero or false is", () => {
   assert.equal(compare({ from: [], labels: {}, storageClassName: "" }, {}), null);
   assert.notEqual(compare({ maxUnavailable: 0 }, { minAvailable: 1 }), null);
   assert.notEqual(compare({ emptyDir: {} }, {}), null);
 });
 
-test("a field that was taken out of the intent is noticed by its hash", () => {
+test("a field that was removed from the desired object is detected by its hash", () => {
   const before = withIntent(thing({ type: "ClusterIP" }, { labels: { team: "a" } }));
   const now = withIntent(thing({ type: "ClusterIP" }));
   assert.equal(differsFrom(now, structuredClone(now)), null);
@@ -151,7 +151,7 @@ test("a field that was taken out of the intent is noticed by its hash", () => {
   assert.equal(differsFrom(before, now), 'metadata.labels is absent, wanted {"team":"a"}');
 });
 
-test("defaults inside the lists of foreign kinds are let be", () => {
+test("defaults inside the lists of custom resources don't count as a difference", () => {
   const monitor = (endpoint: object): KubeObject => ({
     ...thing({ endpoints: [endpoint] }),
     apiVersion: "monitoring.coreos.com/v1",
@@ -161,7 +161,7 @@ test("defaults inside the lists of foreign kinds are let be", () => {
   assert.notEqual(differsFrom(monitor({ port: "m" }), monitor({ port: "n" })), null);
 });
 
-test("a selector with one label more and a Service with one port more are differences", () => {
+test("an extra label in a selector and an extra port in a Service count as differences", () => {
   const port = { name: "http", port: 5000, protocol: "TCP" };
   const service = { ...thing({ ports: [port], selector: { app: "a" } }), kind: "Service" };
   const withSpec = (spec: object): KubeObject => ({ ...service, spec });
@@ -176,7 +176,7 @@ test("a selector with one label more and a Service with one port more are differ
   assert.deepEqual(additionsTo(service, added)?.patch, { spec: { ports: [port] } });
 });
 
-test("a budget whose selector somebody narrowed is a difference", () => {
+test("a PodDisruptionBudget whose selector someone narrowed is a difference", () => {
   const labels = { matchLabels: { app: "a" } };
   const budget = { ...thing({ selector: labels }), kind: "PodDisruptionBudget" };
   const matchExpressions = [{ key: "x", operator: "Exists" }];

@@ -1,7 +1,7 @@
 /**
- * Whether a live object has every field of an intent. The live one may have more: defaults of the
- * API server, fields and list items of others. No difference means that an apply would change
- * nothing of ours, and then none is sent.
+ * Checks whether a live object has every field of the desired one. It may have more, such as
+ * defaults, or fields and list items that others added. Without a difference, an apply would change
+ * nothing, so none is sent.
  */
 
 import type { KubeObject } from "../kube-object.ts";
@@ -11,24 +11,24 @@ import { isJsonObject, type JsonObject, valueAt } from "./json.ts";
 import { itemKey, mergeKeys } from "./merge-keys.ts";
 import { additionsTo } from "./pod/additions.ts";
 
-/** A field of an intent that the live object doesn't have as wanted. */
+/** A field whose live value differs from the desired one. */
 export interface Difference {
-  /** For people: `spec.replicas is 2, wanted 3`. Long values are cut short. */
+  /** A description such as `spec.replicas is 2, wanted 3`. Long values are truncated. */
   readonly message: string;
-  /** What the live object has there, whole. */
+  /** The field's live value, not truncated. */
   readonly live: unknown;
 }
 
 interface Location {
-  /** For people: `spec.template.spec.containers[name=node].image`. */
+  /** The field's path for messages: `spec.template.spec.containers[name=node].image`. */
   readonly path: string;
-  /** Name of the field, which says how a list is merged. */
+  /** The field's name, which determines how a list is merged. */
   readonly field: string;
-  /** Inside a list that is taken whole: nobody else may have added anything. */
+  /** Whether the field is inside an atomic list, where any addition is a difference. */
   readonly isWhole: boolean;
-  /** Values here are amounts. */
+  /** Whether the values here are Kubernetes quantities, which are compared by value. */
   readonly isQuantity: boolean;
-  /** The API server may fill in defaults even inside lists: the schema is not Kubernetes' own. */
+  /** Whether this is a custom resource, which may get defaults even inside atomic lists. */
   readonly isCustom: boolean;
 }
 
@@ -37,7 +37,7 @@ const droppedMaps: ReadonlySet<string> = new Set([
   ...["labels", "annotations", "matchLabels", "nodeSelector", "data", "requests", "limits"],
 ]);
 
-/** What the API server leaves out. Numbers and booleans always mean something. */
+/** Reports whether the API server drops a value as empty. It never drops numbers or booleans. */
 function isEmpty(value: unknown, field: string): boolean {
   if (value === undefined || value === null || value === "") return true;
   if (Array.isArray(value)) return value.length === 0;
@@ -46,7 +46,7 @@ function isEmpty(value: unknown, field: string): boolean {
 
 const CHARACTERS_MAX = 60;
 
-/** A value for a message, cut short. */
+/** Formats a value for a message, and truncates it if it's long. */
 function show(value: unknown): string {
   const text = JSON.stringify(value) ?? "absent";
   return text.length <= CHARACTERS_MAX ? text : `${text.slice(0, CHARACTERS_MAX - 1)}…`;
@@ -113,14 +113,14 @@ function compareLists(
     const message = `${location.path} has ${live.length} items, wanted ${intent.length}`;
     return [{ message, live }];
   }
-  // The claim templates of a StatefulSet are filled with defaults.
+  // The API server fills in defaults in a StatefulSet's claim templates, so allow extra fields.
   const isWhole = location.field !== "volumeClaimTemplates";
   return intent.flatMap((item, i) =>
     compare(item, live[i], { ...location, path: `${location.path}[${i}]`, isWhole }),
   );
 }
 
-/** Items that others added stay; an apply would not take them away either. */
+/** Compares lists with merge keys. Ignores items that others added, which an apply keeps too. */
 function compareMaps(
   intent: readonly unknown[],
   live: readonly unknown[],
@@ -148,7 +148,7 @@ function withoutHash(object: KubeObject): JsonObject {
   return { ...object, metadata: { ...metadata, annotations: Object.fromEntries(others) } };
 }
 
-/** What the live object lacks of the intent, and what it has in fields that are ours alone. */
+/** Returns the desired fields that a live object lacks, and additions to fields that we own. */
 export function differencesFrom(intent: KubeObject, live: KubeObject): readonly Difference[] {
   const isCustom = isCustomKind(intent);
   const fields = Object.entries(withoutHash(intent)).flatMap(([field, value]) =>
@@ -170,7 +170,7 @@ export function differencesFrom(intent: KubeObject, live: KubeObject): readonly 
   return [...fields, ...additions, ...(isSameIntent ? [] : [{ message, live: hash }])];
 }
 
-/** The first difference, in words with its path; null: there is none. */
+/** Describes the first difference with its path, or returns null if there is none. */
 export function differsFrom(intent: KubeObject, live: KubeObject): string | null {
   return differencesFrom(intent, live)[0]?.message ?? null;
 }

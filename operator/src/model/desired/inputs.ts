@@ -1,19 +1,19 @@
-/** What decides the children of a KVCluster: nothing else does, least of all our own version. */
+/** The only inputs of a KVCluster's children. The operator's version is deliberately not one. */
 import type { User } from "@kvcluster/protocol";
 import type { KVCluster } from "../api/types.ts";
 import type { Capabilities, IssuerView, OperatorDefaults } from "../observed.ts";
 
 export interface DesiredInputs {
   readonly cluster: KVCluster;
-  /** What the nodes run; decided by the planner, so that an operator's upgrade restarts no pod. */
+  /** The nodes' image. The planner chooses it, so that an operator upgrade restarts no pod. */
   readonly image: string;
-  /** Of the StatefulSet; never below a member's ordinal. */
+  /** The StatefulSet's replicas, always enough for every member's ordinal. */
   readonly replicas: number;
-  /** Voters of the store as last known; 0 before it was bootstrapped. */
+  /** The last known number of voters, or 0 before the store is bootstrapped. */
   readonly voters: number;
-  /** As `knownIssuer` gives it: a failed look-up must not take the keys away from the nodes. */
+  /** The issuer from `knownIssuer`, so that a failed lookup doesn't remove the nodes' keys. */
   readonly issuer: IssuerView;
-  /** That have signed the nodes' certificates, PEM. Left out or empty: not known. */
+  /** The CAs that signed the nodes' certificates, as PEM. Omitted or empty if unknown. */
   readonly caCerts?: string;
   /** The annotation of `kubectl rollout restart`. Without it, the pods would restart again. */
   readonly restartedAt?: string | undefined;

@@ -13,7 +13,7 @@ function object(data: object) {
   };
 }
 
-test("the order of keys does not matter, that of items does", () => {
+test("the hash ignores the order of object keys, but not the order of list items", () => {
   assert.equal(
     canonicalJson({ b: [2, 1], a: { d: null, c: "x" } }),
     '{"a":{"c":"x","d":null},"b":[2,1]}',
@@ -28,7 +28,7 @@ test("a hash is the same in every version of the operator", () => {
   assert.equal(hashText("kvcluster"), "7304b4162e1e7d0c");
 });
 
-test("texts that differ a little have hashes that differ everywhere", () => {
+test("similar texts have completely different hashes", () => {
   const hashes = Array.from({ length: 20_000 }, (_, i) => hashText(`replicas: ${i}`));
   assert.equal(new Set(hashes).size, hashes.length);
   assert.ok(hashes.every((hash) => /^[0-9a-f]{16}$/.test(hash)));

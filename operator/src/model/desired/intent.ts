@@ -13,7 +13,7 @@ export const immutableFields: readonly string[] = [
   ...["serviceName", "selector", "podManagementPolicy", "volumeClaimTemplates"],
 ];
 
-/** Immutable fields are compared by themselves: without them, the hash is that of an update. */
+/** Drops a StatefulSet's immutable fields from the hash. They're compared separately. */
 function withoutImmutable({ kind, spec }: KubeObject): object {
   if (kind !== "StatefulSet" || !isJsonObject(spec)) return {};
   const fields = Object.entries(spec).filter(([field]) => !immutableFields.includes(field));
@@ -31,7 +31,7 @@ export function intentOf(object: KubeObject): string {
   });
 }
 
-/** The object with its hash in it: what is applied. */
+/** Returns an object with its hash annotation added, ready to be applied. */
 export function withIntent(object: KubeObject): KubeObject {
   return {
     ...object,

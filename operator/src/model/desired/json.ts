@@ -1,4 +1,4 @@
-/** Reading live objects, whose fields may be anything. */
+/** Helpers for reading live objects, whose fields may have any type. */
 
 export type JsonObject = Readonly<Record<string, unknown>>;
 

@@ -1,6 +1,6 @@
 /**
- * How Kubernetes merges lists: some are maps, whose items are known by one or two of their fields,
- * so that others may add items and order means nothing; the rest are taken whole (API reference,
+ * How Kubernetes merges lists. Some are maps whose items are keyed by one or two fields, so others
+ * may add items and the order doesn't matter. The rest are atomic (API reference,
  * `x-kubernetes-list-map-keys`).
  */
 import { isJsonObject } from "./json.ts";
@@ -15,7 +15,7 @@ const keysByField: Readonly<Record<string, readonly string[]>> = {
   topologySpreadConstraints: ["topologyKey", "whenUnsatisfiable"],
   ownerReferences: ["uid"],
 };
-/** Of a container or of a Service. */
+/** The merge keys of a container's ports and of a Service's ports. */
 const portKeys = [
   ["containerPort", "protocol"],
   ["port", "protocol"],
@@ -25,7 +25,7 @@ function hasAll(item: unknown, keys: readonly string[]): boolean {
   return isJsonObject(item) && keys.every((key) => item[key] !== undefined);
 }
 
-/** The fields that tell the items of a list apart; null: the list is taken whole. */
+/** Returns the fields that identify a list's items, or null if the list is atomic. */
 export function mergeKeys(field: string, items: readonly unknown[]): readonly string[] | null {
   const candidates = field === "ports" ? portKeys : [keysByField[field] ?? []];
   const found = candidates.find(
@@ -34,7 +34,7 @@ export function mergeKeys(field: string, items: readonly unknown[]): readonly st
   return found ?? null;
 }
 
-/** `name=http`, for messages and to find the same item in another list. */
+/** Returns an item's key, such as `name=http`, for messages and for matching across lists. */
 export function itemKey(item: unknown, keys: readonly string[]): string {
   return isJsonObject(item) ? keys.map((key) => `${key}=${String(item[key])}`).join(",") : "";
 }

@@ -26,7 +26,7 @@ export function controllerRef(cluster: KVCluster): OwnerReference {
   };
 }
 
-/** What a child adds to the metadata of all. Ours win over labels that a user adds. */
+/** Extra labels and annotations of one child. The operator's labels override the user's. */
 export interface MetadataExtras {
   readonly labels?: Readonly<Record<string, string>>;
   readonly annotations?: Readonly<Record<string, string>>;
@@ -60,7 +60,7 @@ export function retainedMetadata(cluster: KVCluster, name: string): Metadata {
 
 type Texts = Readonly<Record<string, string>>;
 
-/** @param present annotations that the claim has */
+/** Returns a claim's desired metadata. @param present the claim's current annotations */
 export function claimMetadata(
   { spec }: KVCluster,
   present: Texts = {},
@@ -70,7 +70,7 @@ export function claimMetadata(
   return { labels, annotations: { ...annotations, ...kept } };
 }
 
-/** What a live claim or Secret should have, and nothing else of it. */
+/** Returns only the desired metadata of a live claim or Secret, as a partial object. */
 export function keptMetadata(cluster: KVCluster, live: KubeObject): KubeObject {
   const { apiVersion, kind, metadata } = live;
   const { name, namespace, annotations } = metadata;
@@ -100,7 +100,7 @@ function statusToSave(cluster: KVCluster, { metadata }: KubeObject): Texts {
   return isForeign ? {} : saveStatus(cluster);
 }
 
-/** What a live claim's annotations say about the status. */
+/** Returns the status saved in a claim's annotation, and how it differs from the current one. */
 export function observeSavedStatus(
   cluster: KVCluster,
   claim: KubeObject,

@@ -15,7 +15,7 @@ const operator = {
 
 const ownPorts = [5100, 5000].map((port) => ({ protocol: "TCP", port }));
 
-/** Peers by port; undefined: from anywhere. */
+/** Returns the allowed sources for each port. Undefined means any source. */
 function peers(spec: object): Map<unknown, unknown> {
   const policy = childOf(inputsWith(spec), "NetworkPolicy/store");
   assert.deepEqual(valueAt(policy, "spec", "podSelector"), own.podSelector);
@@ -25,7 +25,7 @@ function peers(spec: object): Map<unknown, unknown> {
   return new Map(rules.map(({ ports, from }) => [ports[0].port, from]));
 }
 
-test("every pod may speak to the client port, the cluster's own to the peer port", () => {
+test("every pod may connect to the client port, but only the cluster's own to the peer port", () => {
   const byPort = peers({});
   assert.deepEqual(byPort.get(5000), [{ namespaceSelector: {} }, operator]);
   assert.deepEqual(byPort.get(5100), [own]);
@@ -33,7 +33,7 @@ test("every pod may speak to the client port, the cluster's own to the peer port
   assert.equal(byPort.size, 3);
 });
 
-test("clients are whom the spec names, and the operator always", () => {
+test("the client port admits the clients that the spec names, and always the operator", () => {
   const clients = [
     { podSelector: { matchLabels: { app: "shop" } } },
     { ipBlock: { cidr: "10.0.0.0/8" } },
@@ -44,7 +44,7 @@ test("clients are whom the spec names, and the operator always", () => {
   }
 });
 
-test("members reach each other's client port, whoever the clients are", () => {
+test("members can reach each other's client port, whichever clients are allowed", () => {
   const clients = [{ podSelector: { matchLabels: { app: "shop" } } }];
   const policy = childOf(inputsWith({ networkPolicy: { clients } }), "NetworkPolicy/store");
   const rules = valueAt(policy, "spec", "ingress");
@@ -52,7 +52,7 @@ test("members reach each other's client port, whoever the clients are", () => {
   assert.deepEqual(rules[1], { ports: ownPorts, from: [own] });
 });
 
-test("behind a load balancer or a node's port clients are no pods", () => {
+test("with a LoadBalancer or NodePort Service, the client port is open to any source", () => {
   for (const type of ["NodePort", "LoadBalancer"]) {
     const byPort = peers({ service: { type } });
     assert.equal(byPort.get(5000), undefined);

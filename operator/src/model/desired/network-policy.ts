@@ -1,7 +1,7 @@
 /**
- * NetworkPolicy: who may open connections to the nodes. The peer port is for the cluster's own pods
- * only. What nodes open themselves is restricted only where the spec has egress rules. Kubelets'
- * probes are always let through.
+ * The NetworkPolicy that limits who may connect to the nodes. The peer port is open only to the
+ * cluster's own pods. Outgoing connections are restricted only if the spec has egress rules.
+ * Kubelet probes are always allowed.
  */
 
 import type { KVCluster } from "../api/types.ts";
@@ -17,16 +17,16 @@ function tcp(port: number): JsonObject {
   return { protocol: "TCP", port };
 }
 
-/** Between the cluster's own pods. */
+/** The ports that the cluster's own pods may use to reach each other. */
 const ownPorts = [tcp(ports.peer), tcp(ports.http)];
 
-/** Every pod, in whatever namespace. */
+/** A NetworkPolicy peer that matches every pod in every namespace. */
 const everyPod = { namespaceSelector: {} };
 
-/** Null: from anywhere. */
+/** Returns the sources that may connect to the client port, or null for any source. */
 function clientPeers({ spec }: KVCluster): readonly JsonObject[] | null {
   if (spec.networkPolicy.clients.length > 0) return spec.networkPolicy.clients;
-  // What comes through a load balancer or a node's port is no pod.
+  // Traffic through a load balancer or a NodePort doesn't come from a pod, so allow any source.
   return spec.service.type === "ClusterIP" ? [everyPod] : null;
 }
 
@@ -39,7 +39,7 @@ function operatorPeer(defaults: OperatorDefaults): JsonObject {
   };
 }
 
-/** Behind the Service of DNS, pods may listen on another port, which policies see (OpenShift). */
+/** DNS ports. Policies see the DNS pods' own port, which is 5353 on OpenShift. */
 const dnsPorts = [53, 5353].flatMap((port) => [tcp(port), { protocol: "UDP", port }]);
 
 function egressRules({ spec }: KVCluster, podSelector: JsonObject): readonly JsonObject[] | null {
@@ -72,7 +72,7 @@ export function buildNetworkPolicy({ cluster, defaults }: DesiredInputs): KubeOb
   };
 }
 
-/** The pods that restore or test an archive need the same way to the bucket as the nodes. */
+/** Gives the pods that restore or test an archive the same egress to the bucket as the nodes. */
 export function archiveNetworkPolicies({ cluster }: DesiredInputs): readonly KubeObject[] {
   const { backup, bootstrap, networkPolicy } = cluster.spec;
   const { enabled, egress } = networkPolicy;

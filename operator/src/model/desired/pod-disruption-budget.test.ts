@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { childOf, inputsWith } from "../../../testing/model/desired.ts";
 import { evictionsMax } from "./pod-disruption-budget.ts";
 
-test("as many nodes may be evicted as leave a majority of the voters", () => {
+test("the budget allows as many evictions as still leave a majority of the voters", () => {
   const settled = [3, 4, 5, 6, 7, 9].map((voters) => evictionsMax(voters, voters));
   assert.deepEqual(settled, [1, 1, 2, 2, 3, 4]);
   for (const voters of [3, 4, 5, 6, 7, 8, 9]) {
@@ -12,12 +12,12 @@ test("as many nodes may be evicted as leave a majority of the voters", () => {
   }
 });
 
-test("a cluster of one or two, meant to be so, does not hold up a drain for ever", () => {
+test("a cluster with one or two replicas by design doesn't block a node drain forever", () => {
   assert.equal(evictionsMax(1, 1), 1);
   assert.equal(evictionsMax(2, 2), 1);
 });
 
-test("on the way to another size the last majority is not evicted", () => {
+test("while a cluster is being resized, evictions can't break its quorum", () => {
   assert.equal(evictionsMax(1, 3), 0);
   assert.equal(evictionsMax(2, 3), 0);
   assert.equal(evictionsMax(2, 1), 0);
@@ -25,11 +25,11 @@ test("on the way to another size the last majority is not evicted", () => {
   assert.equal(evictionsMax(4, 3), 1);
 });
 
-test("before there is a store anything may be evicted", () => {
+test("any pod may be evicted before the store is bootstrapped", () => {
   assert.equal(evictionsMax(0, 3), "100%");
 });
 
-test("nodes that are not ready are protected too while too many are", () => {
+test("unready pods are protected from eviction too while the budget is exhausted", () => {
   const { spec } = childOf(inputsWith({ replicas: 5 }, { voters: 5 }), "PodDisruptionBudget/store");
   assert.deepEqual(spec, {
     selector: {

@@ -1,10 +1,10 @@
 /**
- * PodDisruptionBudget: how many nodes an eviction (a drain, an autoscaler) may take at once.
+ * The PodDisruptionBudget: how many nodes a drain or an autoscaler may evict at once.
  *
- * Written as maxUnavailable, counted from the voters. minAvailable = majority would be wrong while
- * there are learners: a ready learner would count for a voter, and two of three voters could go.
- * maxUnavailable is taken from all pods that the StatefulSet wants, so a learner that is not ready
- * uses up the budget instead of adding to it.
+ * It sets maxUnavailable, derived from the voters. With minAvailable = majority, a ready learner
+ * would count as a voter, and two of three voters could be evicted. maxUnavailable counts all pods
+ * that the StatefulSet wants, so a learner that isn't ready uses up the budget instead of adding to
+ * it.
  */
 
 import type { KubeObject } from "../kube-object.ts";
@@ -14,16 +14,14 @@ import type { DesiredInputs } from "./inputs.ts";
 import { childMetadata } from "./metadata.ts";
 
 /**
- * How many pods may be evicted at once.
+ * Returns how many pods may be evicted at once.
  *
- * - 3 voters: 1, 4: 1, 5: 2, 7: 3: as many as leave a majority. Five nodes are for a drain that
- *   goes on although one node is down already.
- * - 1 or 2 voters, and that is what the spec asks for: 1. The quorum does not survive, but with 0
- *   no Kubernetes node with such a pod could ever be drained; a user who runs so few has accepted a
- *   pause, and the data is on the claim.
- * - 1 or 2 voters on the way to another number: 0. It is over in seconds, and the leader alone
- *   holds what was written.
- * - No voter yet: all. Nodes are not ready before there is a store, and there is nothing to lose.
+ * - 3 or 4 voters: 1. 5 voters: 2. 7 voters: 3. A majority always remains, and with five nodes a
+ *   drain can continue while one is already down.
+ * - 1 or 2 voters, as the spec asks: 1. This loses the quorum, but 0 would block every drain
+ *   forever. A user who runs so few has accepted downtime, and the data stays on the claim.
+ * - 1 or 2 voters during a resize: 0. That lasts only seconds, and only the leader has the writes.
+ * - No voters yet: all. Nodes aren't ready before the bootstrap, and there is nothing to lose.
  */
 export function evictionsMax(voters: number, replicas: number): number | "100%" {
   if (voters === 0) return "100%";

@@ -33,7 +33,7 @@ function named(list: unknown, name: string): Fields {
   return (list as Fields[]).find((one) => one["name"] === name) ?? {};
 }
 
-test("the claim is the one that the StatefulSet would make", () => {
+test("the restore's claim is identical to the one that the StatefulSet would create", () => {
   const template = valueAt(childOf(inputs, "StatefulSet/store"), "spec", "volumeClaimTemplates");
   const { metadata, spec } = buildRestoreClaim(inputs);
   const [expected] = template as Fields[];
@@ -44,7 +44,7 @@ test("the claim is the one that the StatefulSet would make", () => {
   assert.deepEqual(metadata.annotations, { ...kept, "kvcluster.io/restore-for": CLUSTER_UID });
 });
 
-test("the pod restores as the first node, with no more rights and files than it needs", () => {
+test("the restore pod runs as the first node, with only the permissions and files that it needs", () => {
   const { spec, container: tool } = podOf(fromVolume);
   const node = container(inputs);
   for (const field of ["image", "imagePullPolicy", "resources", "securityContext"]) {
@@ -67,7 +67,7 @@ test("the pod restores as the first node, with no more rights and files than it 
   );
 });
 
-test("no Service and no StatefulSet selects the pod", () => {
+test("no Service or StatefulSet selects the restore pod", () => {
   const { labels = {} } = buildRestorePod(inputs, fromVolume).metadata;
   const selector = Object.entries(selectorLabels("store"));
   assert.equal(
@@ -76,7 +76,7 @@ test("no Service and no StatefulSet selects the pod", () => {
   );
 });
 
-test("the backup is a file on a volume, or a URL with a Secret that is only mounted", () => {
+test("a backup is restored from a file on a volume, or from a URL whose Secret is only mounted", () => {
   const file = podOf(fromVolume);
   assert.equal((file.container["args"] as string[])[0], "/backup/daily/monday.kvsnap");
   const url = "https://backups.example/monday.kvsnap";
@@ -117,7 +117,7 @@ test("a recovery mounts the old volume read-only, and inspects it without any Se
   }
 });
 
-test("a salvage can reach the archive, and has no access to one that it skips", () => {
+test("a salvage pod can reach the archive, unless the recovery skips the archive", () => {
   const archived = inputsWith({ backup: { persistentVolumeClaim: { claimName: "a", path: "p" } } });
   const reading = JSON.stringify(buildSalvagePod(archived, job));
   assert.match(reading, /archive-of.*"--archive","file:.*"claimName":"a"/);

@@ -1,6 +1,6 @@
 /**
- * What restores a backup or salvages a member: the volume claim of the first node, which the
- * StatefulSet adopts later, and a pod that writes the data there. It is a separate pod because all
+ * The objects that restore a backup or salvage a member: the first node's volume claim, which the
+ * StatefulSet adopts later, and a pod that writes the data to it. The pod is separate because all
  * pods of a StatefulSet mount the same claims, and most volumes attach to one machine at a time.
  */
 
@@ -36,7 +36,7 @@ import { basePodSpec, podSecurityContext } from "./pod/pod-template.ts";
 import { dataVolumeName, volumeMounts, volumes, withCurrentVolume } from "./pod/volumes.ts";
 import { claimSpec, newClaimAnnotations } from "./stateful-set.ts";
 
-/** Volumes of a node that a restore doesn't need. Those of the user may have a private CA. */
+/** A node's volumes that a restore doesn't need. The user's are kept: they may hold a CA. */
 const unusedVolumes: readonly unknown[] = [
   "access",
   "auth",
@@ -56,7 +56,7 @@ const SOURCE_VOLUME = "backup";
 
 interface Source {
   readonly args: readonly string[];
-  /** Mounted at `paths.backup`. */
+  /** The volume that is mounted at `paths.backup`, if any. */
   readonly volume: JsonObject | null;
 }
 
@@ -138,7 +138,7 @@ export function buildRestorePod(inputs: DesiredInputs, restore: RestoreSpec): Ku
     source: volume,
     target: claimVolume(claimName(name, 0, cluster.status?.volumeGeneration)),
     spec: {
-      // Makes backups readable that another user has written.
+      // Always apply fsGroup, so that backups written by another user are readable.
       securityContext: { ...podSecurityContext(cluster), fsGroupChangePolicy: "Always" },
       activeDeadlineSeconds: restore.timeoutSeconds,
     },
@@ -149,7 +149,7 @@ export function claimVolume(name: string): JsonObject {
   return { persistentVolumeClaim: { claimName: name } };
 }
 
-/** The value of `--shards`. It names every possible shard: the backup has the number. */
+/** Returns the value of `--shards`. It lists every possible shard; the backup decides how many. */
 export function firstMembers(cluster: KVCluster): string | undefined {
   if (shardNumberOf(cluster) === null) return undefined;
   const { namespace } = cluster.metadata;
@@ -161,7 +161,7 @@ export function firstMembers(cluster: KVCluster): string | undefined {
   return members.join();
 }
 
-/** They are the same for all shards. */
+/** Returns the restore tool's sharding arguments, which are the same for all shards. */
 function shardArguments(cluster: KVCluster): readonly string[] {
   const members = firstMembers(cluster);
   const time = cluster.spec.shardOf?.restoreTime ?? cluster.metadata.creationTimestamp;
@@ -177,7 +177,7 @@ interface VolumeJob {
 /** A member's data directory, with its volume mounted as the source. */
 const sourceDirectory = paths.dataDir.replace(paths.volume, paths.backup);
 
-// The mount is read-only, but not the claim: a file system may have to replay its journal.
+// Mounts a member's volume read-only. The claim is writable, so a journal can be replayed.
 function readingVolume({ pod, claim, subject }: VolumeJob): Pick<ToolPod, VolumeJobField> {
   return {
     name: pod,
@@ -187,7 +187,7 @@ function readingVolume({ pod, claim, subject }: VolumeJob): Pick<ToolPod, Volume
 }
 type VolumeJobField = "name" | "annotations" | "source";
 
-/** Reports the last log entry on a member's volume. */
+/** Builds a pod that reports the last log entry on a member's volume. */
 export function buildInspectionPod(inputs: DesiredInputs, job: VolumeJob): KubeObject {
   return buildToolPod(inputs, {
     ...readingVolume(job),
@@ -198,8 +198,8 @@ export function buildInspectionPod(inputs: DesiredInputs, job: VolumeJob): KubeO
 }
 
 /**
- * Applies a member's whole log, and writes the result to a new volume as a new cluster. It uses the
- * archive where that is ahead.
+ * Builds a pod that applies a member's whole log, and writes the result to a new volume as a new
+ * cluster. It uses the archive where that is ahead.
  */
 export function buildSalvagePod(
   inputs: DesiredInputs,
@@ -219,7 +219,7 @@ export function buildSalvagePod(
   });
 }
 
-/** The kubelet expands `$(NAME)` and `$$` in arguments. */
+/** Escapes a container argument, in which the kubelet would expand `$(NAME)` and `$$`. */
 export function escapeArgument(argument: string): string {
   return argument.replaceAll("$", () => "$$");
 }
@@ -249,15 +249,15 @@ export interface ToolPod {
   readonly name: string;
   readonly annotations?: Readonly<Record<string, string>>;
   readonly labels?: Readonly<Record<string, string>>;
-  /** Default: `snapshot-tool`. */
+  /** The binary that the pod runs. Default: `snapshot-tool`. */
   readonly tool?: "backup-tool";
   readonly command: "restore" | "salvage" | "plan" | "test";
   readonly args: readonly string[];
   /** The volume that is mounted read-only at `paths.backup`. */
   readonly source: JsonObject | null;
-  /** The volume that takes the place of the node's data volume. Null: it only reads. */
+  /** The volume that replaces the node's data volume, or null if the pod only reads. */
   readonly target: JsonObject | null;
-  /** In addition to those of a node. */
+  /** The volumes that the pod needs in addition to those of a node. */
   readonly volumes?: readonly JsonObject[];
   readonly mounts?: readonly JsonObject[];
   readonly readinessProbe?: JsonObject;
@@ -265,7 +265,7 @@ export interface ToolPod {
   readonly spec?: JsonObject;
 }
 
-/** Its result, or the reason why it failed, is the container's termination message. */
+/** Builds a tool's pod. The container's termination message holds the result or the error. */
 export function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
   const { cluster } = inputs;
   const { name } = cluster.metadata;

@@ -6,7 +6,7 @@ import { valueAt } from "./json.ts";
 const allShards = { "app.kubernetes.io/name": "kvcluster", "kvcluster.io/store": "store" };
 const selector = { "app.kubernetes.io/name": "kvcluster", "app.kubernetes.io/instance": "store" };
 
-test("the headless Service names every pod before it is ready, with all ports", () => {
+test("the headless Service publishes every pod even before it's ready, with all ports", () => {
   const { spec, metadata } = childOf(inputsWith(), "Service/store-peers");
   assert.deepEqual(spec, {
     type: "ClusterIP",
@@ -22,7 +22,7 @@ test("the headless Service names every pod before it is ready, with all ports", 
   assert.equal(metadata.labels?.["kvcluster.io/service"], "peers");
 });
 
-test("the client Service is what the spec says, and HTTP only", () => {
+test("the client Service follows the spec and exposes only the HTTP port", () => {
   const spec = {
     type: "LoadBalancer",
     annotations: { "example.com/pool": "internal" },
@@ -41,7 +41,7 @@ test("the client Service is what the spec says, and HTTP only", () => {
   assert.equal(service.metadata.labels?.["kvcluster.io/service"], "client");
 });
 
-test("clients of etcd get a port everywhere, if the spec says so", () => {
+test("enabling the etcd API adds its port to the Service, the configuration and the NetworkPolicy", () => {
   const inputs = inputsWith({ etcd: { enabled: true }, networkPolicy: { enabled: true } });
   const service = childOf(inputs, "Service/store");
   assert.deepEqual(valueAt(service, "spec", "ports"), [
@@ -54,7 +54,7 @@ test("clients of etcd get a port everywhere, if the spec says so", () => {
   assert.match(JSON.stringify(valueAt(policy, "spec", "ingress")), /"port":5000.*"port":2379/);
 });
 
-test("the client Service takes over the fields of Kubernetes' own ServiceSpec", () => {
+test("the client Service passes through the fields of Kubernetes' ServiceSpec", () => {
   const fields = {
     type: "LoadBalancer",
     externalTrafficPolicy: "Local",
@@ -72,7 +72,7 @@ test("the client Service takes over the fields of Kubernetes' own ServiceSpec", 
   });
 });
 
-test("the nodes' ServiceAccount hands out no token", () => {
+test("the nodes' ServiceAccount doesn't mount a token", () => {
   const account = childOf(inputsWith(), "ServiceAccount/store");
   assert.equal(valueAt(account, "automountServiceAccountToken"), false);
   const annotations = { "example.com/role": "store" };

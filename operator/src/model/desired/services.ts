@@ -1,4 +1,4 @@
-/** The two Services of a KVCluster. */
+/** Builds the client Service and the headless Service of a KVCluster. */
 
 import type { KubeObject } from "../kube-object.ts";
 import { ports, SERVICE_LABEL, selectorLabels } from "../names.ts";
@@ -8,7 +8,7 @@ import { childMetadata } from "./metadata.ts";
 
 /** Service NAME: balances clients over the ready nodes of all shards. It doesn't expose metrics. */
 export function buildClientService({ cluster }: DesiredInputs): KubeObject {
-  // What is left has the names of `ServiceSpec`. Consent to plain HTTP is the schema's business.
+  // The remaining fields match `ServiceSpec`. `allowPlainHttp` matters only to the schema.
   const { labels, annotations, allowPlainHttp: _, nodePort, ...spec } = cluster.spec.service;
   const http = { name: "http", port: ports.http, targetPort: "http", protocol: "TCP" };
   const etcd = { name: "etcd", port: ports.etcd, targetPort: "etcd", protocol: "TCP" };

@@ -1,6 +1,6 @@
 /**
- * The KVCluster of a further shard. An annotation repeats the spec that the parent has given it,
- * which may be older than the parent's own. So an edit can be ignored and reverted.
+ * Builds the KVCluster of a shard other than 0. An annotation holds the spec that the parent gave
+ * it, which may be older than the parent's own, so that manual edits can be ignored and reverted.
  */
 import { decodeKVCluster } from "../api/decode.ts";
 import type { KVCluster, KVClusterSpec } from "../api/types.ts";
@@ -10,7 +10,7 @@ import { storeLabels } from "../store.ts";
 import { controllerRef } from "./metadata.ts";
 import { canonicalJson } from "./stable-hash.ts";
 
-/** What a shard's spec doesn't take from that of its parent. */
+/** The fields of a shard's spec that aren't inherited from its parent. */
 export type ShardIdentity = Required<Pick<KVClusterSpec, "shardOf" | "bootstrap" | "image">>;
 
 /** Fills in the defaults. Returns null for an invalid spec. */
@@ -19,7 +19,7 @@ function complete({ metadata }: KVCluster, spec: unknown): KVClusterSpec | null 
   return decoded.type === "cluster" ? decoded.cluster.spec : null;
 }
 
-/** The parent's current spec, without the fields of the objects that the shards share. */
+/** Returns a shard's spec: the parent's, without the fields of objects that all shards share. */
 export function shardSpec(parent: KVCluster, identity: ShardIdentity): KVClusterSpec {
   const { sharding: _h, service: _s, monitoring: _m, networkPolicy: _n, ...own } = parent.spec;
   const { rotateEvery: _r, deleteOldKeysAfter: _d, ...encryption } = own.encryption;
@@ -36,7 +36,7 @@ export function shardSpec(parent: KVCluster, identity: ShardIdentity): KVCluster
   return spec;
 }
 
-/** The spec of a shard that waits for its turn: it gets only what restarts and removes no node. */
+/** Returns the spec of a shard that awaits its update: only changes that disrupt no node apply. */
 export function waitingSpec(given: KVClusterSpec, wanted: KVClusterSpec): KVClusterSpec {
   const { operatorClass, bootstrap, repair, storage, shardOf } = wanted;
   const { size, retention } = storage;
@@ -55,7 +55,7 @@ export function waitingSpec(given: KVClusterSpec, wanted: KVClusterSpec): KVClus
 /** The spec that the parent has last given a shard. Null if the annotation is gone or invalid. */
 export function givenSpec(shard: KVCluster): KVClusterSpec | null {
   const text = shard.metadata.annotations?.[SPEC_ANNOTATION] ?? "";
-  // Decoding is slow, and a pass asks many times for each shard.
+  // Skip decoding if possible: it's slow, and a reconcile calls this often for each shard.
   if (text === canonicalJson(shard.spec)) return shard.spec;
   try {
     return complete(shard, JSON.parse(text));

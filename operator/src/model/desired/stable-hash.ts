@@ -1,6 +1,6 @@
 /**
- * A hash of plain JSON that does not depend on the order of keys. It notices changes; it is no
- * defence against somebody who looks for two values with one hash.
+ * A hash of plain JSON that doesn't depend on the order of keys. It detects changes, but isn't
+ * resistant to deliberate collisions.
  */
 
 /** JSON with the keys of every object in order; `undefined` fields are left out. */
@@ -18,7 +18,7 @@ function hex(word: number): string {
   return (word >>> 0).toString(16).padStart(8, "0");
 }
 
-/** Two 32-bit lanes of FNV-1a over UTF-16 units, mixed as MurmurHash3 ends: 16 hex digits. */
+/** Hashes a string to 16 hex digits: two 32-bit FNV-1a lanes with MurmurHash3's finalizer. */
 export function hashText(text: string): string {
   let low = 0x811c9dc5;
   let high = 0x9e3779b9;
@@ -36,7 +36,7 @@ function mix(word: number): number {
   return twice ^ (twice >>> 16);
 }
 
-/** @param value plain JSON */
+/** Hashes a plain JSON value, regardless of the order of its keys. */
 export function stableHash(value: unknown): string {
   return hashText(canonicalJson(value));
 }

@@ -25,7 +25,7 @@ function env(spec: object): Record<string, unknown> {
   );
 }
 
-test("a new operator restarts no pods of clusters that are as they were", () => {
+test("an operator upgrade restarts no pods of unchanged clusters", () => {
   const digest = (tls: object): string => {
     const inputs = inputsWith({ tls });
     const settings = childOf(inputs, "ConfigMap/store-config")["data"];
@@ -39,7 +39,7 @@ test("a new operator restarts no pods of clusters that are as they were", () => 
   assert.deepEqual(now, { operator: "25931d0c6a4954a1", disabled: "c8f626fe2463eeb0" }, reported);
 });
 
-test("pods start in parallel, are restarted by the planner alone, and claims stay", () => {
+test("the StatefulSet starts pods in parallel, leaves restarts to the planner and retains claims", () => {
   const set = childOf(inputsWith({}, { replicas: 4 }), "StatefulSet/store");
   assert.equal(valueAt(set, "spec", "replicas"), 4);
   assert.equal(valueAt(set, "spec", "serviceName"), "store-peers");
@@ -82,7 +82,7 @@ test("a node learns its name and addresses from its pod", () => {
   assert.equal(valueAt(first, "valueFrom", "fieldRef", "fieldPath"), "metadata.name");
 });
 
-test("V8's heap follows from the memory limit; without a limit V8 chooses", () => {
+test("V8's heap size is derived from the memory limit, and left to V8 without one", () => {
   const heap = (memory: string): unknown =>
     env({ resources: { limits: { memory } } })["NODE_OPTIONS"];
   assert.equal(heap("4Gi"), "--max-old-space-size=1536 --max-semi-space-size=16");
@@ -91,7 +91,7 @@ test("V8's heap follows from the memory limit; without a limit V8 chooses", () =
   assert.equal("NODE_OPTIONS" in env({ resources: { limits: { cpu: "1" } } }), false);
 });
 
-test("probes ask the real routes on the metrics port", () => {
+test("the probes use the node's actual health routes on the metrics port", () => {
   const node = container(inputsWith());
   const routes = ["startupProbe", "livenessProbe", "readinessProbe"].map((probe) => [
     valueAt(node, probe, "httpGet", "path"),
@@ -104,7 +104,7 @@ test("probes ask the real routes on the metrics port", () => {
   ]);
 });
 
-test("the grace holds the hook, the drain and what is in flight, with room", () => {
+test("the termination grace period covers the preStop hook, the drain and running requests", () => {
   const graceMs =
     Number(templateField(inputsWith(), "spec", "terminationGracePeriodSeconds")) * 1000;
   const hookMsMax = 8000;
@@ -115,7 +115,7 @@ test("the grace holds the hook, the drain and what is in flight, with room", () 
   ]);
 });
 
-test("a pod runs as nobody special, writes only to its volume, and has no token", () => {
+test("a pod runs unprivileged, can write only to its volume, and has no service account token", () => {
   const spec = templateField(inputsWith(), "spec");
   assert.equal(valueAt(spec, "automountServiceAccountToken"), false);
   assert.equal(valueAt(spec, "enableServiceLinks"), false);
@@ -137,7 +137,7 @@ test("a pod runs as nobody special, writes only to its volume, and has no token"
   assert.deepEqual(names(writable), ["data"]);
 });
 
-test("a platform that chooses users itself gets the security contexts of the spec", () => {
+test("the spec's security contexts replace the defaults, for platforms that assign user IDs", () => {
   const contexts = (podTemplate: object): unknown[] => [
     templateField(inputsWith({ podTemplate }), "spec", "securityContext"),
     container(inputsWith({ podTemplate }))["securityContext"],
@@ -147,7 +147,7 @@ test("a platform that chooses users itself gets the security contexts of the spe
   assert.deepEqual(contexts({ securityContext: own, containerSecurityContext: own }), [own, own]);
 });
 
-test("variables, volumes and containers of the spec are beside ours", () => {
+test("the spec's environment variables, volumes and containers are added to the operator's", () => {
   const sidecar = { name: "proxy", image: "example/proxy:1" };
   const podTemplate = {
     env: [{ name: "TZ", value: "UTC" }],
@@ -177,13 +177,13 @@ test("after a recovery, every mount of the data volume follows the claim templat
   assert.deepEqual(set.match(/"name":"data\d*"/g), Array(5).fill('"name":"data2"'));
 });
 
-test("no volume of the operator has a name that the schema leaves to users", () => {
+test("the names of the operator's volumes are all reserved by the schema", () => {
   const issuers = fullSpec["auth"];
   const volumes = templateField(inputsWith({ auth: issuers }), "spec", "volumes");
   for (const name of names(volumes)) assert.ok(ownVolumes.includes(String(name)), String(name));
 });
 
-test("secrets are mounted key by key, readable by the node alone", () => {
+test("Secrets are mounted key by key, and only the node can read them", () => {
   const inputs = inputsWith({ tls: { mode: "Disabled" } });
   const volumes = templateField(inputs, "spec", "volumes") as unknown[];
   const secrets = volumes.flatMap((volume) => valueAt(volume, "secret") ?? []);
@@ -224,7 +224,7 @@ test("an issuer whose keys are downloaded needs no volume", () => {
   assert.ok(!mounted.includes("issuers"));
 });
 
-test("everything that is mounted is a volume of the pod or its claim", () => {
+test("every mount refers to a volume of the pod or to its claim", () => {
   const issuers = [
     {
       name: "login",
@@ -245,7 +245,7 @@ test("everything that is mounted is a volume of the pod or its claim", () => {
   ]);
 });
 
-test("a setting of node.yaml rolls the pods, a policy or a key of the API server does not", () => {
+test("changing a node.yaml setting restarts the pods, but changing a policy or a signing key doesn't", () => {
   const template = (spec: object, jwks = "{}"): unknown =>
     templateField(inputsWith(spec, { issuer: { type: "known", issuers: ["https://api"], jwks } }));
   const annotation = (spec: object): unknown =>
@@ -257,7 +257,7 @@ test("a setting of node.yaml rolls the pods, a policy or a key of the API server
   assert.deepEqual(template({}, '{"keys":[1]}'), template({}));
 });
 
-test("pods stand apart where they can, and nothing keeps them from one machine", () => {
+test("pods prefer different machines and zones, but can all run on one machine", () => {
   const spec = templateField(inputsWith(), "spec");
   const constraints = valueAt(spec, "topologySpreadConstraints") as Record<string, unknown>[];
   assert.deepEqual(
@@ -271,7 +271,7 @@ test("pods stand apart where they can, and nothing keeps them from one machine",
   assert.deepEqual(Object.keys(antiAffinity), ["preferredDuringSchedulingIgnoredDuringExecution"]);
 });
 
-test("spec.podTemplate is laid over the template and takes no label of the selector away", () => {
+test("spec.podTemplate is merged into the pod template, but can't override the selector's labels", () => {
   const podTemplate = {
     labels: { team: "a", "app.kubernetes.io/instance": "stolen" },
     annotations: { note: "x" },

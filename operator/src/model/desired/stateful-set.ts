@@ -1,6 +1,6 @@
 /**
- * The StatefulSet. It makes pods and claims; when a pod is restarted (OnDelete) and when a claim
- * goes (Retain) is the planner's to decide, because only that knows the members of the store.
+ * The StatefulSet, which creates pods and claims. The planner decides when a pod is restarted
+ * (OnDelete) and when a claim is deleted (Retain), because only it knows the store's members.
  */
 
 import type { KVCluster } from "../api/types.ts";
@@ -38,12 +38,12 @@ export function newClaimAnnotations(cluster: KVCluster): Readonly<Record<string,
   };
 }
 
-/** The value of `classAnnotation`. Never empty, because that would compare equal to absent. */
+/** Returns the requested-class annotation's value. Never empty, which would equal no annotation. */
 export function requestedClassOf({ spec }: KVCluster): string {
   return (spec.storage.storageClassName ?? "(default)") || "(none)";
 }
 
-/** Of the volume of each node. */
+/** Returns the spec of each node's volume claim. */
 export function claimSpec({ spec }: KVCluster): JsonObject {
   const { size, storageClassName } = spec.storage;
   return {
@@ -65,7 +65,7 @@ export function buildStatefulSet(inputs: DesiredInputs): KubeObject {
       replicas,
       serviceName: names.headlessService,
       selector: { matchLabels: selectorLabels(cluster.metadata.name) },
-      // Nodes find each other while they start; one after the other they would wait for ever.
+      // Nodes need each other to become ready, so starting them one at a time would deadlock.
       podManagementPolicy: "Parallel",
       updateStrategy: { type: "OnDelete" },
       persistentVolumeClaimRetentionPolicy: { whenDeleted: "Retain", whenScaled: "Retain" },

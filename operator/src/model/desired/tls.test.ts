@@ -36,7 +36,7 @@ function annotation(inputs: DesiredInputs): unknown {
   return templateField(inputs, "metadata", "annotations", "kvcluster.io/scheme");
 }
 
-test("without a mode in the spec, the operator issues the certificate", () => {
+test("if spec.tls.mode isn't set, the operator issues the certificate", () => {
   const mode = (spec: object, status?: object): string => tlsModeOf(clusterWith(spec, status));
   assert.equal(mode({}), "Operator");
   assert.equal(mode({}, { clusterId: "a", tls: { mode: "Secret" } }), "Operator");
@@ -45,7 +45,7 @@ test("without a mode in the spec, the operator issues the certificate", () => {
   assert.equal(mode(disabled, { clusterId: "a", tls: { mode: "Operator" } }), "Disabled");
 });
 
-test("nodes with TLS have its files, its settings and an https address", () => {
+test("nodes with TLS get the certificate files, the TLS settings and an https address", () => {
   const inputs = withTls({ mode: "Operator" });
   const env = environment(inputs);
   assert.equal(env["KVCLUSTER_TLS_CERTIFICATE_FILE"], "/etc/kvcluster/tls/tls.crt");
@@ -60,7 +60,7 @@ test("nodes with TLS have its files, its settings and an https address", () => {
   assert.match(JSON.stringify(templateField(own, "spec", "volumes")), /"secretName":"mine"/);
 });
 
-test("CAs of clients' certificates reach the node, with the policies", () => {
+test("the CAs for client certificates reach the node in the same ConfigMap as the policies", () => {
   const etcd = { enabled: true, clientCaCerts: CA_CERTS };
   const inputs = inputsWith({ tls: { mode: "Operator" }, etcd });
   const file = environment(inputs)["KVCLUSTER_TLS_IDENTITY_CA_FILE"];
@@ -73,7 +73,7 @@ test("CAs of clients' certificates reach the node, with the policies", () => {
   );
 });
 
-test("while a cluster is switched over, plain HTTP is what all nodes accept", () => {
+test("while a cluster switches to or from TLS, plain HTTP is used because all nodes accept it", () => {
   const inputs = withTls({ mode: "Operator", acceptPlainHttp: true });
   const env = environment(inputs);
   assert.equal(env["KVCLUSTER_TLS_MODE"], "accepted");
@@ -87,7 +87,7 @@ test("members have certificates even if clients use plain HTTP", () => {
   assert.deepEqual(renewalWants(cluster, 0).names, members);
 });
 
-test("the operator's certificate is renewed until the last node has given it up", () => {
+test("the operator's certificate is renewed until the last node has stopped using it", () => {
   const own = "store-certificate";
   const [pod] = observe({ pods: 1 }).pods;
   assert.ok(pod !== undefined);
@@ -106,14 +106,14 @@ test("the operator's certificate is renewed until the last node has given it up"
     assert.equal(isRenewed(tls, "mine", own), true, tls.mode);
     assert.equal(isRenewed(tls, "mine", "mine"), false, tls.mode);
   }
-  // What is in it is the user's now.
+  // If the user names the operator's Secret in the spec, its contents become the user's.
   assert.equal(isRenewed({ mode: "Secret", secretName: own }, own), false);
   const before = { tls: { mode: "Operator" } };
   const taken = clusterWith({ tls: { mode: "Secret", secretName: own } }, before);
   assert.deepEqual(renewalWants(taken, 0).names, memberNames(taken));
 });
 
-test("no node is restarted for a certificate that isn't valid now", () => {
+test("no node is restarted for a certificate that is expired or not yet valid", () => {
   const { cluster } = withTls({ mode: "Secret", secretName: "mine" });
   const lifetime = { notBefore: 1_000, notAfter: 3_000 };
   const foreign = { name: "foreign", ...lifetime, issuer: null, lacks: [] };
@@ -163,7 +163,7 @@ test("applications find the CAs in a ConfigMap", () => {
   assert.throws(() => childOf(inputsWith({ tls: { mode: "Operator" } }), "ConfigMap/store-ca"));
 });
 
-test("between two Secrets, the CAs of both are trusted until all nodes changed", () => {
+test("when the certificate Secret changes, the CAs of both are trusted until all nodes have switched", () => {
   const pem = (text: string): string =>
     `-----BEGIN CERTIFICATE-----\n${text}\n-----END CERTIFICATE-----\n`;
   const [former, next] = [pem("former"), pem("next")];

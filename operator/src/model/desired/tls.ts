@@ -9,7 +9,7 @@ import { stableHash } from "./stable-hash.ts";
 
 /** Name of the certificate that all nodes show to clients. */
 export const CLIENTS_CERTIFICATE = "clients";
-/** Name of the one that they show instead if somebody else issues it. */
+/** Name of the client-facing certificate if the user or cert-manager issues it. */
 export const FOREIGN_CERTIFICATE = "foreign";
 
 /** `spec.tls.mode`, which defaults to `Operator`. */
@@ -21,7 +21,7 @@ export function hasTls(cluster: KVCluster): boolean {
   return tlsModeOf(cluster) !== "Disabled";
 }
 
-/** While nodes take both, plain HTTP is what all of them understand: also those not yet rolled. */
+/** Returns the scheme for reaching nodes. During a switch it's plain HTTP, which all accept. */
 export function schemeOf(cluster: KVCluster): Scheme {
   return hasTls(cluster) && !cluster.spec.tls.acceptPlainHttp ? "https" : "http";
 }
@@ -32,9 +32,9 @@ export function hasForeignCertificate(cluster: KVCluster): boolean {
 }
 
 /**
- * The Secret that nodes mount: of the user, of cert-manager or of the operator. Each issuer of
- * cert-manager has its own, and a Certificate of that name. Nodes would load the certificate of
- * another issuer from the same Secret at once, before clients trust its CA.
+ * Returns the certificate Secret that nodes mount: the user's, cert-manager's or the operator's.
+ * Each cert-manager issuer gets its own Secret and Certificate. With a shared Secret, nodes would
+ * load a new issuer's certificate at once, before clients trust its CA.
  */
 export function certificateSecretName(cluster: KVCluster): string {
   const { name } = storeOf(cluster);
@@ -45,13 +45,13 @@ export function certificateSecretName(cluster: KVCluster): string {
 }
 
 /**
- * The mode by which the nodes have their certificates. After a change, it's `Operator` until the
- * last node has given up the operator's: that may be paused for longer than the certificate lives.
+ * Returns the TLS mode that is in effect. After a change, it stays `Operator` until no node uses
+ * the operator's certificate, because the rolling update may be paused beyond its expiry.
  */
 export function usedModeOf(observed: Pick<Observed, "cluster" | "pods" | "shards">): TlsMode {
   const { cluster } = observed;
   const { certificateSecret: own } = namesOf(cluster);
-  // The user may have taken over the name.
+  // If the spec names the operator's Secret, the user has taken it over.
   const isUsed =
     cluster.spec.tls.secretName !== own &&
     podsOfStore(observed).some(({ certificateSecret }) => certificateSecret === own);
@@ -64,7 +64,7 @@ export function podsOfStore(observed: Pick<Observed, "pods" | "shards">): Observ
   return [observed, ...(shards ?? [])].flatMap(({ pods }) => pods);
 }
 
-/** Whether the operator issues what nodes show to clients, or some still show that. */
+/** Reports whether the operator issues the client-facing certificate, or a node still uses it. */
 export function needsClientsCertificate(cluster: KVCluster): boolean {
   const { spec, status } = cluster;
   if (tlsModeOf(cluster) === "Operator") return true;
@@ -72,16 +72,16 @@ export function needsClientsCertificate(cluster: KVCluster): boolean {
   return status?.tls?.mode === "Operator" && !isTaken;
 }
 
-/** A usual cluster domain. Clients elsewhere leave it out, or add their names to the spec. */
+/** The usual cluster domain. With another, clients omit it or add their hosts to the spec. */
 const CLUSTER_DOMAIN = "cluster.local";
 
-/** Names that every certificate must have: of the Service, and of each pod. */
+/** Returns the host names that every certificate must cover: the Service's and each pod's. */
 export function serviceHosts(cluster: KVCluster): readonly string[] {
   const { metadata } = cluster;
   return [`${namesOf(cluster).clientService}.${metadata.namespace}.svc`, podHost(metadata, "*")];
 }
 
-/** Everything that is in a certificate of the operator's. The first is its common name. */
+/** Returns all host names in an operator-issued certificate. The first is its common name. */
 export function certificateHosts(cluster: KVCluster): readonly string[] {
   const { namespace } = cluster.metadata;
   const { clientService } = namesOf(cluster);
@@ -92,13 +92,13 @@ export function certificateHosts(cluster: KVCluster): readonly string[] {
     `${clientService}.${namespace}`,
     ...hosts,
     ...hosts.map((host) => `${host}.${CLUSTER_DOMAIN}`),
-    // Of connections that are forwarded to a pod.
+    // Loopback names, for connections through `kubectl port-forward`.
     ...["localhost", "127.0.0.1", "::1"],
     ...cluster.spec.tls.hosts,
   ];
 }
 
-/** The schema's limit for `replicas`, so that no new node waits for a certificate. */
+/** The maximum `replicas`. All get certificates in advance, so that no new node waits for one. */
 export const membersMax = 9;
 
 /** Names of all possible members. Each has a certificate for connections to its peers. */
@@ -106,14 +106,14 @@ export function memberNames({ metadata }: KVCluster): readonly string[] {
   return Array.from({ length: membersMax }, (_, ordinal) => podName(metadata.name, ordinal));
 }
 
-/** The same for all shards. Their parent issues the certificates, into one Secret. */
+/** Returns the possible members of all shards. The parent issues their certificates. */
 export function certifiedMembers(cluster: KVCluster): readonly string[] {
   return shardNames(cluster).flatMap((name) =>
     memberNames({ ...cluster, metadata: { ...cluster.metadata, name } }),
   );
 }
 
-/** What a member's certificate names. Nodes read the URI. */
+/** Returns the names in a member's certificate. Nodes identify a peer by the URI. */
 export function memberHosts(cluster: KVCluster, member: string): readonly string[] {
   return [member, `kvcluster://${cluster.metadata.namespace}/${storeOf(cluster).name}/${member}`];
 }
@@ -128,8 +128,8 @@ const peerEnvironment: readonly JsonObject[] = [
 ];
 
 /**
- * The node's `tls` settings. In its environment, because the file with the others changes under a
- * node that runs: its preStop hook would use TLS on a port that is still plain.
+ * Returns the node's `tls` settings as environment variables. The configuration file can change
+ * under a running node, whose preStop hook would then use TLS on a port that is still plain.
  */
 export function tlsEnvironment(cluster: KVCluster): readonly JsonObject[] {
   return [...clientEnvironment(cluster), ...peerEnvironment];

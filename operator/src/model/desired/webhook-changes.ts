@@ -1,6 +1,6 @@
 /**
- * What the API server makes of an applied object when a mutating webhook, such as that of a policy
- * engine, changes it. Such a change is accepted and reported: another apply would end the same.
+ * Detects how a mutating webhook, such as a policy engine's, changed an applied object. Such a
+ * change is accepted and reported, because applying again would give the same result.
  */
 
 import type { KubeObject } from "../kube-object.ts";
@@ -10,7 +10,7 @@ import { canonicalJson } from "./stable-hash.ts";
 
 /** How the API server's response to an apply differed from the applied object. */
 export interface Mutation {
-  /** Hash of the applied intent: a changed one is applied whatever became of the last. */
+  /** The hash of the applied object. A new desired state is applied despite earlier mutations. */
   readonly intent: string | undefined;
   readonly differences: readonly Difference[];
 }
@@ -19,13 +19,13 @@ function hashOf({ metadata }: KubeObject): string | undefined {
   return metadata.annotations?.[INTENT_ANNOTATION];
 }
 
-/** @param response the API server's, to an apply of `object`. Null: it changed nothing. */
+/** Returns how the API server's `response` differs from the applied `object`, or null. */
 export function mutationOf(object: KubeObject, response: KubeObject): Mutation | null {
   const differences = differencesFrom(object, response);
   return differences.length === 0 ? null : { intent: hashOf(object), differences };
 }
 
-/** Whether a live object is only what the API server made of the same intent before. */
+/** Reports whether a live object differs from the desired one only by known webhook changes. */
 export function isAccepted(
   mutation: Mutation | undefined,
   object: KubeObject,
@@ -34,14 +34,14 @@ export function isAccepted(
   return mutation?.intent === hashOf(object) && explains(mutation, found);
 }
 
-/** Whether the API server has responded to an apply or a patch with all of these differences. */
+/** Reports whether a webhook's recorded mutation accounts for all of these differences. */
 export function explains(mutation: Mutation | undefined, found: readonly Difference[]): boolean {
   if (mutation === undefined) return false;
   const accepted = new Set(mutation.differences.map(canonicalJson));
   return found.every((difference) => accepted.has(canonicalJson(difference)));
 }
 
-/** `StatefulSet demo (spec.replicas is 2, wanted 3, and 1 more)` */
+/** Describes a mutation, such as `StatefulSet demo (spec.replicas is 2, wanted 3, and 1 more)`. */
 export function describeMutation(
   { kind, metadata }: { readonly kind: string; readonly metadata: { readonly name: string } },
   { differences }: Mutation,

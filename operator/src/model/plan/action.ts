@@ -4,15 +4,15 @@ import type { KVClusterStatus, KVRestoreStatus } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
 import type { RecoveredIds } from "../observed.ts";
 
-/** Server-side apply of a complete intent. Skipped by the planner when the live object has it. */
+/** Server-side applies a complete object. Planned only if the live object differs. */
 export interface ApplyAction {
   readonly type: "apply";
   readonly object: KubeObject;
   /** A JSON merge patch that is sent first. It removes others' additions, which an apply keeps. */
   readonly overwrite?: Readonly<Record<string, unknown>>;
-  /** No such object was observed. If one exists anyway, it isn't ours and is left alone. */
+  /** Set if the object wasn't observed. If it exists anyway, it isn't ours and is left alone. */
   readonly isNew?: boolean;
-  /** For log and Event: `created`, or what differed. */
+  /** The reason for the log and the Event: `created`, or what differed. */
   readonly why: string;
 }
 
@@ -22,11 +22,11 @@ export interface CreateSecretAction {
   readonly name: string;
   readonly contents: "jwtSecret" | "keyRing" | "peerSecret";
   readonly labels: Readonly<Record<string, string>>;
-  /** Whether it is deleted with the KVCluster. */
+  /** Whether the Secret is deleted with the KVCluster. */
   readonly isOwned: boolean;
 }
 
-/** Deletes carry the uid that was seen as a precondition. */
+/** An action on a Kubernetes object. Deletions have the observed uid as a precondition. */
 export type KubeAction =
   | ApplyAction
   | CreateSecretAction
@@ -43,7 +43,7 @@ export type KubeAction =
       readonly uid: string;
       readonly plan: string;
     }
-  /** Adds a key to the key ring and makes it the active one, unless `activeKey` isn't any more. */
+  /** Adds a new active key to the key ring, unless `activeKey` is no longer the active one. */
   | { readonly type: "rotateKey"; readonly secret: string; readonly activeKey: string }
   /** Deletes keys that nothing needs, unless `activeKey` isn't the active one any more. */
   | {
@@ -54,9 +54,9 @@ export type KubeAction =
     }
   | { readonly type: "deleteChild"; readonly object: KubeObject; readonly why: string }
   /**
-   * Delete with `propagationPolicy: Orphan`; the next pass applies `object` and it adopts the pods.
-   * Executed only if the API server would accept `object`: without a StatefulSet, a pod that is
-   * drained never comes back.
+   * Deletes the StatefulSet with `propagationPolicy: Orphan`. The next pass applies `object`, which
+   * adopts the pods. Executed only if the API server would accept `object`, because without a
+   * StatefulSet, a drained pod never comes back.
    */
   | {
       readonly type: "orphanStatefulSet";
@@ -66,7 +66,7 @@ export type KubeAction =
     }
   /** Creates a shard's KVCluster if `uid` is null, and otherwise replaces its whole spec. */
   | { readonly type: "writeShard"; readonly object: KubeObject; readonly uid: string | null }
-  /** Planned only if shard 0 has confirmed in this pass that its map lacks the shard. */
+  /** Deletes an object of a shard. Planned only if shard 0 just confirmed the shard's removal. */
   | { readonly type: "deleteShardObject"; readonly object: KubeObject; readonly why: string }
   /** Grows a claim, or reverts a resize that hasn't happened yet. */
   | { readonly type: "resizeClaim"; readonly claim: string; readonly size: string }
@@ -84,7 +84,7 @@ export type KubeAction =
       readonly type: "deletePod";
       readonly pod: string;
       readonly uid: string;
-      /** Without grace: its kubelet is gone. */
+      /** Whether to delete the pod without a grace period, because its kubelet is gone. */
       readonly force: boolean;
       readonly why: string;
     }
@@ -101,8 +101,8 @@ export type KubeAction =
       readonly status: KVRestoreStatus;
     }
   /**
-   * Makes the claim that a recovery has filled the store's first volume, in one write: it records
-   * the cluster IDs, and the KVRestore no longer owns the claim.
+   * Commits a recovery in one write to its new claim, which becomes the store's first volume:
+   * records the cluster IDs, and removes the KVRestore as the claim's owner.
    */
   | {
       readonly type: "commitRecovery";
@@ -112,7 +112,7 @@ export type KubeAction =
     }
   /** Labels a claim that no node will use again. It is no longer deleted with the KVCluster. */
   | { readonly type: "supersedeClaim"; readonly claim: string; readonly uid: string }
-  /** Executed only after the store has confirmed that `member` isn't a member. */
+  /** Deletes a claim, but only after the store has confirmed that `member` isn't a member. */
   | {
       readonly type: "deleteClaim";
       readonly claim: string;
@@ -135,7 +135,7 @@ export type StoreAction =
       readonly member: string;
       readonly nodeId: number;
       readonly why: string;
-      /** Counts against `spec.repair.replacementsPerDayMax`. */
+      /** Whether the removal counts against `spec.repair.replacementsPerDayMax`. */
       readonly isReplacement: boolean;
     }
   | { readonly type: "transferLeadership"; readonly to: string | null; readonly why: string }
@@ -146,7 +146,7 @@ export type StoreAction =
    */
   | { readonly type: "drainNode"; readonly pod: string; readonly why: string }
   | { readonly type: "configureShards"; readonly request: ShardingRequest; readonly why: string }
-  /** Makes the map name the clusters that recoveries have created. `shards` starts with shard 0. */
+  /** Updates the shard map to the cluster IDs from recoveries. `shards` starts with shard 0. */
   | {
       readonly type: "recoverShards";
       readonly shards: readonly ShardAddress[];
@@ -159,21 +159,21 @@ export type Action = KubeAction | StoreAction;
 /** An Event on the KVCluster (events.k8s.io/v1). The same reason and note are not repeated. */
 export interface EventIntent {
   readonly type: "Normal" | "Warning";
-  /** CamelCase, one of `docs/operations/conditions.md`. */
+  /** The Event's CamelCase reason, as listed in `docs/operations/conditions.md`. */
   readonly reason: string;
-  /** With numbers: what was decided and why. */
+  /** The Event's message: what was decided and why, with the relevant numbers. */
   readonly note: string;
 }
 
 /** The result of `plan`: what to execute, record and write. */
 export interface Plan {
-  /** In order, until one fails. KubeActions first, at most one StoreAction at the end. */
+  /** Executed in order until one fails. KubeActions come first, then at most one StoreAction. */
   readonly actions: readonly Action[];
   /** Events that explain the actions. */
   readonly events: readonly EventIntent[];
   /** Events about how `status` differs from the live one. Recorded before it is written. */
   readonly statusEvents: readonly EventIntent[];
-  /** Complete; written when it differs from the live one. */
+  /** The complete new status, which is written if it differs from the live one. */
   readonly status: KVClusterStatus;
   /** Delay until the next pass, unless a watch triggers one earlier. */
   readonly requeueAfterMs: number;

@@ -1,18 +1,18 @@
-/** Edits that no pod can start with: the store serves on, and the next edit corrects them. */
+/** Tests edits that no pod can start with: the store keeps serving, and the next edit fixes it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { begin, condition, type Life, reported, run } from "../../../testing/world/lifecycle.ts";
 
 const HALF_AN_HOUR_PASSES = 360;
 
-/** Members with their ids, and their volumes. */
+/** Returns the voters with their IDs, and the uids of their volume claims. */
 function identity({ world }: Life): object {
   const members = world.store.voters().map(({ name, id }) => `${name} ${id}`);
   return { members, claims: world.kubernetes.claims.map(({ uid }) => uid) };
 }
 
 for (const image of ["huge:1", "broken:1", "mute:1"]) {
-  test(`one bad edit takes one pod and nothing else: ${image}`, () => {
+  test(`a bad image takes down only one pod and keeps all members and volumes: ${image}`, () => {
     const life = begin();
     const before = identity(life);
     life.world.editSpec({ image });
@@ -33,7 +33,7 @@ for (const image of ["huge:1", "broken:1", "mute:1"]) {
   });
 }
 
-test("a wrong image that runs can be corrected without a quorum and without a store", () => {
+test("a wrong image that starts can be corrected even without a quorum or before the bootstrap", () => {
   for (const replicas of [1, 2, 3]) {
     const life = begin({ replicas });
     const before = identity(life);

@@ -1,6 +1,6 @@
 /**
- * A correction never waits for the problem that it would cure. Whatever a bad edit has done, the
- * cluster converges once it is reverted, and the world checks that no restart costs a quorum.
+ * Tests that a corrected spec is never blocked by the problem that it fixes. After any bad edit is
+ * reverted, the cluster converges, and the simulation checks that no restart loses the quorum.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ function runFor({ world, operator }: Life, passes: number, unreachable = 0): voi
   }
 }
 
-/** A pipeline that deploys the correction must never see Stalled. */
+/** Runs until the cluster is Ready, and asserts that a deploy pipeline never sees Stalled. */
 function converge(life: Life, unreachable = 0): void {
   const { world } = life;
   for (let pass = 0; pass < PASSES_MAX; pass++) {
@@ -53,7 +53,7 @@ for (const replicas of [1, 2, 3, 5]) {
     }
   });
 
-  test(`a correction reaches a cluster of ${replicas} in which every pod has broken`, () => {
+  test(`a corrected spec is rolled out to a cluster of ${replicas} in which every pod is broken`, () => {
     for (const defect of defects) {
       const life = begin({ replicas, image: "kv:1" });
       breakPods(life.world, life.world.kubernetes.pods, defect);
@@ -64,7 +64,7 @@ for (const replicas of [1, 2, 3, 5]) {
   });
 }
 
-test("every bad edit stalls the cluster in the end", () => {
+test("every bad edit eventually makes the cluster Stalled", () => {
   for (const bad of badImages) {
     const life = begin({ image: "kv:1" });
     life.world.editSpec({ image: `${bad}:1` });
@@ -86,7 +86,7 @@ test("a new cluster that is too large for its machines starts once it is made sm
   converge(life);
 });
 
-test("without endpoints, a correction passes a voter that is down only if a quorum remains", () => {
+test("with no ready pod and one voter down, a fix is rolled out only if a quorum remains", () => {
   for (const replicas of [3, 5]) {
     const life = begin({ replicas, image: "kv:1" });
     const { world } = life;
@@ -104,10 +104,10 @@ test("without endpoints, a correction passes a voter that is down only if a quor
   }
 });
 
-/** `SEED=132 WORLDS=1 node …` replays one world and prints it. */
+/** `SEED=132 WORLDS=1 node …` replays one simulation and prints it. */
 const worlds = Number(process.env["WORLDS"] || (isLong ? 400 : 40));
 
-test("in random worlds, the cluster converges after bad edits and broken pods", () => {
+test("in random simulations, the cluster converges after bad edits and broken pods", () => {
   for (let one = seed; one < seed + worlds; one++) {
     const world = createWorld(one, { replicas: [3, 1, 3, 5, 2, 4][one % 6] ?? 3, image: "kv:1" });
     const life = { world, operator: new SimOperator(world, planner) };
@@ -116,7 +116,7 @@ test("in random worlds, the cluster converges after bad edits and broken pods", 
       runFor(life, random.pick([0, 8, 50, 50]));
       for (let edit = 0; edit < 3; edit++) {
         const pods = kubernetes.pods.filter(() => random.chance(0.6));
-        // A pod that is both hidden and unready gives no evidence of a quorum, so the roll waits.
+        // Don't mix unreachable and unready pods: with no evidence of a quorum, the update waits.
         const isInWorld = (bad: string): boolean => (bad === "hidden") === (one % 7 === 0);
         if (random.chance(0.4)) breakPods(world, pods, random.pick(defects.filter(isInWorld)));
         else world.editSpec({ image: `${random.pick(badImages.filter(isInWorld))}:${edit}` });

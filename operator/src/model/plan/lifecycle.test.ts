@@ -1,11 +1,11 @@
 /**
- * Whole lives of clusters in a world without random faults: what is done, reported, and written.
+ * Simulates whole cluster lifecycles without random faults, and checks actions, Events and status.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { begin, condition, reasons, reported, run } from "../../../testing/world/lifecycle.ts";
 
-test("a new cluster is bootstrapped, grows to its size and reports how", () => {
+test("a new cluster is bootstrapped, grows to spec.replicas and reports its progress", () => {
   const life = begin();
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
@@ -28,7 +28,7 @@ test("a new cluster is bootstrapped, grows to its size and reports how", () => {
   ]);
 });
 
-test("a settled cluster is left alone: no action, no write, no event", () => {
+test("a cluster that matches its spec gets no action, no status write and no Event", () => {
   const life = begin();
   reported(life);
   const { actions, statusWrites } = life.operator;
@@ -63,7 +63,7 @@ test("a scale-up is reported step by step, with ids and numbers", () => {
   assert.equal(statusEvents.length, 6);
 });
 
-test("a member that is promoted between two passes was admitted and promoted, too", () => {
+test("a member added and promoted between two reconciles gets both Events", () => {
   const life = begin();
   reported(life);
   life.world.editSpec({ replicas: 4 });
@@ -84,7 +84,7 @@ test("a learner's lag is in the condition while it catches up", () => {
   assert.match(message, /demo-3 \(node \d+\) is a learner, up to \d{5,} entries behind the leader/);
 });
 
-test("a roll costs one election, restarts the leader last and never two at a time", () => {
+test("a rolling update restarts one pod at a time, the leader last, and causes one election", () => {
   const life = begin();
   reported(life);
   const term = life.world.store.term;
@@ -102,7 +102,7 @@ test("a roll costs one election, restarts the leader last and never two at a tim
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
 });
 
-test("a failing roll stops after one pod, says why, and goes on with another image", () => {
+test("a failing rolling update stops after one pod, reports why, and resumes with another image", () => {
   const life = begin();
   life.world.editSpec({ image: "broken:1" });
   run(life, 120);
@@ -117,7 +117,7 @@ test("a failing roll stops after one pod, says why, and goes on with another ima
   assert.equal(condition(life, "Degraded"), "False AsExpected");
 });
 
-test("3 → 5 → 3 → 1 → 3: members, claims and pods follow", () => {
+test("scaling 3 → 5 → 3 → 1 → 3 adjusts the members, claims and pods", () => {
   const life = begin();
   for (const replicas of [5, 3, 1, 3]) {
     life.world.editSpec({ replicas });
@@ -130,7 +130,7 @@ test("3 → 5 → 3 → 1 → 3: members, claims and pods follow", () => {
   }
 });
 
-test("zero replicas stop the nodes and keep members and claims; three bring them back", () => {
+test("scaling to zero stops the nodes but keeps members and claims, and scaling up restarts them", () => {
   const life = begin();
   const ids = life.world.store.members.map(({ id }) => id);
   life.world.editSpec({ replicas: 0 });
@@ -155,7 +155,7 @@ test("zero replicas stop the nodes and keep members and claims; three bring them
   );
 });
 
-test("a lost quorum is reported with numbers and a command, is not acted on, and regained", () => {
+test("a lost quorum is reported with numbers and a command, causes no action, and can return", () => {
   const life = begin();
   reported(life);
   const { kubernetes } = life.world;
@@ -192,7 +192,7 @@ test("a node that never returns is replaced, and the status remembers when", () 
   assert.equal(condition(life, "Degraded"), "False AsExpected");
 });
 
-test("a store whose nodes are all blank again is not made again: its data are lost", () => {
+test("a store whose nodes have all lost their data reports DataLost and isn't bootstrapped again", () => {
   const life = begin();
   reported(life);
   life.world.loseData();
@@ -214,7 +214,7 @@ test("a paused cluster is observed and reported, and not changed", () => {
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
 });
 
-test("a StatefulSet that a stranger scales is put back, and no member is touched", () => {
+test("a StatefulSet that someone else scales is scaled back, and no member is changed", () => {
   const life = begin();
   const ids = life.world.store.members.map(({ id }) => id);
   for (const replicas of [6, 1]) {
@@ -231,7 +231,7 @@ test("a StatefulSet that a stranger scales is put back, and no member is touched
   );
 });
 
-test("a condition's time changes with its status only", () => {
+test("a condition's lastTransitionTime changes only with its status", () => {
   const life = begin();
   const time = (): string | undefined =>
     life.world.cluster.status?.conditions?.find(({ type }) => type === "Available")

@@ -1,6 +1,6 @@
 /** The planner's timeouts, grace periods and lag thresholds. */
 
-/** Entries behind the leader: the node's default for promoting a learner (`promotionGapMax`). */
+/** The most entries that a caught-up member may lag: the default of `promotionGapMax`. */
 export const CAUGHT_UP_LAG_MAX = 100;
 /** A member that is more entries behind than this is lagging, and would delay a failover. */
 export const LAGGING_LAG_MIN = 10_000;
@@ -16,7 +16,7 @@ export const DEGRADED_AFTER_MS = 60_000;
  */
 export const MISSING_STEP_MS = 10_000;
 export const MISSING_STEP_MS_MAX = 60_000;
-/** A pod of the new revision that is not ready by then stops the roll. */
+/** A pod of the new revision that isn't ready after this time stops the rolling update. */
 export const ROLL_READY_WITHIN_MS = 300_000;
 /**
  * A pod that isn't ready receives no new connections after this time: the endpoints of the Service
@@ -27,13 +27,13 @@ export const OUT_OF_SERVICE_AFTER_MS = 5_000;
 export const PROVISIONED_WITHIN_MS = 300_000;
 /** How long a cause has to last before the cluster is Stalled. */
 export const stallsAfterMs = {
-  /** A rejected object, or a missing Secret. The rest of a release may be on its way. */
+  /** For a rejected object or a missing Secret, since the rest of a release may still arrive. */
   rejected: 60_000,
   /** A container that crashes, or an image that can't be pulled. Covers four retries. */
   failing: 120_000,
-  /** What an autoscaler, a reboot or a certificate issuer may still solve. */
+  /** For problems that an autoscaler, a reboot or a certificate issuer may still solve. */
   slow: 300_000,
-  /** An action that every pass plans again. Longer than any fallback of the steps. */
+  /** For an action that every reconcile plans again. Longer than any step's fallback timeout. */
   repeated: 600_000,
 } as const;
 /**
@@ -46,7 +46,7 @@ export const READY_PODS_WAIT_MS = 300_000;
  * and an earlier request to add it has passed its deadline.
  */
 export const SHARD_REMOVED_AFTER_MS = 20_000;
-/** How long the dry run of sharding lists a client. It covers weekly jobs. */
+/** How long a sharding dry run keeps listing a client: long enough for weekly jobs. */
 export const DRY_RUN_WINDOW_MS: number = 7 * 86_400_000;
 /** Replacements are counted over this window. */
 export const REPLACEMENTS_WINDOW_MS = 86_400_000;

@@ -1,7 +1,7 @@
 /**
- * The planner in random worlds: whatever users, machines and disks do, no rule is broken
- * (`world.ts` checks each executed action); and once the faults stop, the world comes to
- * what the spec says and then nothing is written any more.
+ * Tests the planner in random simulations. No safety rule may be broken, whatever users, machines
+ * and disks do (`world.ts` checks each executed action). Once the faults stop, the cluster must
+ * converge to its spec, and then nothing more may be written.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -40,13 +40,13 @@ function suffer({ world, operator }: Life, options: PassOptions = {}): void {
     if (random.chance(0.25)) strike(world);
     const lateBy = random.chance(0.4) ? random.below(random.pick([6, 60])) : 0;
     operator.pass({ lateBy, unreachable: 0.03, death: 0.03, ...options });
-    // These worlds never lose a majority of the data, so no status may advise a recovery.
+    // These simulations never lose a majority of the data, so no status may advise a recovery.
     assert.notEqual(conditionOf(world.cluster.status, "Available")?.reason, "RecoveryRequired");
     for (let ticks = random.below(5); ticks > 0; ticks--) world.tick();
   }
 }
 
-/** Passes without faults until nothing is planned any more. */
+/** Runs reconciles without faults until nothing is planned any more. */
 function settle({ world, operator }: Life, plan: Planner): void {
   let quiet = 0;
   for (let pass = 0; pass < SETTLE_PASSES_MAX; pass++) {
@@ -100,11 +100,11 @@ function describe(world: World): string {
   );
 }
 
-/** `SEED=132 WORLDS=1 node …` replays one world and prints it. */
+/** `SEED=132 WORLDS=1 node …` replays one simulation and prints it. */
 const worlds = Number(process.env["WORLDS"] || (isLong ? 2_000 : 300));
 const seeds = Array.from({ length: worlds }, (_, i) => seed + i);
 
-test("in random worlds no rule is broken, and each settles as specified and stays so", () => {
+test("random simulations break no safety rule, and each converges to its spec and stays there", () => {
   for (const one of seeds) {
     const life = begin(one, planner);
     try {
@@ -118,7 +118,7 @@ test("in random worlds no rule is broken, and each settles as specified and stay
   }
 });
 
-test("a move to another storage class breaks no rule in random worlds, and finishes", () => {
+test("a move to another storage class breaks no safety rule in random simulations, and finishes", () => {
   for (const one of seeds.slice(0, Math.ceil(worlds / 10))) {
     const life = begin(one, planner);
     const { world, operator } = life;
@@ -145,7 +145,7 @@ test("a move to another storage class breaks no rule in random worlds, and finis
   }
 });
 
-test("the worlds are hard enough: what is decided on a late cache alone breaks rules", () => {
+test("the simulations are strict enough to catch decisions that are based only on a stale cache", () => {
   assert.throws(() => {
     for (let one = 0; one < 100; one++) suffer(begin(one, planner), { neverFresh: true });
   }, Violation);

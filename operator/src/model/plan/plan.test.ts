@@ -8,7 +8,7 @@ import type { Observed, ObservedSecret } from "../observed.ts";
 import type { Action } from "./action.ts";
 import { plan } from "./plan.ts";
 
-/** What is seen after Kubernetes' part of a plan was executed exactly. */
+/** Returns the observation after a plan's Kubernetes actions were executed without errors. */
 function execute(observed: Observed, actions: readonly Action[]): Observed {
   const children = new Map<string, KubeObject>(observed.children);
   const secrets = new Map<string, ObservedSecret>(observed.secrets);
@@ -29,7 +29,7 @@ function kinds(actions: readonly Action[]): readonly string[] {
   );
 }
 
-/** The key ring was made before the store was: it is the one Secret that is not made again. */
+/** Adds the key ring's Secret to an observation, since the planner never recreates it. */
 function withKeyRing(observed: Observed): Observed {
   const name = `${observed.cluster.metadata.name}-keyring`;
   const keyRing = { name, uid: "uid-ring", keys: ["key-ring.json"], isOwned: false, error: null };
@@ -54,7 +54,7 @@ test("a new KVCluster gets its Secrets first and its StatefulSet last", () => {
   assert.equal(status.conditions?.[0]?.reason, "NotBootstrapped");
 });
 
-test("once everything is as wanted, a plan has no action and its status is the live one", () => {
+test("once everything matches the spec, a plan has no action and doesn't change the status", () => {
   const first = settled();
   const { actions, status } = plan(first, defaults);
   assert.deepEqual(kinds(actions), []);
@@ -65,7 +65,7 @@ test("once everything is as wanted, a plan has no action and its status is the l
   assert.equal(again.requeueAfterMs, 30_000);
 });
 
-test("another operator's default image changes nothing of a cluster that has one", () => {
+test("changing the operator's default image doesn't affect a cluster that already has an image", () => {
   const first = settled();
   const { status } = plan(first, defaults);
   const upgraded = { ...defaults, image: "kv:2" };
@@ -94,7 +94,7 @@ test("Kubernetes' objects are repaired while no node responds", () => {
   assert.deepEqual(kinds(actions), ["apply Service", "apply Service"]);
 });
 
-test("the store's action comes after the repairs, and there is one only", () => {
+test("a plan has at most one store action, which comes after the Kubernetes repairs", () => {
   const nodes = { 1: "blank", 2: "blank" } as const;
   const observed = observe({ voters: [0], nodes });
   const done = kinds(plan(observed, defaults).actions);
@@ -123,7 +123,7 @@ test("a KVCluster that is being deleted is left to the garbage collector", () =>
   assert.deepEqual([actions, events, status], [[], [], cluster.status]);
 });
 
-test("before the nodes were asked, nothing is reported as an Event", () => {
+test("no Event is recorded before the nodes have been queried", () => {
   const first = settled();
   const { status } = plan(first, defaults);
   const unasked = { ...first, cluster: { ...first.cluster, status }, nodes: [] };

@@ -50,7 +50,7 @@ export function createPlanner(
     const facts = factsOf(observed);
     const image = imageOf(observed, facts, defaults);
     const { replicas, quorum, restore, recovery } = facts;
-    // An inherited store has voters before any is known, and the disruption budget protects them.
+    // A store on retained volumes has voters even before any is known, so the budget must apply.
     const voters = Math.max(quorum.voters, facts.inheritedId === null ? 0 : 1);
     const wants = { replicas, image, voters, restore, recovery };
     const children = planChildren(observed, defaults, wants);
@@ -82,7 +82,7 @@ export function createPlanner(
   };
 }
 
-/** A parent manages its shards, and a shard places its leader. */
+/** Plans sharding: a parent manages its shards, and each shard chooses where its leader runs. */
 function planSharding(observed: Observed, facts: Facts, sources: StatusSources): ShardsPlan {
   const { sharding } = facts;
   const nothing = { actions: [], requests: [], progress: null };
@@ -94,8 +94,8 @@ function planSharding(observed: Observed, facts: Facts, sources: StatusSources):
 }
 
 /**
- * An operator's upgrade restarts no pod: its default is for clusters that are new. Until there is a
- * store they follow it, because the former default may be what keeps them from starting.
+ * Chooses the nodes' image. The operator's default applies only until the store exists, so an
+ * upgrade restarts no pod, but can still fix a default that kept a new cluster from starting.
  */
 function imageOf(
   { cluster, statefulSet, restorePod }: Observed,

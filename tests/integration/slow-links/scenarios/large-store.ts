@@ -10,11 +10,11 @@ import { hashesAgree } from "../../harness/verify.test-kit.ts";
 
 const STORE_BYTES = 2_000_000_000;
 const VALUE_BYTES = 1_000_000;
-/** Values in one batch: close to the largest body. */
+/** The number of values in a batch, which brings it close to the maximum body size. */
 const BATCH_VALUES = 3;
 const WRITERS = 128;
 const SMALL_VALUE_BYTES = 256;
-/** Less than the state, so that the log can't replace a snapshot. */
+/** The log is smaller than the state, so that the new node needs a snapshot. */
 const settings = { log: { bytesMax: 512 * 1024 * 1024 } };
 const JOIN_MS_MAX = 15 * 60_000;
 
@@ -31,7 +31,7 @@ async function fill(client: KVStoreClient): Promise<void> {
   });
 }
 
-/** Each writer writes its next value as soon as it has a response. */
+/** Maximum write load: each writer sends its next value as soon as it has a response. */
 class FullLoad {
   readonly #writers: Promise<unknown>;
   #isStopping = false;

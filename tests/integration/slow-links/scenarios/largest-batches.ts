@@ -1,4 +1,4 @@
-/** Nodes with slow lines to each other keep their leader, whatever clients write. */
+/** Tests that nodes connected by slow links keep their leader, whatever clients write. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { onCluster, type TestCluster } from "../../harness/cluster.test-kit.ts";
@@ -9,14 +9,14 @@ import { SlowNetwork } from "../slow-network.test-kit.ts";
 
 const SPEED = { megabitsPerSecond: 10, oneWayMs: 25 };
 const WRITE_MS = 60_000;
-/** A follower can't have a batch of 3 MB earlier. */
+/** The minimum time that a batch of 3 MB takes to reach a follower. */
 const BATCH_MS_MIN = 2_400;
 
 interface Written {
   readonly tookMs: number[];
 }
 
-/** One client of each node writes one after the other. */
+/** Writes batches through a node, one after the other, for the given time. */
 async function writeFor(ms: number, cluster: TestCluster, via: TestNode): Promise<Written> {
   const tookMs: number[] = [];
   const endMs = performance.now() + ms;
@@ -28,7 +28,7 @@ async function writeFor(ms: number, cluster: TestCluster, via: TestNode): Promis
   return { tookMs };
 }
 
-test("the largest batches over 10 Mbit/s and 50 ms cost no leader", {
+test("maximum-size batches over links of 10 Mbit/s and 50 ms cause no leader change", {
   timeout: 600_000,
 }, async (t) => {
   const network = await SlowNetwork.lay(["node-1", "node-2", "node-3"], SPEED);

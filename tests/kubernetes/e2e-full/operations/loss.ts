@@ -1,4 +1,4 @@
-/** Machines are drained and lost under load: no acknowledged write is lost, and all come back. */
+/** Drains and loses machines under load. The store must recover and lose no acknowledged write. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -7,7 +7,7 @@ import { assertShortLoss, underLoad } from "../../harness/under-load.test-kit.ts
 import { becomes, NotYet, timed } from "../../harness/waiting.test-kit.ts";
 import { stage, store } from "./fixture.ts";
 
-test("kubectl drain of the leader's node", { timeout: 300_000 }, async (t) => {
+test("kubectl drain of the leader's machine loses no write", { timeout: 300_000 }, async (t) => {
   const leader = await store().leader();
   const { elections, stats } = await underLoad(stage(), store(), {
     awayFrom: [leader.node],
@@ -25,7 +25,9 @@ test("kubectl drain of the leader's node", { timeout: 300_000 }, async (t) => {
   assert.ok(elections <= 1, `${elections} elections`);
 });
 
-test("the leader's node loses power and comes back", { timeout: 420_000 }, async (t) => {
+test("the store loses no write when the leader's machine loses power and restarts", {
+  timeout: 420_000,
+}, async (t) => {
   await store().isSpread();
   const leader = await store().leader();
   const { clusterId, members } = await store().status();

@@ -6,7 +6,7 @@ import { underLoad } from "../../harness/under-load.test-kit.ts";
 import { becomes, NotYet } from "../../harness/waiting.test-kit.ts";
 import { stage, store } from "./fixture.ts";
 
-test("the operator is killed again and again while it scales to 5", {
+test("scaling to 5 completes although the operator is killed repeatedly", {
   timeout: 480_000,
 }, async (t) => {
   let kills = 0;
@@ -35,7 +35,7 @@ test("the operator is killed again and again while it scales to 5", {
   await store().resize(3);
 });
 
-test("without any operator the store serves, loses a pod and heals", {
+test("without an operator, the store keeps serving and recovers from a lost pod", {
   timeout: 480_000,
 }, async (t) => {
   const { operator } = stage();
@@ -46,7 +46,7 @@ test("without any operator the store serves, loses a pod and heals", {
       await operator.scale(0);
       await stage().kube.kubectl(["-n", store().namespace, "delete", "pod", leader.pod]);
       await load.progresses();
-      // Asked for while nobody listens: done when somebody does.
+      // A scale-up that is requested while no operator runs must happen once one is back.
       await store().scale(5);
       await becomes(
         "three pods are ready without the operator",
@@ -79,7 +79,7 @@ test("an upgrade of the operator restarts no pod of the store", { timeout: 240_0
   const before = (await operator.pods()).map(({ metadata }) => metadata.uid);
   const { elections, failed, stats } = await underLoad(stage(), store(), {
     act: async () => {
-      // Another default image is what a new version brings.
+      // Simulates a new operator version by changing the default node image.
       await operator.upgrade(["--set", "nodeImage.tag=next", "--set-string", "podLabels.e2e=next"]);
       await becomes(
         "the operator's pods are new ones",

@@ -11,7 +11,7 @@ import { stage, store } from "./fixture.ts";
 
 const directory = mkdtempSync(join(tmpdir(), "kvcluster-plugin-"));
 after(() => rmSync(directory, { recursive: true }));
-// In a clone, a link makes it a plugin.
+// In a clone, a symlink turns `kv` into a kubectl plugin.
 symlinkSync(join(import.meta.dirname, "../../../../cli/bin/kv.js"), join(directory, "kubectl-kv"));
 
 function withPlugin(): { env: NodeJS.ProcessEnv } {
@@ -33,7 +33,7 @@ async function kubectlKv(...words: readonly string[]): Promise<string> {
   return stdout;
 }
 
-test("keys, members and a backup, without a port-forward and a secret", async () => {
+test("kubectl kv handles keys, members and backups without a manual port-forward or secret", async () => {
   await kubectlKv("put", "kv", "load/greeting", "hello");
   assert.equal(await kubectlKv("get", "kv", "load/greeting"), "hello");
   assert.equal(await kubectlKv("list", "kv", "--prefix", "load/g"), "load/greeting\thello\n");
@@ -47,7 +47,7 @@ test("keys, members and a backup, without a port-forward and a secret", async ()
   assert.match(await kubectlKv("backup", "kv", join(directory, "kv.kvsnap")), /B, revision \d+/);
 });
 
-test("a service account has the rights of its policies", async () => {
+test("a service account has the permissions that its policies grant", async () => {
   const as = ["--service-account", "load"];
   assert.equal(await kubectlKv("get", "kv", "load/greeting", ...as), "hello");
   assert.equal((await tryKv("get", "kv", "other", ...as)).code, 5);
@@ -62,7 +62,7 @@ test("a missing KVCluster and a user without permissions get a useful error", as
   assert.match(rejected.stderr, /User "ann" cannot get/);
 });
 
-test("a restart replaces every pod, and the store serves on", async () => {
+test("kubectl kv restart replaces every pod, and the store still serves", async () => {
   const uids = async (): Promise<string[]> =>
     (await stage().kube.pods(store().namespace, "app.kubernetes.io/instance=kv")).map(
       ({ metadata }) => metadata.uid,

@@ -1,4 +1,4 @@
-/** Children that a hand changed or deleted are put right; a settled cluster is left alone. */
+/** Tests that the operator repairs child objects that were edited or deleted manually. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +13,7 @@ function at(group: string, resource: string, name: string): string {
   return `${group}/namespaces/${store().namespace}/${resource}/${name}`;
 }
 
-/** Path of each kind of child and what a careless hand changes in it. */
+/** Returns the API path of each kind of child object, and a manual edit to make to it. */
 function children(): readonly { readonly path: string; readonly edit: object }[] {
   const label = { metadata: { labels: { "kvcluster.io/cluster": "other" } } };
   const selector = { spec: { selector: { "app.kubernetes.io/instance": "other" } } };
@@ -35,7 +35,7 @@ function children(): readonly { readonly path: string; readonly edit: object }[]
   ];
 }
 
-/** What of an object a person would compare: not what the API server keeps in it. */
+/** Serializes an object for comparison, without the fields that the API server maintains. */
 function essence(item: KubeItem): string {
   const { metadata, ...rest } = item;
   const { labels, annotations, ownerReferences } = metadata;
@@ -43,7 +43,7 @@ function essence(item: KubeItem): string {
   return JSON.stringify({ labels, annotations, ownerReferences, ...withoutAddresses(body) });
 }
 
-/** A Service that is made again has another address. */
+/** Removes a Service's IP addresses, which change when it's recreated. */
 function withoutAddresses(body: object): object {
   return JSON.parse(
     JSON.stringify(body, (key, value) =>
@@ -66,7 +66,7 @@ async function comesBack(path: string, wanted: string, uid: string | null): Prom
   );
 }
 
-test("hand-edited children are put right", { timeout: 300_000 }, async (t) => {
+test("manual edits of child objects are reverted", { timeout: 300_000 }, async (t) => {
   const uids = await store().uids();
   const seconds: number[] = [];
   for (const { path, edit } of children()) {
@@ -79,7 +79,7 @@ test("hand-edited children are put right", { timeout: 300_000 }, async (t) => {
   assert.deepEqual(await store().uids(), uids, "no pod was restarted");
 });
 
-test("deleted children are made again while clients write", { timeout: 300_000 }, async (t) => {
+test("deleted child objects are recreated while clients write", { timeout: 300_000 }, async (t) => {
   const uids = await store().uids();
   const seconds: number[] = [];
   const { elections, stats } = await underLoad(stage(), store(), {
@@ -100,7 +100,7 @@ test("deleted children are made again while clients write", { timeout: 300_000 }
   assert.deepEqual(await store().uids(), uids, "no pod was restarted");
 });
 
-test("the StatefulSet deleted without its pods is adopted again", {
+test("a StatefulSet that is deleted without its pods is recreated and adopts them", {
   timeout: 180_000,
 }, async (t) => {
   const uids = await store().uids();
@@ -130,7 +130,7 @@ test("the StatefulSet deleted without its pods is adopted again", {
   assert.deepEqual({ elections, failed }, { elections: 0, failed: 0 });
 });
 
-test("a deleted admin secret is made again", { timeout: 300_000 }, async () => {
+test("a deleted admin secret is recreated", { timeout: 300_000 }, async () => {
   const path = at("/api/v1", "secrets", "kv-auth");
   const { metadata } = await stage().kube.get(path);
   await stage().kube.text(path, { method: "DELETE" });
@@ -160,7 +160,7 @@ test("a deleted peer secret is reported, and restored from a pod", {
       { withinMs: REPAIR_MS },
     );
   await isDegraded("True", "Secret kv-peer");
-  // As docs/operations/conditions.md says.
+  // Follows the procedure in docs/operations/conditions.md.
   const kubectl = (...args: readonly string[]): Promise<string> =>
     stage().kube.kubectl(["-n", store().namespace, ...args]);
   const file = "/etc/kvcluster/secrets/peer/peer-secret";

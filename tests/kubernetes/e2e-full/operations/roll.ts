@@ -38,7 +38,7 @@ test("policies change without a restart", { timeout: 180_000 }, async (t) => {
   assert.deepEqual(await store().uids(), pods);
 });
 
-test("a roll to an image that cannot start stops at the first pod and says why", {
+test("a rolling update to a broken image stops at the first pod and reports why", {
   timeout: 300_000,
 }, async (t) => {
   const pods = await store().uids();

@@ -26,7 +26,7 @@ test("3 → 1 → 3 members under load: nothing is lost, and no request fails", 
   assert.deepEqual(await store().claimNames(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
 });
 
-test("kubectl scale of the StatefulSet by a stranger is put back", {
+test("the operator reverts a manual kubectl scale of the StatefulSet", {
   timeout: 180_000,
 }, async (t) => {
   const before = await store().uids();
@@ -55,7 +55,7 @@ test("kubectl scale of the StatefulSet by a stranger is put back", {
   assert.equal((await store().status()).members?.length, 3);
 });
 
-test("an even number of members is warned about", { timeout: 180_000 }, async () => {
+test("an even number of members causes a warning", { timeout: 180_000 }, async () => {
   await store().resize(4);
   const warnings = (await store().events()).filter(({ type }) => type === "Warning");
   assert.ok(
@@ -66,7 +66,7 @@ test("an even number of members is warned about", { timeout: 180_000 }, async ()
   assert.deepEqual(await store().claimNames(), ["data-kv-0", "data-kv-1", "data-kv-2"]);
 });
 
-test("scaled to 0 and back it has all its data", { timeout: 300_000 }, async (t) => {
+test("a store that is scaled to 0 and back has all its data", { timeout: 300_000 }, async (t) => {
   const { clusterId } = await store().status();
   const shell = await stage().startShell(store(), "asks");
   assert.equal((await shell.curl("-X PUT -d kept", "/v1/kv/load/kept")).status, 201);

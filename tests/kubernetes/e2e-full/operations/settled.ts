@@ -1,4 +1,4 @@
-/** A settled cluster costs the API server nothing; a deleted one keeps what its retention says. */
+/** Tests that a settled cluster causes no API writes, and that deletion honors `whenDeleted`. */
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import { stage, store } from "./fixture.ts";
 const QUIET_SECONDS = 60;
 const WRITES = /^(POST|PUT|PATCH|APPLY|DELETE|DELETECOLLECTION)$/i;
 
-/** Writes that the operator asked of the API server, but its lease; by its own count. */
+/** Returns the operator's own counts of its API writes, without those for its Lease. */
 async function operatorWrites(): Promise<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   for (const page of await stage().operator.metrics()) {
@@ -34,7 +34,7 @@ const KINDS = [
   "/apis/kvcluster.io/v1alpha1 kvclusters",
 ];
 
-/** Path → resourceVersion of everything in the namespace. */
+/** Returns the resourceVersion of every object in the namespace, by path. */
 async function versions(): Promise<ReadonlyMap<string, string>> {
   const found = new Map<string, string>();
   for (const [group, ...resources] of KINDS.map((line) => line.split(" "))) {
@@ -48,9 +48,11 @@ async function versions(): Promise<ReadonlyMap<string, string>> {
   return found;
 }
 
-test(`for ${QUIET_SECONDS} seconds nothing is written`, { timeout: 300_000 }, async (t) => {
+test(`a settled cluster causes no API writes for ${QUIET_SECONDS} seconds`, {
+  timeout: 300_000,
+}, async (t) => {
   await store().settles();
-  // What the kubelet and the StatefulSet's controller still had to say has been said.
+  // Waits for the last updates from the kubelet and the StatefulSet controller.
   await becomes(
     "nothing changes any more",
     async () => {
@@ -70,7 +72,7 @@ test(`for ${QUIET_SECONDS} seconds nothing is written`, { timeout: 300_000 }, as
   stage().measure(t, { "objects changed": changed.length, "writes asked": writes.length });
   assert.deepEqual(changed, []);
   assert.deepEqual(writes, []);
-  // An operator that has just started has counted nothing, so prove that the measure sees a write.
+  // A freshly started operator also counts zero, so show that the metric does count a write.
   const budgets = `/apis/policy/v1/namespaces/${store().namespace}/poddisruptionbudgets`;
   await stage().kube.text(budgets, { method: "DELETE" });
   await becomes(
@@ -94,7 +96,9 @@ function differences(
   return [...names].filter((name) => before.get(name) !== after.get(name));
 }
 
-test("deleted under Retain and made again, it serves its data", { timeout: 360_000 }, async (t) => {
+test("a KVCluster that is deleted under Retain and recreated still has its data", {
+  timeout: 360_000,
+}, async (t) => {
   const { clusterId } = await store().status();
   const shell = await stage().startShell(store(), "after-deletion");
   assert.equal((await shell.curl("-X PUT -d kept", "/v1/kv/load/retained")).status, 201);
@@ -117,7 +121,9 @@ test("deleted under Retain and made again, it serves its data", { timeout: 360_0
   assert.deepEqual([response.status, response.body], [200, "kept"]);
 });
 
-test("deleted under Delete, nothing of it is left", { timeout: 360_000 }, async () => {
+test("a KVCluster that is deleted under Delete leaves nothing behind", {
+  timeout: 360_000,
+}, async () => {
   const retention = { whenDeleted: "Delete", whenScaled: "Delete" };
   await store().change({ storage: { size: "512Mi", retention } });
   await becomes(
@@ -156,7 +162,7 @@ async function secretsLeft(): Promise<readonly string[]> {
     .sort();
 }
 
-/** Pods, Services and the rest go with the resource. */
+/** Waits until the pods, Services and other objects are deleted along with the KVCluster. */
 async function everythingGoes(): Promise<void> {
   await becomes(
     "the children are gone",

@@ -8,7 +8,7 @@ import { becomes, NotYet } from "../../harness/waiting.test-kit.ts";
 export interface Access {
   readonly stage: Stage;
   readonly store: Store;
-  /** A pod of the service account `load`. */
+  /** A shell in an application pod that runs as the service account `load`. */
   readonly app: Shell;
 }
 
@@ -37,7 +37,7 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
       return stdout;
     };
     await kv("kv txn if absent load/owner do put load/owner anna else get load/owner");
-    // It goes on until it's ended.
+    // A watch never exits by itself, so it runs in the background.
     const begin = "kv watch load/owner --revision 1 > /tmp/changes & until grep put /tmp/changes";
     assert.match(await kv(`${begin}; do sleep 0.1; done; kill $!`), /put\tload.owner\tanna/);
     const lease = (await kv("kv lease grant --ttl 60000")).trim();

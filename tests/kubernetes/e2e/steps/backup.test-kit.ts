@@ -15,7 +15,7 @@ export interface BackupSetup {
   readonly shell: Shell;
 }
 
-/** The last that was seen of the cluster that was backed up. */
+/** The last observed state of the cluster that was backed up. */
 export interface Original {
   readonly clusterId: string | undefined;
   readonly revision: number;
@@ -56,7 +56,7 @@ export async function checkRestored(setup: BackupSetup, original: Original): Pro
   assert.equal(pod, null, "the pod would keep its volume claims from going");
 }
 
-/** Runs the sample's job for this store; `cut.kvsnap` is the beginning of `whole.kvsnap`. */
+/** Runs the sample backup job for this store. `cut.kvsnap` is `whole.kvsnap`, truncated. */
 export async function runBackupJob(stage: Stage, store: Store): Promise<void> {
   const { namespace, name, url } = store;
   const more = [
@@ -77,7 +77,7 @@ export async function runBackupJob(stage: Stage, store: Store): Promise<void> {
   await stage.kube.kubectl(wait);
 }
 
-/** Keys, values and revisions of the load, one in each line. */
+/** Writes the load's keys, values and revisions to a file, one key per line. */
 async function list({ store, shell }: BackupSetup, file: string): Promise<void> {
   const { code, stderr } = await shell.type(
     `export KV_ENDPOINTS=${store.url} KV_TOKEN_FILE=${tokenPath}

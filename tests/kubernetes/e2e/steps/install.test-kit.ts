@@ -7,7 +7,7 @@ import { type Reader, shellBlocks } from "../../harness/readme.test-kit.ts";
 import type { Store } from "../../harness/store.test-kit.ts";
 import { becomes, NotYet, timed } from "../../harness/waiting.test-kit.ts";
 
-/** The names that the README uses. */
+/** The namespace and names that the README's install commands use. */
 export const OPERATOR_NAMESPACE = "kvcluster-system";
 export const SAMPLE_NAME = "store";
 
@@ -56,7 +56,7 @@ export async function createSample(reader: Reader, store: Store): Promise<number
     "AGE",
   ]);
   await store.settles();
-  // A settled store is looked at every half minute, and a leader may go meanwhile.
+  // The operator checks a settled store every 30 s, and the leader may change in between.
   const settled = await becomes(
     "kubectl names the pod that leads",
     async () => {

@@ -26,7 +26,7 @@ export async function checkScraped(prometheus: Prometheus, store: Store): Promis
     { withinMs: 240_000 },
   );
   for (const { metric, value } of series) assert.equal(value[1], "1", metric["pod"] ?? "no pod");
-  // Pods are scraped one after the other: during an election two may say so, or none.
+  // Pods are scraped in turn, so during an election two may report being leader, or none.
   await becomes(
     "one pod says that it leads",
     async () => {
@@ -50,7 +50,7 @@ interface RuleGroup {
   readonly file: string;
 }
 
-/** The alerts are loaded, evaluate without errors, and don't fire. @returns their number */
+/** Checks that the alerts load, evaluate without errors and don't fire. @returns their number */
 export async function checkAlerts(prometheus: Prometheus, store: Store): Promise<number> {
   const rules = await becomes(
     "the alerts were evaluated",

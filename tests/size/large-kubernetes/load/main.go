@@ -70,7 +70,7 @@ type simulation struct {
 	ctx                context.Context
 	core, coordination *rest.RESTClient
 	start, end         time.Time
-	// The channel of each new pod, by name. Watches report on it that they've seen the pod.
+	// A channel for each new pod, by name, on which watches report that they've seen the pod.
 	sightings sync.Map
 	loops     sync.WaitGroup
 
@@ -125,7 +125,7 @@ func (s *simulation) watchPods(selector, version string) {
 	}()
 }
 
-// record returns the present time, at which a dependent request is due.
+// record notes a request's result and returns the current time, when the next one is due.
 func (s *simulation) record(verb string, due time.Time, err error) time.Time {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
@@ -138,7 +138,7 @@ func (s *simulation) record(verb string, due time.Time, err error) time.Time {
 	return time.Now()
 }
 
-// repeat calls act once in each interval. The phase, from 0 to 1, says when.
+// repeat calls act once per interval, at an offset given by phase (0 to 1).
 func (s *simulation) repeat(interval time.Duration, phase float64, act func(due time.Time)) {
 	first := s.start.Add(time.Duration(phase*float64(interval)) - warmUp)
 	s.loops.Go(func() {
@@ -152,7 +152,7 @@ func (s *simulation) repeat(interval time.Duration, phase float64, act func(due 
 // runPod takes a pod from its creation to its deletion.
 func (s *simulation) runPod(node string, due time.Time) {
 	name := fmt.Sprint(node, "-", due.UnixMilli())
-	// For the node's watch, and for the watch of all pods.
+	// The buffer has room for two watches: the node's own, and the one for all pods.
 	seen := make(chan struct{}, 2)
 	s.sightings.Store(name, seen)
 	s.record("create", due, s.pods("POST").Body(newPod(name, node)).Do(s.ctx).Error())

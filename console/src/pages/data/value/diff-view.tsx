@@ -1,4 +1,4 @@
-/** What two versions of a value differ in. */
+/** Shows the differences between two versions of a value. */
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import { CodeView } from "../../../components/code-view.tsx";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { fromText } from "../byte-string.ts";
 import { describeChange, diffLines } from "./difference.ts";
 
-test("a change is summed up in a few words", () => {
+test("a change of a value is summarized in a few words", () => {
   const before = '{"rollout":{"percent":10,"to":["DE"]},"old":1}';
   const after = '{"rollout":{"percent":25,"to":["DE","AT"]},"ticket":"A-1"}';
   const words = "percent 10 → 25, to [DE] → [DE, AT], + ticket, − old";
@@ -15,7 +15,7 @@ test("a change is summed up in a few words", () => {
   assert.equal(describeChange("a b", "a b c"), "2 bytes longer");
 });
 
-test("a difference has the changed lines and some around them", () => {
+test("a diff has the changed lines and some context around them", () => {
   const text = (port: number): string =>
     fromText(["a: 1", "b: 2", "c: 3", "d: 4", `port: ${port}`, "e: 5"].join("\n"));
   const lines = diffLines(text(80), text(443)) ?? [];
@@ -26,7 +26,7 @@ test("a difference has the changed lines and some around them", () => {
   assert.deepEqual(diffLines("a", "a"), []);
 });
 
-test("long versions without a common line are given up on", () => {
+test("the diff gives up on long values that have no line in common", () => {
   const noise = (seed: number): string =>
     Array.from({ length: 60_000 }, (_, at) => `${(at * seed) % 60_013}`).join("\n");
   assert.equal(diffLines(noise(7), noise(4_001)), null);

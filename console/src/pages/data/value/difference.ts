@@ -1,11 +1,11 @@
-/** What differs between two versions of a value: line by line, and in a few words. Pure. */
+/** Compares two versions of a value, as a line diff and as a short summary. Pure. */
 import { structuredPatch } from "diff";
 import type { CodeLine } from "../../../components/code-view.tsx";
 import { type ByteString, toText } from "../byte-string.ts";
 import { flattenJson, formatOf, textIn } from "./value-format.ts";
 
 const CONTEXT_LINES = 3;
-/** The search takes the square of it: two long texts without a common line would take minutes. */
+/** Maximum changed lines in a diff. The search is quadratic, and could take minutes. */
 const CHANGED_LINES_MAX = 1_000;
 const LINES_MAX = 1_000;
 const WORDS_MAX = 80;
@@ -15,7 +15,7 @@ const kinds: Readonly<Record<string, Pick<CodeLine, "mark" | "kind">>> = {
   "-": { mark: "−", kind: "del" },
 };
 
-/** null: they are too different to be compared. Empty: they are the same. */
+/** Returns a line diff. It's empty if the values are equal, and null if they differ too much. */
 export function diffLines(before: ByteString, after: ByteString): readonly CodeLine[] | null {
   const format = formatOf(after);
   const other = formatOf(before);
@@ -49,7 +49,7 @@ function describeMembers(before: string, after: string): readonly string[] {
   return [...changed, ...removed.map((path) => `− ${path.split(".").at(-1)}`)];
 }
 
-/** `percent 10 → 25, + ticket` @param before null: there was nothing */
+/** Summarizes a change, as in `percent 10 → 25, + ticket`. @param before null for a new key */
 export function describeChange(before: ByteString | null, after: ByteString): string {
   if (before === null) return "created";
   if (before === after) return "same value";

@@ -10,7 +10,7 @@ function edit(value: string, from: string, to: string): string | null {
   return toText(fromDraft(draft.replace(/\r\n?/g, "\n").replace(from, to), before));
 }
 
-test("an edit changes nothing but what was edited", () => {
+test("editing a value changes no bytes other than the edited ones", () => {
   const edits = [
     ["a: 1\r\nb: 2\r\n", "a: 3\r\nb: 2\r\n"],
     ["a: 1\nb: 2", "a: 3\nb: 2"],
@@ -28,7 +28,7 @@ test("a value that is saved as it was opened stays as it is", () => {
   }
 });
 
-test("a value that an editor would damage isn't given to one", () => {
+test("a value that the editor would damage can't be edited", () => {
   for (const value of ["a\0b", "a\r\nb\n", "50 %\r100 %"]) {
     assert.equal(toDraft(fromText(value)), null, JSON.stringify(value));
   }

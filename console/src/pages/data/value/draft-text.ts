@@ -1,11 +1,11 @@
 /**
- * A value as text in an editor, and back. Only what the user edits may change: the editor
- * knows no other line end than \n, and JSON on one line is set out on several. Pure.
+ * Converts a value to text for the editor, and back. Only what the user edits may change, although
+ * the editor uses only LF line ends and single-line JSON is shown indented. Pure.
  */
 import { type ByteString, fromText, toText } from "../byte-string.ts";
 import { compactJson, formatOf, isOneLine, textIn } from "./value-format.ts";
 
-/** null: the value would be damaged, since it's no text, or its lines end in different ways. */
+/** Returns a value as editable text, or null if it's binary or has mixed line endings. */
 export function toDraft(value: ByteString): string | null {
   const format = formatOf(value);
   const text = format === "hex" ? null : toText(value);
@@ -14,7 +14,7 @@ export function toDraft(value: ByteString): string | null {
   return ends.size > 1 || ends.has("\r") ? null : textIn(value, format);
 }
 
-/** What is saved for an edited text. @param before what the text was made from; null: a new key */
+/** Converts edited text back to a value. @param before the original, or null for a new key */
 export function fromDraft(draft: string, before: ByteString | null): ByteString {
   const old = before === null ? null : toText(before);
   if (before === null || old === null) return fromText(draft);

@@ -19,12 +19,12 @@ const CodeEditor = lazy(() =>
 );
 
 interface Draft {
-  /** What is being changed; null: a new key. */
+  /** The version that is being edited, or null for a new key. */
   readonly base: StoredValue | null;
   readonly text: string;
 }
 
-/** By key, until they are saved or discarded: looking at another key must not lose them. */
+/** Unsaved edits by key, so that they survive when the user opens another key. */
 export const drafts: Map<ByteString, Draft> = new Map();
 
 function firstDraft(base: StoredValue | null): Draft {
@@ -35,11 +35,11 @@ function firstDraft(base: StoredValue | null): Draft {
 
 export interface EditValueProps {
   readonly name: ByteString;
-  /** What the cluster has now. */
+  /** The key's current version in the cluster. */
   readonly latest: StoredValue | null;
   /** Reads the key again. */
   readonly onRefresh: () => void;
-  /** It's saved, or given up. */
+  /** Called when the edit has been saved or discarded. */
   readonly onClose: () => void;
 }
 
@@ -96,7 +96,7 @@ export function EditValue(props: EditValueProps): JSX.Element {
     try {
       const isDone = await writeKey(name, toSave(saved), replaced);
       onRefresh();
-      // What was typed meanwhile stays, beside what is stored now.
+      // The editor stays open if the user has typed more while the value was being saved.
       if (isDone && text.value === saved) onClose();
     } catch (error) {
       problem.value = messageOf(error);

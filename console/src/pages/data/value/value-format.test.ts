@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { fromBytes, fromText, showBytes, toBytes } from "../byte-string.ts";
 import { compactJson, formatOf, indentJson, summarize, textIn } from "./value-format.ts";
 
-test("the format of a value is found from what is in it", () => {
+test("a value's format is detected from its content", () => {
   const formats = {
     json: ['{"a":1}', "[]", "900", "true", '"x"'],
     yaml: ["a: 1\nb: 2", "# note\nserver:\n  port: 1", "- a\n- b", "---\na: 1"],
@@ -16,7 +16,7 @@ test("the format of a value is found from what is in it", () => {
   assert.equal(formatOf(fromText("a\0b")), "hex");
 });
 
-test("JSON is shown on several lines with the same tokens", () => {
+test("JSON is indented without changing its tokens", () => {
   const text =
     '{"id":12345678901234567890,"id":1.0,"s":"a, b: {\\"c\\"}","l":["DE","A[]"],"o":{},"n":[{}]}';
   const shown = indentJson(text);
@@ -54,14 +54,14 @@ test("a table shows values on one line", () => {
   assert.ok(summarize(large).length <= 160);
 });
 
-test("bytes are shown in hex with their place and their letters", () => {
+test("binary values are shown as a hex dump with offsets and characters", () => {
   const value = fromBytes(Uint8Array.of(0, 0x41, 0xff, ...new Uint8Array(14).fill(0x62)));
   const [first, second] = textIn(value, "hex").split("\n");
   assert.equal(first, "000000  00 41 ff 62 62 62 62 62 62 62 62 62 62 62 62 62  ·A·bbbbbbbbbbbbb");
   assert.match(second ?? "", /^000010 {2}62 /);
 });
 
-test("any bytes survive, and nobody can hide some from a reader", () => {
+test("arbitrary bytes survive conversion, and invisible characters are escaped for display", () => {
   const bytes = Uint8Array.from({ length: 20_000 }, (_, at) => at % 256);
   assert.deepEqual(toBytes(fromBytes(bytes)), bytes);
   assert.equal(showBytes(fromText("grün/a\n\u202eb")), "grün/a\\x0a\\u202eb");

@@ -1,6 +1,6 @@
 /**
- * Values as people read them: JSON, YAML, text or hex. What is shown always has the same tokens as
- * what is stored: numbers aren't rounded, and names that occur twice stay. Pure.
+ * Formats values as JSON, YAML, text or hex. The display always has the same tokens as the stored
+ * value: numbers aren't rounded, and duplicate names are kept. Pure.
  */
 import type { Language } from "../../../components/highlight.ts";
 import { type ByteString, showBytes, showText, toText } from "../byte-string.ts";
@@ -37,10 +37,10 @@ export function formatOf(value: ByteString): ValueFormat {
 }
 
 const JSON_TOKENS = /"(?:[^"\\]|\\.)*"|[{}[\]:,]|[^\s{}[\]:,"]+/g;
-/** Lists that fit stay on one line. */
+/** Maximum length of a JSON array that stays on one line. */
 const LINE_CHARS_MAX = 60;
 
-/** JSON without the spaces between its tokens. */
+/** Removes the whitespace between the tokens of a JSON text. */
 export function compactJson(text: string): string {
   return (text.match(JSON_TOKENS) ?? []).join("");
 }
@@ -49,7 +49,7 @@ function spaced(tokens: readonly string[]): string {
   return tokens.map((token) => (token === "," || token === ":" ? `${token} ` : token)).join("");
 }
 
-/** The end of a list without inner lists and objects that fits on a line; -1: it's none. */
+/** Returns the end of a flat array that fits on one line, or -1 if there is none here. */
 function shortEnd(tokens: readonly string[], from: number): number {
   if (tokens[from] !== "[") return -1;
   let length = 0;
@@ -62,7 +62,7 @@ function shortEnd(tokens: readonly string[], from: number): number {
   return -1;
 }
 
-/** JSON with one member on a line. */
+/** Indents JSON with one member per line. */
 export function indentJson(text: string): string {
   const tokens = text.match(JSON_TOKENS) ?? [];
   const parts: string[] = [];
@@ -102,7 +102,7 @@ function toHex(value: ByteString): string {
   return rows.join("\n");
 }
 
-/** JSON that its writer has put on one line is easier to read on several. */
+/** Reports whether a text has one line. Such JSON is indented for display. */
 export function isOneLine(text: string): boolean {
   return !text.trimEnd().includes("\n");
 }
@@ -113,7 +113,7 @@ export function textIn(value: ByteString, format: ValueFormat): string {
   return format === "json" && isOneLine(text) ? indentJson(text) : text;
 }
 
-/** The first bytes, without half a character: the rest would no longer be text. */
+/** Returns a value's first bytes without splitting a character, so that text stays valid. */
 export function beginOf(value: ByteString, bytesMax: number): ByteString {
   return value.length <= bytesMax
     ? value
@@ -127,11 +127,11 @@ function unquoted(token: string): string {
   return token.startsWith('"') ? String(JSON.parse(token)) : token;
 }
 
-/** Each value in valid JSON, under its path: `rollout.percent` → `25`. Lists count as values. */
+/** Maps each path in valid JSON to its value: `rollout.percent` → `25`. Arrays stay whole. */
 export function flattenJson(text: string): ReadonlyMap<string, string> {
   const tokens = text.match(JSON_TOKENS) ?? [];
   const values = new Map<string, string>();
-  /** Names of the objects around, each with a dot. */
+  /** The names of the enclosing objects, each followed by a dot. */
   const path: string[] = [];
   let name = "";
   for (let at = 0; at < tokens.length; at += 1) {
@@ -167,14 +167,14 @@ function endOfList(tokens: readonly string[], from: number): number {
   });
 }
 
-/** `enabled: true, rollout.percent: 25` */
+/** Summarizes JSON on one line: `enabled: true, rollout.percent: 25`. */
 function summarizeJson(text: string): string {
   return [...flattenJson(text)]
     .map(([name, it]) => (name === "" ? it : `${name}: ${it}`))
     .join(", ");
 }
 
-/** A value on one line of a table. */
+/** Formats a value for one line of a table. */
 export function summarize(value: ByteString): string {
   const begin = value.slice(0, SUMMARY_BYTES_MAX);
   const text = value.length > SUMMARY_BYTES_MAX ? null : toText(value);

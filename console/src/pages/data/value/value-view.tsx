@@ -1,4 +1,4 @@
-/** A value to read. Large ones are cut: a browser can't lay out a million lines at once. */
+/** Displays a value. Large ones are truncated, as a browser can't lay out a million lines. */
 import { useSignal } from "@preact/signals";
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
@@ -10,7 +10,7 @@ import { beginOf, formatNames, formatOf, textIn, type ValueFormat } from "./valu
 
 const LINES_MAX = 1_000;
 const LINE_CHARS_MAX = 2_000;
-/** Of the value: the rest wouldn't be seen anyway. */
+/** Maximum number of a value's bytes that are displayed. */
 const BYTES_MAX = 128 * 1_024;
 
 function choicesOf(value: ByteString): readonly ValueFormat[] {
@@ -29,7 +29,7 @@ interface Shown {
 }
 
 function cut(value: ByteString, format: ValueFormat): Shown {
-  // Half of a document can't be set out; half of a text or of bytes is as good as the whole.
+  // Truncated JSON or YAML can't be formatted, so it's shown as plain text.
   const part = beginOf(value, BYTES_MAX);
   const isWhole = part.length === value.length;
   const lines = textIn(part, isWhole || format === "hex" ? format : "text").split("\n");

@@ -1,20 +1,20 @@
 /** One request to the gateway and its response, on either version of HTTP. */
 import { encodeHeaders, type ServerStream } from "../http2/index.ts";
 
-/** Like `ServerStream`, it ignores output once it has ended or closed. */
+/** A gateway request and its response. Like `ServerStream`, it ignores output after its end. */
 export interface Exchange extends Omit<ServerStream, "respond" | "end"> {
   respond(status: number, headers: Readonly<Record<string, string>>): void;
-  /** The next writes, of this many bytes in all, form one chunk. Otherwise each write is one. */
+  /** Combines the next writes, `bytes` in total, into one chunk instead of one chunk each. */
   beginChunk(bytes: number): void;
-  /** On HTTP/1.1, the response that follows is the last one of its connection instead. */
+  /** Resets an HTTP/2 stream. On HTTP/1.1, it closes the connection after the next response. */
   reject(): void;
-  /** Every handler must call it, even on a closed exchange. */
+  /** Ends the response. Every handler must call it, even on a closed exchange. */
   end(): void;
 }
 
 const noTrailers = encodeHeaders({});
 
-/** Over TLS, curl and Go's net/http choose HTTP/2. */
+/** Wraps an HTTP/2 stream as an exchange, since curl and Go's net/http choose HTTP/2 over TLS. */
 export function toExchange(stream: ServerStream): Exchange {
   return {
     headers: stream.headers,

@@ -84,7 +84,7 @@ test("a request that is too large changes nothing, and its connection stays usab
   assert.equal((await client.call("kv/range", range)).kvs, undefined);
 });
 
-test("an unfinished request counts against the budget until its time is up", async () => {
+test("an unfinished request counts against the memory budget until it times out", async () => {
   const limits = ["bodyMs", "requestMaxMs", "requestDefaultMs"];
   await using server = await listen(limits.map((name) => `--timeouts.${name}=500`));
   const headers = { authorization: server.bearer(), "content-length": "2000000" };
@@ -182,7 +182,7 @@ test("a removed node fails its probes, closes its connections and accepts no mor
   await assert.rejects(late.call("GET /version"));
 });
 
-test("renewals of a lease keep a login valid, which is all that Patroni sends", async (t) => {
+test("lease renewals alone keep a login valid, since Patroni sends nothing else", async (t) => {
   using directory = makeDirectory();
   const { password, hash } = await generatePassword();
   const grants = [{ prefix: "a", verbs: ["read", "write"] }];

@@ -10,14 +10,14 @@ import {
 } from "../http2/index.ts";
 import type { Exchange } from "./exchange.ts";
 
-/** Pipelined requests that can wait for their turn. They aren't charged to the memory budget. */
+/** Maximum number of queued pipelined requests. They aren't charged to the memory budget. */
 export const PIPELINED_MAX = 8;
-/** The headers of all of them together. */
+/** Maximum total size of the headers of all queued pipelined requests. */
 const PIPELINED_CHARS_MAX = 8192;
 
 interface Http1Setup
   extends Omit<ConnectionSetup, "handle" | "holdTooLarge" | "unfinished" | "frameQueue"> {
-  /** Must not throw. */
+  /** Handles a request. It must not throw. */
   readonly handle: (exchange: Exchange) => StreamListener;
 }
 
@@ -41,12 +41,12 @@ class Http1Exchange implements Exchange {
   #listener: StreamListener | null = null;
   #idleMs = 0;
   #isChunked = false;
-  /** What is left of the current chunk. */
+  /** Bytes that remain to be written in the current chunk. */
   #chunkBytes = 0;
 
   constructor(response: ServerResponse, setup: Http1Setup) {
     this.headers = toHeaders(response.req, setup.headerNames);
-    // Only the headers that are kept count against the memory budget.
+    // Drop the original headers, because only the copied ones count against the memory budget.
     Object.assign(response.req, { headers: {}, rawHeaders: [] });
     this.idleMsMax = setup.stalledMs;
     this.#response = response;
@@ -80,7 +80,7 @@ class Http1Exchange implements Exchange {
     this.#response.shouldKeepAlive = false;
   }
 
-  /** A canceled request ends its connection, so no handlers can pile up on it. */
+  /** Always succeeds: a canceled request ends its connection, so handlers can't pile up. */
   claim(): boolean {
     return true;
   }
@@ -119,7 +119,7 @@ class Http1Exchange implements Exchange {
     if (!this.#isOpen) return;
     [this.#idleMs, this.idleMsMax] = [0, this.#setup.stalledMs];
     this.#response.end(this.#isChunked ? "0\r\n\r\n" : "");
-    // Many clients read the response only after they have sent the whole request.
+    // Keep reading, as many clients read the response only after sending the whole request.
     this.requestMore();
   }
 
@@ -148,7 +148,7 @@ export class Http1Connection {
   isAuthenticated = false;
   readonly #socket: Socket;
   readonly #setup: Http1Setup;
-  /** The first one is being served. */
+  /** The connection's requests in order. The first one is being served. */
   readonly #exchanges: Http1Exchange[] = [];
   #isDraining = false;
   #idleMs = 0;

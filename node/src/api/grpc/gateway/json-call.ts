@@ -17,15 +17,15 @@ import { callError, JSON_TYPE, type Reply, streamError } from "./routes.ts";
 
 /** Bytes of a response that are converted at once. A slow client holds the JSON of one step. */
 const STEP_BYTES = 8 * 1024;
-/** Base64 adds a third to a message, and the rest is for the names of fields. */
+/** JSON size per protobuf byte. Base64 adds a third, and the rest is for field names. */
 const JSON_BYTES_PER_BYTE = 1.5;
 
 export interface JsonCallSetup extends Intake {
-  /** undefined: the request is rejected, or is a probe. */
+  /** The method to call, or undefined if the request is rejected or is a health probe. */
   readonly method: Method | undefined;
   /** Maximum number of objects, arrays, fields and items in a request. */
   readonly partsMax: number;
-  /** Runs the conversions. */
+  /** The queue on which conversions between JSON and protobuf run. */
   readonly queue: TaskQueue;
 }
 
@@ -33,7 +33,7 @@ export interface JsonCallSetup extends Intake {
 interface Outgoing {
   readonly writer: JsonWriter;
   readonly bytes: number;
-  /** Length of its JSON, if that was measured. */
+  /** Length of the response's JSON, if it was measured. */
   wireBytes: number | undefined;
   convertedBytes: number;
 }
@@ -45,7 +45,7 @@ export class JsonCall extends CallStream {
   readonly #isStream: boolean;
   #hasRead = false;
   #hasResponded = false;
-  /** A part of a message has been written, so nothing else can follow. */
+  /** True while a message is partly written, so that no other output may follow. */
   #isInMessage = false;
   #outgoing: Outgoing | null = null;
   /** The last conversion that is queued or running. It never rejects. */
@@ -94,7 +94,7 @@ export class JsonCall extends CallStream {
     this.#outgoing = { writer, bytes, wireBytes, convertedBytes: 0 };
   }
 
-  /** Resolves when the part has been converted, because its caller accounts for it until then. */
+  /** Writes a part of a response. Resolves once it's converted; the caller holds it until then. */
   write(part: Uint8Array): Promise<void> | undefined {
     const message = this.#outgoing;
     if (message === null) throw new Error("no message has begun");
@@ -149,7 +149,7 @@ export class JsonCall extends CallStream {
     return { status: 200, type: JSON_TYPE, body: `${JSON.stringify({ result })}\n` };
   }
 
-  /** Only the first call has an effect. @param bytes of the body, if known */
+  /** Sends the response headers, only once. @param bytes the body's length, if known */
   #respond(status: number, type: string, bytes: number | null): void {
     if (this.#hasResponded) return;
     this.#hasResponded = true;

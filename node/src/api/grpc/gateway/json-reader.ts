@@ -7,13 +7,13 @@ import { etcdError, etcdErrors, GrpcError, statusCodes } from "../../rpc/index.t
 import { DelimitedReader } from "../framing.ts";
 import { definitionOf, type JsonField, schemaOf } from "./schema.ts";
 
-/** Of objects and arrays. It exceeds what the deepest message that gRPC accepts needs. */
+/** Maximum nesting of objects and arrays. It's enough for any message that gRPC accepts. */
 const DEPTH_MAX = 400;
 const [QUOTE, BACKSLASH, COMMA, OPEN_BRACE, CLOSE_BRACE, OPEN_BRACKET, CLOSE_BRACKET] =
   Buffer.from('"\\,{}[]');
 const whitespace: ReadonlySet<number | undefined> = new Set(Buffer.from(" \t\r\n"));
 
-/** The detail must not quote the request, which may hold a secret. */
+/** Builds the error for invalid JSON. `detail` must not quote the request, which may be secret. */
 export function invalidJson(detail: string): GrpcError {
   return new GrpcError(statusCodes.invalidArgument, `kvcluster: INVALID_JSON: ${detail}`);
 }
@@ -27,14 +27,14 @@ export class JsonReader extends DelimitedReader {
   #parts = 0;
   #isInString = false;
 
-  /** @param partsMax objects, arrays, fields and items in one message */
+  /** @param partsMax maximum number of objects, arrays, fields and items in one message */
   constructor(bytesMax: number, partsMax: number) {
     super(0);
     this.#bytesMax = bytesMax;
     this.#partsMax = partsMax;
   }
 
-  /** An object has begun and hasn't ended. */
+  /** Whether the reader is in the middle of a JSON object. */
   get isInMessage(): boolean {
     return this.#depth > 0;
   }
@@ -73,7 +73,7 @@ export class JsonReader extends DelimitedReader {
   }
 }
 
-/** Returns null unless the text is a JSON number with an integer value, such as `30.0` or `1e3`. */
+/** Parses a JSON number with an integer value, such as `30.0` or `1e3`. Otherwise returns null. */
 function parseInteger(text: string): bigint | null {
   const found = /^(-?(?:0|[1-9]\d{0,39}))(?:\.(\d{1,40}))?(?:e([+-]?\d{1,2}))?$/i.exec(text);
   if (found === null) return null;
@@ -103,7 +103,7 @@ function toInteger(value: unknown, field: JsonField): bigint {
   return integer;
 }
 
-/** etcd takes an unknown name for the first value, so that a typo changes a comparison. */
+/** Rejects an unknown enum name. etcd reads it as the first value, so typos change the meaning. */
 function toEnum(value: unknown, field: JsonField): number {
   if (typeof value !== "string") return Number(toInteger(value, field));
   const values = definitionOf(field);
@@ -111,7 +111,7 @@ function toEnum(value: unknown, field: JsonField): number {
   throw invalidJson(`${field.protoName} must be one of ${Object.keys(values).join(", ")}`);
 }
 
-/** Accepts both alphabets, with or without padding. `Buffer` would skip invalid characters. */
+/** Decodes base64 in either alphabet, padded or not. `Buffer` would skip invalid characters. */
 function toBytes(value: unknown, field: JsonField): Uint8Array {
   if (typeof value !== "string") throw invalidValue(field);
   const padding = Number(value.endsWith("=")) + Number(value.endsWith("=="));

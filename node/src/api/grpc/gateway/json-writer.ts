@@ -6,10 +6,10 @@
  */
 import { definitionOf, type JsonField, type JsonSchema, schemaOf } from "./schema.ts";
 
-/** A message that has begun and hasn't ended. */
+/** A message whose conversion has begun but isn't finished. */
 interface OpenMessage {
   readonly schema: JsonSchema;
-  /** Offset of its end in the whole response. */
+  /** Offset of the message's end in the whole response. */
   readonly end: number;
   readonly written: JsonField[];
 }
@@ -21,7 +21,7 @@ function closingOf({ written }: OpenMessage): string {
   return written.at(-1)?.isRepeated ? "]}" : "}";
 }
 
-/** Returns what precedes a value of the field. */
+/** Returns the JSON text that precedes a value of the field. */
 function beginValue({ written }: OpenMessage, field: JsonField): string {
   const last = written.at(-1);
   if (last === field && field.isRepeated) return ",";
@@ -40,7 +40,7 @@ export class JsonWriter {
   /** Offset of `#input` in the whole response. */
   #offset = 0;
   #at = 0;
-  /** What is left of the `bytes` value that is being converted, or null outside of one. */
+  /** Remaining length of the `bytes` value that is being converted, or null outside of one. */
   #valueBytes: number | null = null;
 
   constructor(codec: object) {
@@ -70,7 +70,7 @@ export class JsonWriter {
     }
   }
 
-  /** Returns null if it needs more input. */
+  /** Converts the next piece of input to JSON text. Returns null if it needs more input. */
   #next(): string | null {
     if (this.#valueBytes !== null) return this.#nextBase64(this.#valueBytes);
     const message = this.#message;
@@ -87,7 +87,7 @@ export class JsonWriter {
     return value === null ? null : beginValue(message, field) + value;
   }
 
-  /** @param number the varint after the tag: the value, or its length */
+  /** Converts a field's value. @param number the varint after the tag: the value or its length */
   #nextValue(field: JsonField, number: number | bigint): string | null {
     switch (field.type) {
       case "int64":
@@ -124,7 +124,7 @@ export class JsonWriter {
     const start = this.#at;
     const available = this.#input.length - start;
     const isLast = leftBytes <= available;
-    // Only groups of three bytes need no padding.
+    // Until the value's end, encode only groups of three bytes, which need no base64 padding.
     const bytes = isLast ? leftBytes : available - (available % 3);
     if (bytes === 0 && !isLast) return null;
     this.#at += bytes;

@@ -29,7 +29,7 @@ function sampleValue(field: JsonField, variant: number, depth: number): unknown 
   return samples[field.type][variant % samples[field.type].length];
 }
 
-/** A message with all of its fields, and one case of each oneof. */
+/** Builds a message with all of its fields set, and one case of each oneof. */
 function sample(codec: object, variant: number, depth: number): object {
   const all = depth === 0 ? [] : [...schemaOf(codec).byNumber.values()];
   const groups = [...Map.groupBy(all, ({ oneof, name }) => oneof ?? name).values()];

@@ -88,7 +88,7 @@ const httpStatuses: Readonly<Record<number, number>> = {
   [statusCodes.deadlineExceeded]: 504,
 };
 
-/** A complete response. */
+/** A complete HTTP response of the gateway. */
 export interface Reply {
   readonly status: number;
   readonly type: string;
@@ -98,13 +98,13 @@ export interface Reply {
 export const JSON_TYPE = "application/json";
 const TEXT_TYPE = "text/plain; charset=utf-8";
 
-/** A failed call. Patroni 3 reads `error`, which etcd 3.7 no longer sends. */
+/** Builds the response for a failed call. Patroni 3 reads `error`, which etcd 3.7 omits. */
 export function callError(code: number, message: string): Reply {
   const body = JSON.stringify({ error: message, code, message });
   return { status: httpStatuses[code] ?? 500, type: JSON_TYPE, body };
 }
 
-/** A failed stream. Patroni 3 reads `grpc_code`, and lua-resty-etcd `http_code`. */
+/** Builds a failed stream's response. Patroni 3 reads `grpc_code`, lua-resty-etcd `http_code`. */
 export function streamError(code: number, message: string): Reply {
   const status = httpStatuses[code] ?? 500;
   const older = { grpc_code: code, http_code: status, http_status: STATUS_CODES[status] };
@@ -132,7 +132,7 @@ function probe(path: string, query: string, service: Service): Reply | null {
   return { status, type: TEXT_TYPE, body: status === 200 ? "ok\n" : "not ready\n" };
 }
 
-/** Returns the gRPC path of a request's method, or the response if it calls none. */
+/** Returns the gRPC path of a request's method, or a response if the request calls no method. */
 export function route(headers: RequestHeaders, service: Service): string | Reply {
   const [path = "", query = ""] = (headers.get(":path") ?? "").split("?", 2);
   const verb = headers.get(":method");
@@ -145,8 +145,8 @@ export function route(headers: RequestHeaders, service: Service): string | Reply
   const method = methodsByRoute.get(name);
   if (method === undefined) return callError(statusCodes.notFound, "Not Found");
   if (verb !== "POST") return callError(statusCodes.unimplemented, "Method Not Allowed");
-  // Any website can make a browser send a POST with the visitor's client certificate. Browsers add
-  // Origin to every POST (Fetch Standard, "append a request Origin header").
+  // Reject browsers, since any website can make one POST with the visitor's client certificate.
+  // Browsers add Origin to every POST (Fetch Standard, "append a request Origin header").
   if (!headers.has("origin")) return method;
   const detail = "kvcluster: FORBIDDEN: this port doesn't serve browsers. Send no Origin header";
   return callError(statusCodes.permissionDenied, detail);

@@ -2,19 +2,19 @@
 import { type FieldSchema, fieldsOf } from "@kvcluster/protocol/etcd-reflection";
 
 export interface JsonField extends FieldSchema {
-  /** The name in etcd's .proto files. `name` is the same in lowerCamelCase. */
+  /** The field's name in etcd's .proto files. `name` is the same in lowerCamelCase. */
   readonly protoName: string;
 }
 
 export interface JsonSchema {
-  /** Has both names of each field. */
+  /** The fields by name, under both the .proto name and the lowerCamelCase name. */
   readonly byName: ReadonlyMap<string, JsonField>;
   readonly byNumber: ReadonlyMap<number, JsonField>;
 }
 
 const schemas = new Map<object, JsonSchema>();
 
-/** @param codec a message of etcd's API */
+/** Returns the JSON schema of a message. @param codec a message of etcd's API */
 export function schemaOf(codec: object): JsonSchema {
   const known = schemas.get(codec);
   if (known !== undefined) return known;

@@ -40,7 +40,7 @@ const ignore = (): void => undefined;
 const listener = { received: ignore, ended: ignore, drained: ignore, closed: ignore };
 const fullFrame = Buffer.alloc(payloadBytesMax);
 
-/** Frames for `count` new streams, after the first `used`. */
+/** Builds frames for `count` new streams, skipping the first `used` stream IDs. */
 function onStreams(count: number, make: (id: number) => Buffer[], used = 0): Buffer {
   return Buffer.concat(Array.from({ length: count }, (_, at) => make(2 * (used + at) + 1)).flat());
 }
@@ -53,7 +53,7 @@ function dataBytesOf(client: RawClient): number {
   return client.ofType(frameTypes.data).reduce((sum, { payload }) => sum + payload.length, 0);
 }
 
-/** The last stream ID of each GOAWAY. */
+/** Returns the last stream ID of each GOAWAY frame that the client received. */
 function lastIdsOf(client: RawClient): readonly number[] {
   return client.ofType(frameTypes.goAway).map(({ payload }) => payload.readUInt32BE(0));
 }
@@ -66,12 +66,12 @@ for (const [name, make] of Object.entries({
   "malformed requests": (id: number) => [frames.request(id, encodeHeaders({ te: "gzip" }))],
   "empty data frames": (id: number) => [frames.request(id), frames.data(1), frames.reset(id)],
 })) {
-  test(`${name} retire an anonymous connection, and its other calls continue`, async () => {
+  test(`too many ${name} drain an anonymous connection, and its other calls continue`, async () => {
     const client = await RawClient.connect();
     const count = WASTED_FRAMES_MAX + 1;
     await client.send(frames.request(1), onStreams(count, make, 1));
     assert.equal(client.goAway, "0 too many calls led to no response");
-    // The client has sent it before it saw the notice.
+    // This request stands for one that the client sent before it saw the GOAWAY.
     const late = 2 * count + 3;
     await client.send(frames.request(late));
     await client.wait(NOTICE_MS / 1000);
@@ -81,7 +81,7 @@ for (const [name, make] of Object.entries({
     assert.equal(client.state, "ended");
   });
 
-  test(`${name} leave a connection with authenticated calls open`, async () => {
+  test(`many ${name} don't close a connection that has authenticated calls`, async () => {
     const client = await RawClient.connect();
     await client.send(frames.request(1));
     client.streams[0]?.claim(shop);
@@ -91,7 +91,7 @@ for (const [name, make] of Object.entries({
   });
 }
 
-test("a client that leaves handlers behind is rejected, and the others aren't", async () => {
+test("a client that abandons many running handlers is rejected, and other clients aren't", async () => {
   let caller: typeof shop | null = null;
   const started: ServerStream[] = [];
   const client = await RawClient.connect({
@@ -124,7 +124,7 @@ test("the rest of a request that the server has reset is ignored", async () => {
   assert.deepEqual([client.goAway, client.resetCodes], [null, [errorCodes.internal]]);
 });
 
-test("a client can cancel all its streams at once, and has no more than the maximum", async () => {
+test("a client can cancel all its streams at once, and can't exceed the stream limit", async () => {
   const client = await RawClient.connect();
   await client.send(onStreams(STREAMS_MAX + 1, (id) => [frames.request(id)]));
   assert.deepEqual(client.resetCodes, [errorCodes.refusedStream]);
@@ -132,7 +132,7 @@ test("a client can cancel all its streams at once, and has no more than the maxi
   assert.deepEqual([client.goAway, client.closedStreams], [null, STREAMS_MAX]);
 });
 
-test("long-lived streams raise the limit", async () => {
+test("long-lived streams raise a connection's stream limit", async () => {
   const client = await RawClient.connect({
     handle: (stream) => {
       stream.idleMsMax = Number.POSITIVE_INFINITY;
@@ -147,7 +147,7 @@ test("long-lived streams raise the limit", async () => {
   assert.equal(client.goAway, null);
 });
 
-test("streams raise the limit if they wait for their client, but not for the node", async () => {
+test("streams raise the stream limit if they wait for their client, but not for the node", async () => {
   for (const waitsFor of ["request", "reader", "node"]) {
     const client = await RawClient.connect();
     if (waitsFor === "reader") await client.send(frames.setting(settingIds.initialWindowSize, 0));
@@ -174,8 +174,8 @@ for (const [name, frame] of Object.entries({
   });
 }
 
-// etcd's client does this in KeepAliveOnce.
-test("a ping and a reset after each response are no flood", async () => {
+// etcd's client sends a ping and a reset after each response in KeepAliveOnce.
+test("a ping and a reset after each response don't count as a flood", async () => {
   const client = await RawClient.connect();
   for (let id = 1; id < 4 * WASTED_FRAMES_MAX; id += 2) {
     await client.send(frames.request(id));
@@ -199,7 +199,7 @@ test("a client that causes control frames and doesn't read them is cut off", asy
   assert.ok(client.received.length <= pingsMax + 102);
 });
 
-test("a request with too many or too long headers fails alone", async () => {
+test("a request with too many or too long headers fails without affecting others", async () => {
   const tooMany = Buffer.alloc(FIELDS_MAX + 1, 0x90);
   const kept = Buffer.from([0x3f, 0xe1, 0x1f, 0x40, 1, 0x61, 126, ...Buffer.alloc(126, "a")]);
   const long = encodeHeaders({ long: "a".repeat(60 * payloadBytesMax) });
@@ -231,14 +231,14 @@ test("an endless header block ends the connection", async () => {
   assert.equal(client.goAway, "11 a header block has over 128 frames");
 });
 
-test("long header blocks use up a time slice sooner than short ones", async () => {
+test("long header blocks use up a scheduler time slice sooner than short ones", async () => {
   const client = await RawClient.connect();
   const block = Buffer.alloc(payloadBytesMax, 0x82);
   client.connection.receive(onStreams(20, (id) => [frames.request(id, block)]));
   assert.ok(client.isPaused);
 });
 
-test("calls move to another connection if its window stays used up", async () => {
+test("new calls move to another connection if the flow control window stays exhausted", async () => {
   const client = await RawClient.connect({ stalledMs: 10_000 });
   await client.send(frames.request(1), frames.request(3), frames.request(5));
   for (const stream of client.streams) stream.idleMsMax = Number.POSITIVE_INFINITY;
@@ -256,7 +256,7 @@ test("calls move to another connection if its window stays used up", async () =>
   assert.deepEqual([resetIds, client.state], [[3], "open"]);
 });
 
-test("floods on many connections leave time to heartbeats and to quiet clients", async () => {
+test("floods on many connections don't starve heartbeats or quiet clients", async () => {
   const frameQueue = new FrameQueue(new Scheduler().frames);
   const clients: RawClient[] = [];
   for (let i = 0; i < WAITING_ANONYMOUS_MAX + 4; i += 1) {
@@ -277,7 +277,7 @@ test("floods on many connections leave time to heartbeats and to quiet clients",
   assert.equal(floods[2]?.streams.length, STREAMS_MAX);
 });
 
-test("changing the windows of many streams counts as many frames", async () => {
+test("a setting that resizes many streams' windows counts as many frames toward the limit", async () => {
   const client = await RawClient.connect();
   await client.send(onStreams(STREAMS_MAX, (id) => [frames.request(id)]));
   await client.send(onStreams(50, (id) => [frames.setting(settingIds.initialWindowSize, id)]));
@@ -304,7 +304,7 @@ test("the last bytes of a long response don't keep all of it in memory", () => {
   assert.equal(sent[0], 0);
 });
 
-test("a client can send no more than the handler has asked for", async () => {
+test("a client can send no more request data than the handler has asked for", async () => {
   const client = await RawClient.connect();
   const window = times(STREAM_WINDOW_BYTES / payloadBytesMax, frames.data(1, fullFrame));
   await client.send(frames.request(1), window);
@@ -315,7 +315,7 @@ test("a client can send no more than the handler has asked for", async () => {
   assert.deepEqual(client.resetCodes, [errorCodes.flowControl]);
 });
 
-test("a response waits with its stream for both windows and for the socket", async () => {
+test("a response waits for the stream's window, the connection's window and the socket", async () => {
   const client = await RawClient.connect();
   await client.send(frames.request(1));
   client.streams[0]?.write(Buffer.alloc(1_000_000));
@@ -355,7 +355,7 @@ test("a stream without progress is reset, unless its handler allows that", async
   assert.deepEqual([client.closedStreams, client.goAway], [2, null]);
 });
 
-test("pings don't keep a connection open, and neither does half a preface", async () => {
+test("neither pings nor an incomplete HTTP/2 preface keep an idle connection open", async () => {
   const idle = await RawClient.connect({ keepAliveMs: 3000 });
   for (let i = 0; i < 4; i += 1) {
     await idle.send(frames.ping());

@@ -48,12 +48,12 @@ import {
   type StreamOwner,
 } from "./stream.ts";
 
-/** Clients queue further calls, which keeps a burst from being rejected. */
+/** Concurrent streams per connection. Clients queue further calls, so bursts aren't rejected. */
 export const STREAMS_MAX = 1000;
 /**
- * Watches and waiting locks raise that limit in steps, because the call that they wait for would
- * otherwise be queued behind them forever. So do streams that wait for their client. The handler
- * charges each stream to its client's memory. The limits on handlers and waste grow by as much.
+ * How far long-lived streams can raise the stream limit, in steps. Otherwise, the call that a watch
+ * or a lock waits for could queue behind them forever. Streams that wait for their client count
+ * too. Each is charged to its client's memory. The handler and wasted-frame limits grow equally.
  */
 export const EXTRA_STREAMS_MAX = 15_000;
 const EXTRA_STREAMS_STEP = 500;
@@ -64,17 +64,17 @@ const EXTRA_STREAMS_STEP = 500;
  */
 export const WASTED_FRAMES_MAX: number = 2 * STREAMS_MAX;
 const WASTED_FRAMES_PER_SECOND = 100;
-/** Reset streams that are remembered, because their client may have sent more in the meantime. */
+/** Number of reset streams to remember, because their client may still have frames in flight. */
 const RESET_IDS_MAX = 128;
-/** How long a connection still takes requests after it has asked for another one to be used. */
+/** How long a connection still accepts requests after its first GOAWAY. */
 export const NOTICE_MS = 2_000;
 /** How long the connection's window can be used up before new calls go to another connection. */
 export const STARVED_MS_MAX = 5_000;
-/** Frames of one read that never wait, so that floods don't delay quiet clients. */
+/** Number of frames per socket read that are never queued, so floods don't delay quiet clients. */
 export const PROMPT_FRAMES = 16;
-/** A connection without an identity has them only for its first calls: a login and a request. */
+/** Calls for which an anonymous connection may skip the frame queue: a login and a request. */
 export const PROMPT_ANONYMOUS_CALLS = 2;
-/** Restored as soon as it's used. The streams' windows and their handlers limit the memory. */
+/** The connection's receive window, refilled at once. Stream windows and handlers bound memory. */
 const CONNECTION_WINDOW_BYTES = 1024 * 1024;
 
 const noBytes = Buffer.alloc(0);
@@ -93,7 +93,7 @@ export interface ConnectionSetup {
   readonly headerBytesMax: number;
   /** The headers that the handler reads. Others aren't kept. */
   readonly headerNames: ReadonlySet<string>;
-  /** Shared by all connections. */
+  /** The queue that throttles frame processing, shared by all connections. */
   readonly frameQueue: FrameQueue;
   /** Time limit for the client's first frame. */
   readonly prefaceMs: number;
@@ -101,11 +101,11 @@ export interface ConnectionSetup {
   readonly keepAliveMs: number;
   /** How long a stream can be without progress, unless its handler allows more. */
   readonly stalledMs: number;
-  /** Must not throw. Returns null to reject the stream, which lets the client try again. */
+  /** Handles a stream, and must not throw. Returning null rejects it, so the client can retry. */
   readonly handle: (stream: ServerStream) => StreamListener | null;
   /** Like `handle`, for a stream whose headers are too large. The connection responds to it. */
   readonly holdTooLarge: (stream: ServerStream) => StreamListener | null;
-  /** Shared by all connections. */
+  /** Tracks unfinished header blocks across all connections. */
   readonly unfinished: UnfinishedHeaders;
   /** Reports a request that was rejected without a stream. */
   readonly onRejected: (code: "BAD_REQUEST" | "HEADERS_TOO_LARGE" | "OVERLOADED") => void;
@@ -115,8 +115,8 @@ type Phase = "preface" | "settings" | "open" | "draining" | "ended";
 
 export class Connection {
   /**
-   * One of its calls has shown an identity, so floods don't end the connection. That protects the
-   * calls on it, and grants nothing to any of them.
+   * Whether any call on this connection has authenticated. If so, floods don't end the connection.
+   * That protects the calls on it, and grants them no permissions.
    */
   isAuthenticated = false;
   readonly #wire: Wire;
@@ -128,12 +128,12 @@ export class Connection {
   #streams = new Map<number, Stream>();
   #closedSinceCopy = 0;
   #phase: Phase = "preface";
-  /** The highest ID that the client has used before the connection began to drain. */
+  /** The highest stream ID that the client used before the connection began to drain. */
   #lastStreamId = 0;
   readonly #handlers = new Handlers();
-  /** The oldest comes first. */
+  /** IDs of recently reset streams, oldest first. */
   readonly #resetIds = new Set<number>();
-  /** Of the previous request, until the next tick. */
+  /** The header fields of the previous request, kept until the next tick. */
   #lastFields: readonly HeaderField[] = [];
   #lastHeaders: RequestHeaders | null = null;
   /** The IDs of the streams that have no time limit, or have waited for their client. */
@@ -143,7 +143,7 @@ export class Connection {
   #extraStreams = 0;
   #wastedFrames = 0;
   #wastedCalls = 0;
-  /** Time until it drains, once it has announced that. */
+  /** Time left until the connection drains, or null before it has announced that. */
   #noticeMs: number | null = null;
   #usedWindowBytes = 0;
   #idleMs = 0;
@@ -197,19 +197,19 @@ export class Connection {
     this.#readFrames();
   }
 
-  /** The socket takes bytes again. */
+  /** Called when the socket accepts writes again. */
   drained(): void {
     this.#sender.drained();
   }
 
-  /** The socket is closed. */
+  /** Called when the socket has closed. */
   closed(): void {
     this.#phase = "ended";
     this.#frames.clear();
     for (const stream of this.#streams.values()) stream.close();
   }
 
-  /** Takes no more requests, and ends after the last response. Clients repeat the others (§6.8). */
+  /** Stops accepting requests, and ends after the last response. Clients retry the rest (§6.8). */
   drain(): void {
     if (this.#phase === "draining" || this.#phase === "ended") return;
     if (this.#phase !== "open") {
@@ -225,7 +225,7 @@ export class Connection {
     this.#toHeaders([]);
     this.#restoreAllowances((WASTED_FRAMES_PER_SECOND * elapsedMs) / 1000);
     for (const stream of this.#streams.values()) {
-      // Streams without a listener aren't charged to any client.
+      // A stream without a listener isn't charged to any client, so it can't raise the limit.
       if (stream.waitsForClient && stream.listener !== null) this.#addLongLived(stream.id);
       stream.tick(elapsedMs);
     }
@@ -244,8 +244,8 @@ export class Connection {
   }
 
   /**
-   * The responses that one client of a proxy doesn't read can use up the connection's window, and
-   * only the proxy can free it. The other clients have to continue on another connection.
+   * Retires a connection whose window stays exhausted. One client of a proxy can cause that by not
+   * reading, and only the proxy can free it. The other clients must move to another connection.
    */
   #relieveStarved(starvedMs: number): void {
     if (starvedMs > STARVED_MS_MAX) this.#retire("the connection's window is used up");
@@ -253,7 +253,7 @@ export class Connection {
     for (const id of this.#sender.starvedIds) this.#streams.get(id)?.abort();
   }
 
-  /** Drains after a notice, so that no request is lost: a proxy can't repeat a body (§6.8). */
+  /** Drains after a warning GOAWAY, so no request is lost: a proxy can't resend a body (§6.8). */
   #retire(reason: string): void {
     if (this.#phase !== "open" || this.#noticeMs !== null) return;
     this.#noticeMs = NOTICE_MS;
@@ -265,7 +265,7 @@ export class Connection {
     return this.isAuthenticated || this.#calls < PROMPT_ANONYMOUS_CALLS ? PROMPT_FRAMES : 0;
   }
 
-  /** Returns false if the rest has to wait. */
+  /** Processes the received frames. Returns false if the remaining ones have to wait. */
   #readFrames(): boolean {
     const { frameQueue } = this.#setup;
     try {
@@ -375,13 +375,13 @@ export class Connection {
     if (errorCode !== null) this.#reset(streamId, errorCode);
   }
 
-  /** A part of a request whose stream is closed. After our reset, it was on its way (§5.1). */
+  /** Handles a frame for a closed stream. It may have been in flight during our reset (§5.1). */
   #takeLateFrame(streamId: number): void {
     if (this.#phase === "draining" || this.#resetIds.has(streamId)) this.#wasteCall();
     else this.#reset(streamId, errorCodes.streamClosed);
   }
 
-  /** Calls often repeat the previous call's fields from the HPACK table, and share its headers. */
+  /** Converts fields to headers, reusing the previous call's if HPACK repeats the same fields. */
   #toHeaders(fields: readonly HeaderField[]): RequestHeaders | null {
     const last = this.#lastFields;
     if (fields.length !== last.length || fields.some((field, at) => field !== last[at])) {
@@ -392,8 +392,9 @@ export class Connection {
   }
 
   /**
-   * V8 links each table that a Map outgrows to the next one. Once one of them is old, the streams
-   * of all later ones survive until a full collection. A copy ends that chain.
+   * Removes a stream. V8 links each table that a Map outgrows to the next, so once one is in the
+   * old generation, all later streams survive until a full collection. Copying the Map ends that
+   * chain.
    */
   #forget(streamId: number): void {
     this.#streams.delete(streamId);
@@ -443,7 +444,7 @@ export class Connection {
 
   #takeReset({ streamId }: Frame): void {
     const stream = this.#find(streamId);
-    // To cancel after the first response is how clients end calls that could go on.
+    // Only a cancel before any response is waste. Clients normally end streams by canceling later.
     if (stream?.isResponded === false) this.#wasteCall();
     stream?.close();
   }
@@ -465,7 +466,7 @@ export class Connection {
     }
   }
 
-  /** Returns null for a stream that is closed or was ignored. @throws ConnectionError */
+  /** Returns a stream, or null if it's closed or was ignored. @throws ConnectionError */
   #find(streamId: number): Stream | null {
     if (streamId % 2 === 0 || (streamId > this.#lastStreamId && this.#phase !== "draining")) {
       throw protocolError(`stream ${streamId} was never opened`);
@@ -473,7 +474,7 @@ export class Connection {
     return this.#streams.get(streamId) ?? null;
   }
 
-  /** Counts as waste, or a client could provoke the resets it may not send (CVE-2025-8671). */
+  /** Resets a stream. It counts as waste, or clients could provoke free resets (CVE-2025-8671). */
   #reset(streamId: number, code: number): void {
     this.#wasteCall();
     this.#sendReset(streamId, code);
@@ -489,9 +490,9 @@ export class Connection {
   }
 
   /**
-   * Any client of a proxy can cause this, so it ends no other call. The frame queue and the limit
-   * on handlers bound its cost. A connection with authenticated calls isn't even retired: watches
-   * would keep one retired connection after another open, until the node accepts no more.
+   * Counts a call that got no response. Any client of a proxy can cause this, so it ends no other
+   * call. The frame queue and the handler limit bound its cost. An authenticated connection isn't
+   * even retired: watches would keep retired connections open until the node accepts no more.
    */
   #wasteCall(): void {
     if (this.isAuthenticated) return;
@@ -505,7 +506,7 @@ export class Connection {
     this.#wastedCalls = Math.max(0, this.#wastedCalls - frames);
   }
 
-  /** For frames that a proxy sends only on its own behalf. @throws ConnectionError */
+  /** Counts useless frames of kinds that a proxy never forwards. @throws ConnectionError */
   #waste(frames = 1): void {
     this.#wastedFrames += frames;
     if (this.#wastedFrames <= WASTED_FRAMES_MAX + this.#extraStreams) return;
@@ -527,12 +528,12 @@ export class Connection {
     this.#end();
   }
 
-  /** In the next tick, because the last response may not have reached the socket yet. */
+  /** Ends a drained connection in the next tick, once the last response has reached the socket. */
   #endIfDrained(): void {
     if (this.#phase === "draining" && this.#streams.size === 0) process.nextTick(() => this.#end());
   }
 
-  /** The socket stays open for a while: closing it with unread bytes would discard ours. */
+  /** Ends the connection. The socket lingers, since closing with unread input drops our output. */
   #end(): void {
     if (this.#phase === "ended") return;
     this.closed();

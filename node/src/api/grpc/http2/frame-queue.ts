@@ -6,13 +6,13 @@
 import type { TaskQueue } from "../../../service/index.ts";
 import { type Frame, frameTypes } from "./frames.ts";
 
-/** The estimated cost of a frame, which saves reading the clock. A time slice has 1,024 at most. */
+/** Estimated time per frame, which saves reading the clock. A time slice fits 1,024 frames. */
 export const FRAME_MS: number = 10 / 1024;
 /** Decoding this many bytes of headers can take as long as a frame. */
 const HEADER_BYTES_PER_FRAME = 256;
 /** Rejecting a call, or evicting another for it, takes as long as this many frames. */
 const REJECTION_FRAMES = 7;
-/** Unauthenticated connections that can wait. Each holds up to three reads of 64 KiB. */
+/** Maximum number of queued anonymous connections. Each holds up to three reads of 64 KiB. */
 export const WAITING_ANONYMOUS_MAX = 256;
 
 export class FrameQueue {

@@ -36,7 +36,7 @@ export const settingIds = {
 } as const;
 
 export const FRAME_HEAD_BYTES = 9;
-/** The smallest maximum that the protocol allows. This server never raises it. */
+/** Maximum frame payload. It's the lowest limit that HTTP/2 allows, and is never raised. */
 export const payloadBytesMax = 16_384;
 export const DEFAULT_WINDOW_BYTES = 65_535;
 export const WINDOW_BYTES_MAX = 0x7fff_ffff;
@@ -51,7 +51,7 @@ export interface Frame {
   readonly payload: Buffer;
 }
 
-/** Ends the connection. The client receives the code and the message (§5.4.1). */
+/** An error that ends the connection. The client receives its code and message (§5.4.1). */
 export class ConnectionError extends Error {
   override readonly name = "ConnectionError";
   readonly code: number;
@@ -128,7 +128,7 @@ function checkShape(type: number, streamId: number, length: number): void {
 
 const noBytes = Buffer.alloc(0);
 
-/** For bytes that may be kept for long. In Node's pool, they would keep 64 KiB alive. */
+/** Copies bytes for long-term use. In Node's buffer pool, they would keep 64 KiB alive. */
 export function ownCopy(...pieces: readonly Uint8Array[]): Buffer {
   const copy = Buffer.allocUnsafeSlow(pieces.reduce((sum, { length }) => sum + length, 0));
   let at = 0;
@@ -139,7 +139,7 @@ export function ownCopy(...pieces: readonly Uint8Array[]): Buffer {
   return copy;
 }
 
-/** A frame's payload is a view of the received bytes: copy what you keep. */
+/** Splits received bytes into frames. A payload is a view of those bytes, so copy it to keep it. */
 export class FrameReader {
   #bytes: Buffer = noBytes;
   #at = 0;
@@ -149,7 +149,7 @@ export class FrameReader {
     this.#at = 0;
   }
 
-  /** Consumes a client's first bytes. Returns false if some are missing. @throws ConnectionError */
+  /** Reads the client's preface. Returns false if it's incomplete. @throws ConnectionError */
   readPreface(): boolean {
     const first = this.#bytes.subarray(0, preface.length);
     if (!first.equals(preface.subarray(0, first.length))) {
@@ -160,7 +160,7 @@ export class FrameReader {
     return true;
   }
 
-  /** Returns null until the next frame is complete. @throws ConnectionError */
+  /** Returns the next frame, or null until it's complete. @throws ConnectionError */
   next(): Frame | null {
     const bytes = this.#bytes;
     const start = this.#at + FRAME_HEAD_BYTES;

@@ -4,9 +4,9 @@
  */
 import type { MemoryClient } from "../../../service/index.ts";
 
-/** Beyond this many handlers, the connection rejects the clients that have left them behind. */
+/** Above this many handlers, a connection rejects the clients that have abandoned many calls. */
 export const HANDLERS_MAX = 2_000;
-/** A client with fewer handlers of closed streams isn't held responsible. */
+/** Number of running handlers of closed streams at which their client can be rejected. */
 export const ABANDONED_MAX = 16;
 
 function keyOf(client: MemoryClient): string {
@@ -15,15 +15,15 @@ function keyOf(client: MemoryClient): string {
 
 export class Handlers {
   #count = 0;
-  /** Handlers of closed streams, by client. */
+  /** The number of handlers that are still running for closed streams, by client. */
   readonly #abandoned = new Map<string, number>();
 
-  /** Whether no client may start another one. @param extra raises `HANDLERS_MAX` */
+  /** Reports whether no client may start another handler. @param extra raises `HANDLERS_MAX` */
   isFull(extra: number): boolean {
     return this.#count >= 2 * (HANDLERS_MAX + extra);
   }
 
-  /** Whether the handler that was started last may work for this client. */
+  /** Reports whether the newest handler may run for this client. */
   allows(client: MemoryClient, extra: number): boolean {
     if (this.#count <= HANDLERS_MAX + extra) return true;
     return (this.#abandoned.get(keyOf(client)) ?? 0) < ABANDONED_MAX;
@@ -33,7 +33,7 @@ export class Handlers {
     this.#count += 1;
   }
 
-  /** A stream has closed before its handler has finished. */
+  /** Records that a stream has closed before its handler has finished. */
   abandon(client: MemoryClient): void {
     this.#addAbandoned(keyOf(client), 1);
   }

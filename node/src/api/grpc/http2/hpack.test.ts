@@ -15,7 +15,7 @@ function hex(text: string): Buffer {
   return Buffer.from(text, "hex");
 }
 
-test("the requests of RFC 7541, C.4 are decoded", () => {
+test("the example requests of RFC 7541, C.4 are decoded", () => {
   const decoder = new HeaderDecoder(4096);
   const blocks = [
     "828684418cf1e3c2e5f23a6ba0ab90f4ff",
@@ -31,18 +31,18 @@ test("the requests of RFC 7541, C.4 are decoded", () => {
   ]);
 });
 
-test("a block has a maximum number of fields", () => {
+test("a header block with too many fields is rejected", () => {
   const decoder = new HeaderDecoder(65_536);
   assert.equal(decoder.decode(Buffer.alloc(FIELDS_MAX, 0x82))?.length, FIELDS_MAX);
   assert.equal(decoder.decode(Buffer.alloc(FIELDS_MAX + 1, 0x82)), null);
 });
 
-/** A field that goes into the table. */
+/** Encodes a header field that is added to the HPACK table. */
 function kept(name: string, value: string): Buffer {
   return Buffer.concat([hex("40"), encodeHeaders({ [name]: value }).subarray(2)]);
 }
 
-test("a block above the limits changes the table like any other, however it's split", () => {
+test("an oversized header block still updates the HPACK table, however it's split", () => {
   const tooMany = Buffer.alloc(FIELDS_MAX + 1, 0x82);
   const unkept = encodeHeaders({ long: "a".repeat(20_000) }).subarray(1);
   for (const size of [1, 2, 3, 200, 16_384]) {
@@ -61,14 +61,14 @@ test("a block above the limits changes the table like any other, however it's sp
   }
 });
 
-test("a block can't end inside a field", () => {
+test("a header block that ends inside a field is an error", () => {
   const long = kept("a", "1".repeat(20_000));
   for (const length of [1, 2, 3, 4, 100]) {
     assert.throws(() => new HeaderDecoder(4096).decode(long.subarray(0, length)), /incomplete/);
   }
 });
 
-test("Huffman padding is a short run of ones, and EOS is no symbol", () => {
+test("Huffman padding must be a short run of ones, and the EOS code is rejected", () => {
   assert.equal(decodeHuffman(hex("1f")), "a");
   assert.equal(decodeHuffman(hex("fffffff3")), "\n");
   for (const text of ["18", "1fff", "ffffffff"]) assert.throws(() => decodeHuffman(hex(text)));
@@ -96,7 +96,7 @@ test("node:http2 and this server understand each other's headers", async (t) => 
   t.after(() => session.close(() => server.close()));
   const random = seededRandom(1);
   const below = (limit: number): number => Math.floor(random() * limit);
-  // Mostly short code words, or the client wouldn't compress the value.
+  // Use mostly characters with short Huffman codes, or the client wouldn't compress the value.
   const character = (): number => (below(12) === 0 ? 0x20 + below(0xe0) : 0x61);
   const values = Array.from({ length: 300 }, (_, length) =>
     `<${String.fromCharCode(...Array.from({ length }, character))}>`.replaceAll("\x7f", "a"),

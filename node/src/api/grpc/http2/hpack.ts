@@ -1,16 +1,16 @@
-/** Header compression (RFC 7541). Reads all of it, and writes only uncompressed fields. */
+/** Header compression (RFC 7541). Decodes the full format, but encodes only uncompressed fields. */
 import { ConnectionError, errorCodes, ownCopy } from "./frames.ts";
 import { decodeHuffman } from "./huffman.ts";
 
 const TABLE_BYTES_MAX = 4_096;
-/** A field can take one byte to send, and much longer to check. gRPC's clients send a dozen. */
+/** Maximum fields per block, as each is cheap to send but slow to check. gRPC needs a dozen. */
 export const FIELDS_MAX = 128;
-/** A longer string doesn't fit into the table, because a Huffman code has at most 30 bits. */
+/** Longest encoded string that can fit in the table, as a Huffman code has at most 30 bits. */
 const TABLE_STRING_BYTES_MAX = 4 * TABLE_BYTES_MAX;
-/** Replaces a string that was skipped. Like the original, it empties the table (§4.4). */
+/** Placeholder for a skipped string. It's long enough to empty the table, too (§4.4). */
 const skipped = " ".repeat(TABLE_BYTES_MAX);
 const noBytes = Buffer.alloc(0);
-/** What a field counts in addition to its name and value (§4.1). */
+/** Bytes that a field counts for in addition to its name and value (§4.1). */
 const FIELD_OVERHEAD_BYTES = 32;
 /** No index or length in a block of an allowed size needs more than four extra bytes. */
 const INTEGER_SHIFT_MAX = 21;
@@ -28,7 +28,7 @@ export class HeaderField {
     this.value = value;
   }
 
-  /** It has only characters that HTTP/2 allows. Checked once, however often a client uses it. */
+  /** Whether the field has only characters that HTTP/2 allows. The result is cached. */
   get isValid(): boolean {
     this.#isValid ??= VALID_NAME.test(this.name) && !INVALID_VALUE.test(this.value);
     return this.#isValid;
@@ -39,7 +39,7 @@ function bytesOf({ name, value }: HeaderField): number {
   return name.length + value.length + FIELD_OVERHEAD_BYTES;
 }
 
-/** Appendix A. */
+/** HPACK's static table (RFC 7541, Appendix A). */
 const staticTable: readonly HeaderField[] = `:authority|:method=GET|:method=POST|:path=/|
 :path=/index.html|:scheme=http|:scheme=https|:status=200|:status=204|:status=206|:status=304|
 :status=400|:status=404|:status=500|accept-charset|accept-encoding=gzip, deflate|accept-language|
@@ -65,11 +65,11 @@ function invalid(what: string): ConnectionError {
  */
 export class HeaderDecoder {
   readonly #listBytesMax: number;
-  /** The newest field is the last. */
+  /** HPACK's dynamic table, with the newest field last. */
   readonly #table: HeaderField[] = [];
   #tableBytes = 0;
   #tableBytesMax = TABLE_BYTES_MAX;
-  /** Of the current block. null: it exceeds a limit. */
+  /** The fields of the current header block, or null once it exceeds a limit. */
   #fields: HeaderField[] | null = [];
   #listBytes = 0;
   #next: "field" | "name" | "value" = "field";
@@ -78,17 +78,17 @@ export class HeaderDecoder {
   #isKept = false;
   /** The start of a number or a string that the next fragment continues. */
   #rest: Buffer = noBytes;
-  /** What is left of a string that is too long to keep. */
+  /** Remaining bytes to skip of a string that is too long to keep. */
   #skipBytes = 0;
   /** Position in the bytes that are being decoded. */
   #at = 0;
 
-  /** @param listBytesMax of the decoded fields of one block */
+  /** @param listBytesMax maximum total size of the decoded fields of one header block */
   constructor(listBytesMax: number) {
     this.#listBytesMax = listBytesMax;
   }
 
-  /** Reads a fragment of a block that has more of them. @throws ConnectionError */
+  /** Reads a fragment of a header block other than the last one. @throws ConnectionError */
   push(fragment: Buffer): void {
     const bytes = this.#rest.length === 0 ? fragment : ownCopy(this.#rest, fragment);
     this.#at = 0;
@@ -135,10 +135,10 @@ export class HeaderDecoder {
     return true;
   }
 
-  /** §6 */
+  /** Reads the start of a header field or a table size update (RFC 7541 §6). */
   #beginField(bytes: Buffer): boolean {
     const first = bytes[this.#at] ?? 0;
-    // The first bit that is set says what follows, and the number has the bits after it.
+    // The highest set bit selects the kind of field, and the bits below it begin an integer.
     const prefixBits = Math.max(4, 31 - Math.clz32(first));
     const number = this.#integer(bytes, prefixBits);
     if (number === null) return false;
@@ -153,7 +153,7 @@ export class HeaderDecoder {
   }
 
   #add(field: HeaderField): void {
-    // One byte can stand for a field of 4 KiB.
+    // Limit the decoded size, because one encoded byte can refer to a field of 4 KiB.
     this.#listBytes += bytesOf(field);
     if (this.#listBytes > this.#listBytesMax || this.#fields?.length === FIELDS_MAX) {
       this.#fields = null;
@@ -185,7 +185,7 @@ export class HeaderDecoder {
     }
   }
 
-  /** §5.1. Returns null if it's incomplete. */
+  /** Decodes an integer (RFC 7541 §5.1). Returns null if it's incomplete. */
   #integer(bytes: Buffer, prefixBits: number): number | null {
     const prefixMax = (1 << prefixBits) - 1;
     let value = (bytes[this.#at] ?? 0) & prefixMax;
@@ -201,7 +201,7 @@ export class HeaderDecoder {
     throw invalid("a number that is too large");
   }
 
-  /** §5.2. Returns null if it's incomplete. */
+  /** Decodes a string (RFC 7541 §5.2). Returns null if it's incomplete. */
   #string(bytes: Buffer): string | null {
     const isHuffman = (bytes[this.#at] ?? 0) >= 0x80;
     const length = this.#integer(bytes, 7);
@@ -234,11 +234,11 @@ function encodeString(text: string): Buffer {
   return Buffer.concat([Buffer.from(length), Buffer.from(text, "latin1")]);
 }
 
-/** Sets the table's size to 0, which is right whatever size a client asks for (§4.2). */
+/** Sets the HPACK table's size to 0, which is valid whatever size a client allows (§4.2). */
 const noTable = Buffer.from([0x20]);
 const newName = Buffer.from([0]);
 
-/** The block doesn't depend on a connection's state, so a constant can hold it. */
+/** Encodes a header block. It doesn't depend on connection state, so it can be a constant. */
 export function encodeHeaders(fields: Readonly<Record<string, string>>): Buffer {
   return ownCopy(
     noTable,

@@ -1,5 +1,5 @@
 /**
- * Random frames, some of them damaged, against handlers that response at random moments. The server
+ * Sends random frames, some of them damaged, to handlers that respond at random moments. The server
  * must never throw, overrun a window, mix up responses, or keep a stream after its connection.
  */
 import assert from "node:assert/strict";
@@ -27,8 +27,8 @@ interface Expected {
 
 const pattern = Buffer.from(Array.from({ length: 100_000 }, (_, at) => at % 251));
 
-/** Valid frames only. Returns the client, and what each stream's handler has written. */
-async function converse(below: Below) {
+/** Runs a session of valid frames. Returns the client, and what each stream's handler wrote. */
+async function runSession(below: Below) {
   const client = await RawClient.connect();
   const expected: Expected[] = [];
   let connectionWindow = DEFAULT_WINDOW_BYTES;
@@ -71,7 +71,7 @@ function bodyOf(client: RawClient, id: number | null): Buffer {
 }
 
 async function checkResponses(below: Below): Promise<void> {
-  const { client, expected } = await converse(below);
+  const { client, expected } = await runSession(below);
   client.isReading = true;
   client.connection.drained();
   await client.send(

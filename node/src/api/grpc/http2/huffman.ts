@@ -16,13 +16,13 @@ const BITS_MIN = 5;
 const BITS_MAX = 30;
 const PADDING_BITS_MAX = 7;
 
-/** In the order of their code words. The last code word, EOS, has no symbol. */
+/** The symbols in the order of their code words. The last code word, EOS, has no symbol. */
 const symbols = Uint8Array.from(
   [...lengths.keys()].sort((a, b) => (lengths[a] ?? 0) - (lengths[b] ?? 0)),
 );
-/** By length: code words of at most this length, filled up to 30 bits, are below this number. */
+/** For each length, an exclusive upper bound of code words up to that length, padded to 30 bits. */
 const limits = new Int32Array(BITS_MAX + 1);
-/** By length: a code word plus this number is its index in `symbols`. */
+/** For each length, the number to add to a code word to get its index in `symbols`. */
 const offsets = new Int32Array(BITS_MAX + 1);
 for (let [bits, code, index] = [1, 0, 0]; bits <= BITS_MAX; bits += 1) {
   const count = lengths.filter((length) => length === bits).length;
@@ -40,7 +40,7 @@ function peek(bytes: Uint8Array, bit: number): number {
   return ((word << shift) | ((bytes[at + 4] ?? 0xff) >>> (8 - shift))) >>> (32 - BITS_MAX);
 }
 
-/** @throws ConnectionError */
+/** Decodes a Huffman-coded string. @throws ConnectionError */
 export function decodeHuffman(bytes: Uint8Array): string {
   const end = 8 * bytes.length;
   const text = Buffer.allocUnsafe(Math.floor(end / BITS_MIN));

@@ -12,17 +12,17 @@ import {
 } from "./frames.ts";
 import { encodeHeaders, FIELDS_MAX, HeaderDecoder, type HeaderField } from "./hpack.ts";
 
-/** The first value of each name that the server reads. */
+/** A request's headers: the first value of each header that the server reads. */
 export type RequestHeaders = ReadonlyMap<string, string>;
 
 export interface HeaderBlock {
   readonly streamId: number;
   readonly endsStream: boolean;
-  /** null: they are too many or too long. */
+  /** The block's header fields, or null if they are too many or too long. */
   readonly fields: readonly HeaderField[] | null;
 }
 
-/** Ends an endless block. That's 2 MiB, twice what Caddy and Traefik accept from their clients. */
+/** Maximum frames per header block. That's 2 MiB, twice what Caddy and Traefik accept. */
 export const FRAMES_PER_BLOCK_MAX = 128;
 const PRIORITY_BYTES = 5;
 
@@ -55,12 +55,12 @@ export class HeaderReader {
     this.#decoder = new HeaderDecoder(bytesMax);
   }
 
-  /** The next frame must continue a block, whatever its type. */
+  /** Whether a header block is unfinished, so that the next frame must continue it. */
   get isInBlock(): boolean {
     return this.#unfinished !== null;
   }
 
-  /** Returns the block that this frame completes. @throws ConnectionError */
+  /** Reads a frame. Returns the header block that it completes, if any. @throws ConnectionError */
   read(frame: Frame): HeaderBlock | null {
     const { type, flags, streamId } = frame;
     const isLast = (flags & frameFlags.endHeaders) !== 0;
@@ -89,7 +89,7 @@ export class HeaderReader {
   }
 }
 
-/** The whole response to headers above the limits. The client may speak gRPC or plain HTTP. */
+/** Builds the response to oversized headers, valid for both gRPC and plain HTTP clients. */
 export function tooLargeResponse(bytesMax: number): Buffer {
   const limits = `${FIELDS_MAX} headers of ${bytesMax} bytes in all`;
   return encodeHeaders({
@@ -102,7 +102,7 @@ export function tooLargeResponse(bytesMax: number): Buffer {
 
 const requiredNames = [":method", ":scheme", ":path"];
 const pseudoNames: ReadonlySet<string> = new Set([...requiredNames, ":authority"]);
-/** They describe a connection of HTTP/1.1 (§8.2.2). */
+/** Connection-specific headers of HTTP/1.1, which HTTP/2 forbids (§8.2.2). */
 const forbiddenNames: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
@@ -144,7 +144,7 @@ export function areTrailers({ endsStream, fields }: HeaderBlock): boolean {
   return endsStream && fields?.every(isRegular) === true;
 }
 
-/** Whether it can only be the end of an earlier request, however malformed. */
+/** Reports whether a header block looks like an earlier request's trailers, even if malformed. */
 export function mayBeTrailers({ endsStream, fields }: HeaderBlock): boolean {
   return endsStream && (fields ?? []).every(({ name }) => name[0] !== ":");
 }

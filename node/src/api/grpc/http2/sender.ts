@@ -19,29 +19,29 @@ import {
 } from "./frames.ts";
 import { windowTooLarge } from "./settings.ts";
 
-/** Control frames that can wait for a client that doesn't read. */
+/** Maximum size of the control frames that are queued for a client that doesn't read. */
 export const CONTROL_BYTES_MAX: number = 64 * 1024;
-/** A response with more waiting bytes counts as full. Its handler accounts for its memory. */
+/** Queued bytes above which a response counts as full. Its handler accounts for the memory. */
 export const WAITING_BYTES_MAX: number = 16 * 1024;
-/** The same for its pieces, each of which takes some 200 bytes however short it is. */
+/** Queued pieces above which a response counts as full. Each takes about 200 bytes. */
 const WAITING_PIECES_MAX = 64;
 const noBytes = Buffer.alloc(0);
 const WRITE_BYTES = 64 * 1024;
-/** One turn of a stream is at most its headers, a DATA frame and its trailers. */
+/** In one round-robin turn, a stream sends at most its headers, a DATA frame and its trailers. */
 const SCRATCH_BYTES = WRITE_BYTES + 3 * (FRAME_HEAD_BYTES + payloadBytesMax);
 let scratch: Buffer = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
-/** Earlier scratch buffers that their sockets have written. */
+/** Scratch buffers that are free for reuse, because their sockets have written them. */
 const spares: Buffer[] = [];
 const SPARES_MAX = 16;
 
-/** What a stream hasn't sent yet. */
+/** The part of a stream's response that hasn't been sent yet. */
 export class Response {
   readonly streamId: number;
   windowBytes: number;
   headers: Buffer | null = null;
   /** The header block that ends the stream. */
   trailers: Buffer | null = null;
-  /** Whether it's in the sender's set of ready responses, which is slower to ask. */
+  /** Whether the response is in the sender's ready set. It's faster than a lookup in the set. */
   isReady = false;
   #pieces: Uint8Array[] = [];
   #bytes = 0;
@@ -51,12 +51,12 @@ export class Response {
     this.windowBytes = windowBytes;
   }
 
-  /** Bytes of the body that wait. */
+  /** The number of body bytes that wait to be sent. */
   get bytes(): number {
     return this.#bytes;
   }
 
-  /** Whether its handler should wait before it writes more. */
+  /** Whether the response's handler should wait before it writes more. */
   get isFull(): boolean {
     return this.#bytes > WAITING_BYTES_MAX || this.#pieces.length > WAITING_PIECES_MAX;
   }
@@ -83,7 +83,7 @@ export class Response {
       } else {
         target.set(piece.subarray(0, taken), at);
         const rest = piece.subarray(taken);
-        // Once no handler accounts for it, a short rest must not keep a long message alive.
+        // Copy a short remainder, or it would keep a long message alive that nobody accounts for.
         const pins =
           rest.length <= WAITING_BYTES_MAX && rest.buffer.byteLength > 2 * WAITING_BYTES_MAX;
         this.#pieces[0] = pins ? ownCopy(rest) : rest;
@@ -96,15 +96,15 @@ export class Response {
 }
 
 interface SenderPorts {
-  /** Returns false if the socket is full, until `drained` is called. */
+  /** Writes to the socket. Returns false if the socket is full, until `drained` is called. */
   write(bytes: Buffer, written?: () => void): boolean;
-  /** A stream has had a turn. It was its last if `isComplete`. */
+  /** Called after a part of a stream's response was sent. `isComplete` marks the last part. */
   sent(streamId: number, isComplete: boolean): void;
 }
 
 export class Sender {
   readonly #ports: SenderPorts;
-  /** Its first `#controlBytes` are frames. */
+  /** Buffer for queued control frames. Its first `#controlBytes` bytes are filled. */
   #control: Buffer = noBytes;
   #controlBytes = 0;
   /** Responses that can send a frame now, in round-robin order. */
@@ -130,13 +130,13 @@ export class Sender {
     this.#schedule();
   }
 
-  /** @throws ConnectionError if the client causes control frames without reading them */
+  /** Checks the control frame queue. @throws ConnectionError if the client doesn't read it */
   checkBacklog(): void {
     if (this.#controlBytes <= CONTROL_BYTES_MAX) return;
     throw overloaded("the client doesn't read");
   }
 
-  /** Call it after each change of a response or its window. */
+  /** Queues a response if it can send. Call it after each change to the response or its window. */
   offer(response: Response): void {
     if (response.isReady) return;
     if (response.headers === null) {
@@ -158,7 +158,7 @@ export class Sender {
     response.discard();
   }
 
-  /** @throws ConnectionError */
+  /** Enlarges the connection's send window. @throws ConnectionError */
   growWindow(bytes: number): void {
     this.#windowBytes += bytes;
     this.#starvedMs = 0;
@@ -183,16 +183,14 @@ export class Sender {
     this.#schedule();
   }
 
-  /** Returns the control frames that wait, and forgets them. */
+  /** Removes and returns the queued control frames. */
   takeControl(): Buffer {
     const bytes = this.#control.subarray(0, this.#controlBytes);
     [this.#control, this.#controlBytes] = [noBytes, 0];
     return bytes;
   }
 
-  /**
-   * A tick runs after all promises that are settled now, and with them all responses of a batch.
-   */
+  /** Schedules a write for the next tick, so that all responses of a batch go out together. */
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -209,12 +207,12 @@ export class Sender {
       if (length === 0) break;
       this.#isFull = !this.#writeScratch(length);
     }
-    // An old set would keep its former responses alive (see `Connection.#forget`).
+    // Replace the set, as an old one keeps its former responses alive (see `Connection.#forget`).
     if (this.#ready.size === 0) this.#ready = new Set();
     this.#isScheduled = false;
   };
 
-  /** Copies a short write, and lends the buffer of a long one to the socket. */
+  /** Writes the scratch buffer to the socket: as a copy if it's short, or else by lending it. */
   #writeScratch(length: number): boolean {
     const filled = scratch;
     if (length < WRITE_BYTES) return this.#ports.write(ownCopy(filled.subarray(0, length)));
@@ -224,7 +222,7 @@ export class Sender {
     });
   }
 
-  /** Returns the number of bytes that it has put into `scratch`. */
+  /** Copies frames of the ready responses into `scratch`. Returns the number of bytes. */
   #takeResponses(): number {
     let at = 0;
     // Iterating over a set also visits a response that was added again for another turn.

@@ -22,7 +22,7 @@ export function encodeSettings(
 }
 
 /**
- * Checks a client's settings, and returns the only one that this server uses, if it's among them.
+ * Checks a client's settings. Returns the initial window size if given; no other setting is used.
  * @throws ConnectionError
  */
 export function readInitialWindow(payload: Buffer): number | null {

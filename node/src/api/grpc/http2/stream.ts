@@ -10,20 +10,20 @@ export const STREAM_WINDOW_BYTES: number = 256 * 1024;
 /** How long a client has to end its side after the server has ended its own. */
 export const LINGER_MS = 5_000;
 
-/** Is called while frames are read or written, so it must not throw. */
+/** Receives a stream's events. It's called during frame processing, so it must not throw. */
 export interface StreamListener {
   /**
-   * @param piece is valid only during this call
-   * @param isLast `ended` follows at once
+   * Called with a piece of the request body, which is valid only during this call.
+   * @param isLast whether `ended` follows at once
    */
   received(piece: Buffer, isLast?: boolean): void;
-  /** The request is complete. */
+  /** Called when the request is complete. */
   ended(): void;
-  /** Time has passed. */
+  /** Called periodically with the elapsed time. */
   tick?(elapsedMs: number): void;
-  /** The stream takes more of the response. */
+  /** Called when the stream can accept more of the response. */
   drained(): void;
-  /** Both sides have ended, or one has reset the stream, or the connection is gone. */
+  /** Called when both sides have ended, the stream was reset, or the connection is lost. */
   closed(): void;
 }
 
@@ -32,19 +32,19 @@ export interface ServerStream {
   readonly headers: RequestHeaders;
   /** The stream is reset after this long without progress. */
   idleMsMax: number;
-  /** Too much of the response waits for the client. */
+  /** Whether too much of the response is queued for the client. */
   readonly isFull: boolean;
   /**
-   * Says whose call this is, before its work begins. Returns false if that client has canceled too
-   * many unfinished calls on this connection, which it may share with others.
+   * Assigns the call to a client before its work begins. Returns false if that client has canceled
+   * too many unfinished calls on this connection, which it may share with others.
    */
   claim(client: MemoryClient): boolean;
-  /** Lets the client send more. Call it when all that has arrived was used. */
+  /** Lets the client send more. Call it once all received data has been consumed. */
   requestMore(): void;
   respond(headers: Buffer): void;
-  /** @param piece must not change afterwards */
+  /** Queues a part of the response. @param piece must not change afterwards */
   write(piece: Uint8Array): void;
-  /** Every handler must call it, even on a closed stream. Only the first call has an effect. */
+  /** Ends the response; later calls do nothing. Every handler must call it, even after a close. */
   end(trailers: Buffer): void;
   abort(): void;
   /** Frees the stream at once, and tells the client that it can repeat the request. */
@@ -94,12 +94,12 @@ export class Stream implements ServerStream {
     return this.response.isFull;
   }
 
-  /** A part of the response was sent. */
+  /** Whether any part of the response has been sent. */
   get isResponded(): boolean {
     return this.#isResponded;
   }
 
-  /** It has been open for a tick, and its client hasn't ended the request or doesn't read. */
+  /** Whether the stream is over a tick old, and its client is still sending or doesn't read. */
   get waitsForClient(): boolean {
     return this.#hasTicked && (this.#isReceiving || this.response.windowBytes <= 0);
   }
@@ -145,7 +145,7 @@ export class Stream implements ServerStream {
     this.requestMore();
   }
 
-  /** Not with CANCEL: etcd's client would end its watches instead of opening them again. */
+  /** Resets the stream with INTERNAL_ERROR. After CANCEL, etcd's client wouldn't reopen watches. */
   abort(): void {
     this.reset(errorCodes.internal);
   }
@@ -190,7 +190,7 @@ export class Stream implements ServerStream {
     return null;
   }
 
-  /** The sender has taken a part of the response. */
+  /** Called after the sender has sent a part of the response. */
   sent(isComplete: boolean): void {
     this.#idleMs = 0;
     this.#isResponded = true;
@@ -204,7 +204,7 @@ export class Stream implements ServerStream {
   tick(elapsedMs: number): void {
     this.listener?.tick?.(elapsedMs);
     this.#hasTicked = true;
-    // Compared before it's raised, because only a part of the first interval was idle.
+    // Check the limit before adding the time, because only a part of the first interval was idle.
     if (this.#idleMs < this.idleMsMax) this.#idleMs += elapsedMs;
     else this.reset(this.#isSending ? errorCodes.internal : errorCodes.none);
   }

@@ -8,13 +8,13 @@ import type { Server, Socket } from "node:net";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
 import type { NodePhase } from "@kvcluster/protocol";
 
-/** Node's default length of the queue. */
+/** Node's default length of the accept queue. */
 const QUEUE_MAX = 511;
-/** The first one may have looked for connections before. */
+/** Event loop turns without a new connection to wait for. The first may have polled too early. */
 const QUIET_TURNS_MIN = 2;
-/** How long no client may have connected. */
+/** How long no client must have connected before the listener closes. */
 const QUIET_MS = 100;
-/** Some clients know no other node. */
+/** Longest wait for clients to stop connecting, since some clients know no other node. */
 const WAIT_MS_MAX = 2_000;
 
 /**
@@ -34,7 +34,7 @@ export async function awaitLastConnection(server: Server, limitMs: number): Prom
   for (let leftMs = QUIET_MS; leftMs > 0; ) {
     await sleep(leftMs);
     quietTurns = 0;
-    // After a pause of the process, the timer comes before the connections made meanwhile.
+    // After a process pause, timers fire before pending connections are accepted. Wait for those.
     for (let turn = 0; turn < QUEUE_MAX && quietTurns < QUIET_TURNS_MIN; turn += 1) {
       quietTurns += 1;
       await nextTurn();
@@ -45,9 +45,9 @@ export async function awaitLastConnection(server: Server, limitMs: number): Prom
 }
 
 /**
- * How often the node's phase is checked, and the idle time after which a connection is closed. A
- * request may cross the end of its connection, and its client never learns what became of it. So
- * this is longer than clients pause between requests: a response asks them to close instead.
+ * How often the node's phase is checked, and the idle time after which a connection is closed. If a
+ * request races with the close, its client never learns the outcome. So this is longer than clients
+ * pause between requests, and busy ones are asked to close by a response instead.
  */
 const CHECK_INTERVAL_MS = 1_000;
 
@@ -84,7 +84,7 @@ export class ConnectionDrain {
     this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref();
   }
 
-  /** The process ends: all connections have to go, whatever the phase. */
+  /** Starts draining all connections whatever the node's phase, because the process is exiting. */
   hurry(): void {
     this.stop();
     this.#isEnding = true;
@@ -98,7 +98,7 @@ export class ConnectionDrain {
 
   #check(): void {
     this.#isActive = this.#isEnding || leavingPhases.has(this.#ports.phase());
-    // After a pause of the process, timers come before what has arrived meanwhile is read.
+    // After a process pause, timers fire before pending input is read, so let it be read first.
     setImmediate(() => this.#closeUnused());
   }
 

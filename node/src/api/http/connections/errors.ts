@@ -1,6 +1,6 @@
 /**
- * Requests that never become one: bytes that are not HTTP, headers above the limit, clients that
- * are too slow. There is no response object yet, so the response is written to the socket as it is.
+ * Handles input that never becomes a request: bytes that aren't HTTP, oversized headers, and
+ * clients that are too slow. There's no response object yet, so it writes directly to the socket.
  */
 import { randomUUID } from "node:crypto";
 import { ServerResponse, STATUS_CODES } from "node:http";
@@ -18,8 +18,8 @@ const codes: Readonly<Record<string, readonly [ErrorCode, string]>> = {
 };
 
 /**
- * Whether a response is under way, or awaited for a request that arrived whole: bytes between them
- * would be taken for that response, and a rejection for a write that takes effect.
+ * Reports whether a response is being sent or is due. The client would mistake an error that is
+ * written now for that response, and might see a rejection for a write that takes effect.
  */
 function isResponding(socket: Socket): boolean {
   const response: unknown = Reflect.get(socket, "_httpMessage");

@@ -48,7 +48,7 @@ async function listen(...flags: readonly string[]): Promise<Listening> {
 }
 
 for (const maxVersion of ["TLSv1.3", "TLSv1.2"] as const) {
-  test(`a client shows its certificate on each connection, ${maxVersion}`, async () => {
+  test(`a client presents its certificate on each connection, ${maxVersion}`, async () => {
     await using server = await listen();
     const options = { maxVersion, ...(await issue(clients)) };
     const first = await server.connect(options);
@@ -63,19 +63,23 @@ for (const maxVersion of ["TLSv1.3", "TLSv1.2"] as const) {
   });
 }
 
-// Without the limit, the connection would stay.
+// Test timeout, because the connection would stay open forever if the server had a bug.
 const BOUNDED = { timeout: 60_000 };
 
-test("a client without a certificate can't keep its connection by sending", BOUNDED, async () => {
-  await using server = await listen("--timeouts.headersMs=1000");
-  // It doesn't read the response, and so never sees the end.
-  const socket = await server.connect({});
-  const drip = setInterval(() => socket.write("x"), 20);
-  // Writing to a connection that is gone.
-  socket.on("error", () => undefined);
-  await new Promise((resolve) => socket.once("close", resolve));
-  clearInterval(drip);
-});
+test(
+  "a client without a certificate can't keep its connection open by sending bytes",
+  BOUNDED,
+  async () => {
+    await using server = await listen("--timeouts.headersMs=1000");
+    // The client doesn't read the response, so it never sees that the server has closed.
+    const socket = await server.connect({});
+    const drip = setInterval(() => socket.write("x"), 20);
+    // Ignore errors from writing to the closed connection.
+    socket.on("error", () => undefined);
+    await new Promise((resolve) => socket.once("close", resolve));
+    clearInterval(drip);
+  },
+);
 
 const accepted = ["--tls.mode=accepted", "--tls.certificateFile=x", "--tls.keyFile=x"];
 
@@ -93,22 +97,26 @@ test("while clients switch to TLS, plain ones are served on the same port", asyn
   }
 });
 
-test("a connection without a first byte is cut, a broken one harms nobody", BOUNDED, async () => {
-  await using server = await listen(...accepted, "--timeouts.headersMs=1000");
-  const silent = await server.connectPlain();
-  const leaving = await server.connectPlain();
-  const broken = await server.connectPlain();
-  leaving.end();
-  broken.resetAndDestroy();
-  await Promise.all([silent, leaving].map((socket) => once(socket.resume(), "close")));
-});
+test(
+  "a silent connection is closed, and a broken one doesn't affect other clients",
+  BOUNDED,
+  async () => {
+    await using server = await listen(...accepted, "--timeouts.headersMs=1000");
+    const silent = await server.connectPlain();
+    const leaving = await server.connectPlain();
+    const broken = await server.connectPlain();
+    leaving.end();
+    broken.resetAndDestroy();
+    await Promise.all([silent, leaving].map((socket) => once(socket.resume(), "close")));
+  },
+);
 
 test("a large request behind an undrained response doesn't reset TLS", BOUNDED, async (t) => {
   const certificate = await issue(ca);
   await using api = await makeApiWith([], { current: () => certificate, start: () => undefined });
   const upload = "x".repeat(300_000);
   const server = createListener(api.server.setup, (request, response) => {
-    // More than the kernel buffers, so it can't drain until the client reads.
+    // The response exceeds the kernel's buffers, so it can't drain until the client reads.
     if (request.method === "GET") response.end(Buffer.alloc(32 * 1_048_576));
     else request.resume().once("end", () => response.end("uploaded"));
   });
@@ -132,9 +140,9 @@ test("a large request behind an undrained response doesn't reset TLS", BOUNDED, 
 });
 
 interface Undrained extends AsyncDisposable {
-  /** It doesn't read until it is resumed. */
+  /** The client's socket, which doesn't read until it's resumed. */
   readonly client: Socket;
-  /** Requests that node:http has parsed. */
+  /** Returns the number of requests that node:http has parsed. */
   readonly parsed: () => number;
   readonly errors: readonly unknown[];
   /** Resolves when the server has had the chance to read `text`. */
@@ -143,7 +151,7 @@ interface Undrained extends AsyncDisposable {
 
 const LIVEZ = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
 
-/** A connection that node:http takes over with the next request, because its output is stuck. */
+/** Opens a connection with blocked output, so that node:http takes it over at the next request. */
 async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
   const certificate = await issue(ca);
   const source = { current: () => certificate, start: () => undefined };
@@ -156,9 +164,9 @@ async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
       : connectPlain(port, "127.0.0.1");
   const client = open().on("error", () => undefined);
   const [socket] = (await once(server, readyEvent(server))) as [Socket];
-  // Stands for earlier responses. It is more than the kernel buffers.
+  // This write stands in for earlier responses, and exceeds the kernel's buffers.
   socket.write(Buffer.alloc(32 * 1_048_576));
-  // So that the few responses that a connection may pipeline exceed the high-water mark.
+  // Pad the responses, so that the few that may be pipelined exceed the high-water mark.
   server.prependListener("request", ({ url }, response) => {
     if (url === "/livez") response.setHeader("padding", "x".repeat(8000));
   });
@@ -193,7 +201,7 @@ for (const scheme of ["http", "https"] as const) {
   test(`requests wait while their client reads no responses, ${scheme}`, BOUNDED, async () => {
     await using connection = await connectUndrained(scheme);
     const { client, parsed, errors } = connection;
-    // They fit into one TLS record, and their responses exceed the socket's high-water mark.
+    // The requests fit in one TLS record, and their responses exceed the socket's high-water mark.
     const count = 3 * REQUESTS_AHEAD_MAX;
     await connection.send(LIVEZ.repeat(count));
     await until(() => parsed() === count || errors.length > 0);

@@ -1,6 +1,6 @@
 /**
- * The server under the API: plain TCP or, with a certificate, TLS. What is above it gets sockets of
- * either kind and treats them alike.
+ * The listener under the HTTP API: plain TCP or, with a certificate, TLS. The layers above treat
+ * both kinds of socket alike.
  */
 import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
 import { createServer as createSecureServer } from "node:https";
@@ -19,15 +19,16 @@ import {
 export interface ListenerSetup {
   readonly limits: LimitsConfig;
   readonly timeouts: TimeoutsConfig;
-  /** null: plain HTTP. */
+  /** The source of the server's certificate, or null for plain HTTP. */
   readonly certificate: CertificateSource | null;
-  /** Of no consequence without a certificate. */
+  /** The TLS mode, which is ignored without a certificate. */
   readonly tlsMode: TlsMode;
 }
 
 /**
- * A connection on which nothing moved for so long is cut: its client reads no response and holds
- * the memory of one, or a backup. Longer than any request may wait for the cluster.
+ * Returns how long a connection may stall before it's closed, since a client that doesn't read
+ * holds the memory of a response or a backup. It's longer than any request may wait for the
+ * cluster.
  */
 export function stalledMs({ requestMaxMs, bodyMs, keepAliveMs }: TimeoutsConfig): number {
   return Math.max(requestMaxMs, keepAliveMs) + bodyMs;
@@ -60,7 +61,7 @@ function keepParserRunning(socket: Socket): void {
   });
 }
 
-/** Open connections keep the certificate that they began with. */
+/** Creates the TLS server. After a certificate renewal, open connections keep the old one. */
 function createTlsServer(
   setup: ListenerSetup,
   certificate: CertificateSource,
@@ -72,12 +73,12 @@ function createTlsServer(
     ...first,
     handshakeTimeout: setup.timeouts.headersMs,
     requestCert: first.ca !== undefined,
-    // Node would close the connection without a word, and the client would have to guess what
-    // became of its request. `rejectCertificate` says why.
+    // Node would close the connection silently, and the client wouldn't know the outcome of its
+    // request. `rejectCertificate` sends the reason instead.
     rejectUnauthorized: false,
   };
   const server = createSecureServer(options, handler);
-  // It follows node:http's listener, which creates the parser. Not every request emits `request`.
+  // This runs after node:http's listener has created the parser. Not every request emits `request`.
   server.on("secureConnection", keepParserRunning);
   if (setup.tlsMode === "accepted") acceptPlaintext(server, setup.timeouts.headersMs);
   return server;
@@ -94,29 +95,29 @@ export function createListener(setup: ListenerSetup, handler: RequestListener): 
   return server;
 }
 
-/** What a server emits for a connection that is ready for HTTP. */
+/** Returns the event that a server emits when a connection is ready for HTTP. */
 export function readyEvent(server: Server): "connection" | "secureConnection" {
   return server instanceof TlsServer ? "secureConnection" : "connection";
 }
 
 /**
- * Ends a connection whose client needs another certificate. False: nothing is wrong with it, or it
- * is a plain one, which only `tls.mode: accepted` lets through.
+ * Ends a connection whose client certificate is invalid. Returns false if it's valid, or if the
+ * connection is plaintext, which only `tls.mode: accepted` allows.
  */
 export function rejectCertificate(server: Server, socket: Socket): boolean {
-  // Node sets it only if it has asked for a certificate.
+  // Node sets `authorizationError` only if it has requested a client certificate.
   if (!(socket instanceof TLSSocket) || socket.authorizationError == null) return false;
   const problem = describeCertificateError(String(socket.authorizationError));
   const detail = `this node accepts no such client certificate: ${problem}`;
   socket.on("error", () => undefined).resume();
-  // Whatever the client still sends.
+  // Destroy the socket after the time limit, even if the client keeps sending.
   const cut = setTimeout(() => socket.destroy(), server.headersTimeout).unref();
   socket.once("close", () => clearTimeout(cut));
   server.emit("clientError", new ApiError("FORBIDDEN", detail), socket);
   return true;
 }
 
-/** Whether there is no TLS yet, and so no way to respond. */
+/** Reports whether the TLS handshake is unfinished, so that no response can be sent. */
 export function isShakingHands(socket: Socket): boolean {
   return socket instanceof TLSSocket && Reflect.get(socket, "secureConnecting") === true;
 }

@@ -4,7 +4,7 @@ import { setImmediate } from "node:timers/promises";
 import { until } from "../../../../testing/api/http/api.ts";
 import { HOST, type Listening, listen, type Wire } from "../../../../testing/api/http/wire.ts";
 
-/** No deadline passes, however busy this machine is. */
+/** Flags for timeouts so long that no deadline expires, however busy this machine is. */
 const patient = ["--timeouts.requestDefaultMs=60000", "--timeouts.requestMaxMs=60000"];
 
 interface Rest {
@@ -12,7 +12,7 @@ interface Rest {
   readonly field?: string;
 }
 
-/** A request as text. Its ID is given, so that equal requests get equal responses. */
+/** Formats a request as text. Its ID is fixed, so that equal requests get equal responses. */
 function write(auth: string, line: string, { body, field }: Rest = {}): string {
   const length = body === undefined ? [] : [`Content-Length: ${body.length}`];
   const more = field === undefined ? length : [...length, field];
@@ -33,7 +33,7 @@ const putOfA = { type: "put", key: "a", value: "MQ==" };
 
 const last = `GET /livez HTTP/1.1\r\n${HOST}\r\nX-Request-Id: last\r\nConnection: close\r\n\r\n`;
 
-/** A connection that already belongs to node:http, since probes aren't plain. */
+/** Opens a connection that node:http serves, by sending a probe, which the fast path hands over. */
 async function openWithNode(on: Listening): Promise<Wire> {
   const wire = await on.open();
   wire.send("GET /livez HTTP/1.1", HOST);
@@ -42,19 +42,19 @@ async function openWithNode(on: Listening): Promise<Wire> {
   return wire;
 }
 
-/** All responses until the connection ends, without what depends on the time. */
-async function respondsOn(wire: Wire): Promise<string> {
+/** Returns all responses until the connection ends, without their Date values. */
+async function responsesOn(wire: Wire): Promise<string> {
   wire.socket.write(last);
   await wire.untilClosed();
   return wire.received.replaceAll(/^Date: .*$/gm, "Date");
 }
 
-/** The server reads what was sent in one of the next turns of the event loop. */
+/** Waits a few turns of the event loop, until the server has read what was sent. */
 async function arrival(): Promise<void> {
   for (let turn = 0; turn < 20; turn += 1) await setImmediate();
 }
 
-test("responses to plain requests are the same bytes as those of node:http", async () => {
+test("the fast path's responses are byte for byte the same as those of node:http", async () => {
   const flags = ["--limits.valueBytesMax=200000", "--limits.keyBytesMax=64", ...patient];
   await using plain = await listen(...flags);
   await using other = await listen(...flags);
@@ -82,7 +82,7 @@ test("responses to plain requests are the same bytes as those of node:http", asy
     (auth) => write(auth, "POST /v1/txn?timeout=9999", json({ success: [getOfA, putOfA] })),
     (auth) => write(auth, "POST /v1/txn", json({ success: [putOfA, putOfA] })),
     (auth) => write(auth, "POST /v1/txn", json({ success: [{ ...putOfA, value: "?" }] })),
-    // A response in several pieces.
+    // This transaction's response is sent in several pieces.
     (auth) => write(auth, "POST /v1/txn", json({ success: Array(6).fill(getOfLarge) })),
     (auth) => write(auth, "POST /v1/txn", json({ success: [] })),
     (auth) => write(auth, "POST /v1/txn", { body: "{", field: "Content-Type: application/json" }),
@@ -101,14 +101,14 @@ test("responses to plain requests are the same bytes as those of node:http", asy
     slow.socket.write(request(other.auth), "latin1");
     await Promise.all([fast.until(n + 1), slow.until(n + 1)]);
   }
-  assert.equal(await respondsOn(fast), await respondsOn(slow));
+  assert.equal(await responsesOn(fast), await responsesOn(slow));
   assert.deepEqual(plain.api.finished, other.api.finished.slice(1), "metrics");
 });
 
-test("wherever a stream of requests is cut, its responses are those of node:http", async () => {
+test("wherever a stream of requests is split, the fast path responds like node:http", async () => {
   await using on = await listen(...patient);
   await on.api.send({ method: "PUT", url: "/v1/kv/a", payload: "value" });
-  // Nothing changes, so that all connections can be used at once.
+  // The puts are rejected and change nothing, so all connections can run concurrently.
   const rejected = { body: "1", field: "If-None-Match: *" };
   const text =
     write(on.auth, "PUT /v1/kv/a", rejected) +
@@ -116,21 +116,21 @@ test("wherever a stream of requests is cut, its responses are those of node:http
     write(on.auth, "PUT /v1/kv/a", rejected);
   const slow = await openWithNode(on);
   slow.socket.write(text);
-  const expected = await respondsOn(slow);
+  const expected = await responsesOn(slow);
   assert.deepEqual(slow.statuses, [412, 200, 412, 200]);
-  // A token counts as one piece.
+  // Split the text at every position, except inside a token.
   const cuts = Array.from(text.matchAll(/Bearer \S+|./gs), async ({ index }) => {
     const fast = await on.open();
     fast.socket.write(text.slice(0, index));
     await arrival();
     fast.socket.write(text.slice(index));
-    assert.equal(await respondsOn(fast), expected, `cut at ${index}`);
+    assert.equal(await responsesOn(fast), expected, `cut at ${index}`);
   });
   assert.ok(cuts.length > 200);
   await Promise.all(cuts);
 });
 
-test("what is sent ahead of a response is served after it, and its wait counts", async () => {
+test("pipelined requests are served in order, and their wait counts against their deadline", async () => {
   await using on = await listen();
   const { memory } = on.api.node;
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -151,7 +151,7 @@ test("what is sent ahead of a response is served after it, and its wait counts",
   assert.equal(memory.proposals, 2);
 });
 
-test("a client that sends too far ahead gets Connection: close", async () => {
+test("a client that pipelines too many bytes gets Connection: close", async () => {
   await using on = await listen();
   const { memory } = on.api.node;
   const { promise, resolve } = Promise.withResolvers<void>();
@@ -170,7 +170,7 @@ test("a client that sends too far ahead gets Connection: close", async () => {
   assert.equal(memory.proposals, 1);
 });
 
-test("what clients send ahead shares the memory for uploads", async () => {
+test("pipelined bytes count against the memory budget for uploads", async () => {
   const bytesMax = 8_000_000;
   await using on = await listen(`--limits.memoryBudgetBytes=${3 * bytesMax}`, ...patient);
   const { memory } = on.api.node;

@@ -1,8 +1,8 @@
 /**
- * Serves plain requests without node:http, whose objects and events cost more CPU than everything
- * else that a get or put does on this thread. As soon as anything else arrives, node:http takes the
- * connection over for good. That happens only between two requests, and with all bytes since the
- * last one. So no bytes are ever read in two ways.
+ * The fast path: serves simple ("plain") requests without node:http, whose objects and events cost
+ * more CPU than the rest of a get or put on this thread. As soon as anything else arrives,
+ * node:http takes the connection over for good. That happens only between two requests, and with
+ * all bytes since the last one, so no bytes are ever parsed in two ways.
  */
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
@@ -16,9 +16,9 @@ import {
 } from "./request.ts";
 import { PlainResponse } from "./response.ts";
 
-/** What a client may send ahead of a response. */
+/** Maximum number of bytes that a client may pipeline while it awaits a response. */
 const HELD_BYTES_MAX = 131_072;
-/** Memory that each piece takes beside its bytes. */
+/** Memory that each buffered piece takes in addition to its bytes. */
 const PIECE_BYTES = 256;
 
 export interface PlainPorts {
@@ -35,13 +35,13 @@ export class PlainConnections {
   readonly serve: PlainPorts["serve"];
   /** Header lines of a response that keeps the connection open. */
   readonly keepAliveHeaders: string;
-  /** An unused connection is closed after so long. */
+  /** How long an idle connection is kept open. */
   readonly idleMs: number;
   readonly knownHeaders: KnownHeaders = new KnownHeaders();
   readonly #listeners: readonly unknown[];
   #heldMs = 0;
 
-  /** Replaces node:http's own listener. Those that are added later aren't affected. */
+  /** Replaces node:http's connection listener. Listeners that are added later aren't affected. */
   constructor(server: Server, { needsCertificate, headBytesMax, serve }: PlainPorts) {
     this.server = server;
     this.headBytesMax = Math.min(headBytesMax, PLAIN_HEAD_BYTES_MAX);
@@ -55,7 +55,7 @@ export class PlainConnections {
     this.#listeners = server.listeners(event);
     server.removeAllListeners(event);
     server.on(event, (socket: Socket) => {
-      // Node keeps it from now on. A client can reset the connection right after its request.
+      // Make Node cache the address now, as a client can reset the connection after its request.
       Reflect.get(socket, "remoteAddress");
       if (needsCertificate && rejectCertificate(server, socket)) return;
       new PlainConnection(this, socket).listen();
@@ -67,7 +67,7 @@ export class PlainConnections {
     return this.#heldMs;
   }
 
-  /** Lets node:http serve a connection, which begins with `bytes`. */
+  /** Hands a connection over to node:http, with the `bytes` that were already read. */
   handOver(socket: Socket, bytes: Buffer, heldMs: number): void {
     // A stream that has just emitted data starts its next read on the next tick, even if it is
     // paused. That would undo node:http's pause for a client that doesn't read its responses. So
@@ -82,21 +82,21 @@ export class PlainConnections {
   }
 }
 
-/** A connection on which only plain requests have arrived so far. */
+/** A connection on which only requests for the fast path have arrived so far. */
 class PlainConnection {
   readonly socket: Socket;
   readonly #all: PlainConnections;
-  /** A request has no response yet, or the connection ends. */
+  /** True while a request awaits its response, or the connection is ending. */
   #isBusy = false;
   #isLast = false;
-  /** Set while it is busy with a request that waits. */
+  /** The exchange of the request that is waiting for its response, or null. */
   #exchange: Exchange | null = null;
-  /** What arrived in the meantime. */
+  /** Bytes that arrived while an earlier request was being served. */
   #held: Buffer[] = [];
   #heldBytes = 0;
   #heldSinceMs = 0;
   #hasDiscarded = false;
-  /** The connection is cut when nothing moves on it for so long. */
+  /** How long the connection may be inactive before it's closed. */
   #silentMsMax = 0;
 
   constructor(all: PlainConnections, socket: Socket) {
@@ -115,7 +115,7 @@ class PlainConnection {
     this.socket.on("timeout", this.#onTimeout).on("error", this.#onError);
   }
 
-  /** The response to the last request is written. @param isLast it had `Connection: close` */
+  /** Called once a response is written. @param isLast whether it had `Connection: close` */
   finish(isLast: boolean): void {
     this.#exchange = null;
     if (isLast || this.#isLast) {
@@ -124,7 +124,7 @@ class PlainConnection {
     }
     this.#limitSilence(this.#all.idleMs);
     if (this.#held.length === 0) this.#isBusy = false;
-    // The server has yet to note the end of the exchange.
+    // Hand over in the next tick, after the server has recorded the end of the exchange.
     else process.nextTick(() => this.#handOver(Buffer.concat(this.#held), this.#heldSinceMs));
   }
 
@@ -147,7 +147,7 @@ class PlainConnection {
     if (!response.headersSent) this.#exchange = exchange;
   };
 
-  /** Bytes beyond the limit are discarded, and with them the connection after its next response. */
+  /** Buffers pipelined bytes. Over the limit, it drops them and closes after the next response. */
   #hold(bytes: Buffer): void {
     if (this.#isLast) return;
     if (this.#held.length === 0) this.#heldSinceMs = performance.now();
@@ -202,11 +202,11 @@ class PlainConnection {
     }
   };
 
-  /** As node:http does with `httpAllowHalfOpen: false`. */
+  /** Ends the connection when the client does, like node:http with `httpAllowHalfOpen: false`. */
   readonly #onEnd = (): void => {
     this.socket.end();
   };
 
-  /** The socket destroys itself. */
+  /** Ignores socket errors, since the socket destroys itself. */
   readonly #onError = (): void => {};
 }

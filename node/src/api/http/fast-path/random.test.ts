@@ -1,6 +1,6 @@
 /**
- * Random streams of requests, some of them damaged, in random pieces: a connection that starts
- * without node:http must respond to them like one that node:http has had from the beginning.
+ * Sends random streams of requests, some of them damaged, in random pieces. A connection that
+ * starts on the fast path must respond like one that node:http has served from the beginning.
  */
 import assert from "node:assert/strict";
 import { once } from "node:events";
@@ -22,16 +22,16 @@ import { readyEvent } from "../connections/listener.ts";
 
 const rounds = Number(process.env["FUZZ_ROUNDS"] ?? 100);
 
-/** Stands for the Authorization header, which differs between the servers but not in length. */
+/** Placeholder for the Authorization header, which differs between servers but not in length. */
 const TOKEN = "\u0001";
 const CLOSE = "Connection: close";
 const last = `GET /livez HTTP/1.1\r\n${HOST}\r\n${CLOSE}\r\n\r\n`;
-/** More than any length that damage can make of the bodies here. */
+/** Maximum number of closing requests: enough to fill any body length that damage can produce. */
 const LAST_MAX = 50;
 
 /**
- * Bytes after a request that aren't HTTP close the connection. Whether node:http rejects them first
- * depends on the moment: not while it may still be sending the response to the request.
+ * Matches the 400 for non-HTTP bytes after a request. Whether node:http sends it before closing
+ * depends on timing: it doesn't while it may still be sending the request's response.
  */
 const LATE_REJECTION = /(?<=HTTP.*)HTTP\/1\.1 400 Bad Request\r\nconnection: close\r\n.*$/s;
 
@@ -59,7 +59,7 @@ function post(path: string, body: object, ...headers: readonly string[]): string
 
 const putOfTxn = { type: "put", key: "a", value: "MQ==" };
 
-/** Their responses are the same in whatever order the server works on them. */
+/** Requests whose responses are the same in whatever order the server processes them. */
 const independent: readonly string[] = [
   put("a", "1"),
   put("a", "\r\n\r\nGET /v1/kv/a HTTP/1.1\r\n\r\n"),
@@ -110,7 +110,7 @@ function damage(draw: Draw, text: string): string {
   return text.slice(0, at) + added + text.slice(at + draw(3));
 }
 
-/** A stream of requests in pieces, many of which are whole requests. */
+/** Generates a random stream of requests in pieces, many of which are whole requests. */
 function drawPieces(draw: Draw, isDamaged: boolean): readonly string[] {
   const requests = Array.from({ length: 1 + draw(5) }, () => {
     const text = pick(draw, isDamaged && draw(2) === 0 ? others : independent);
@@ -122,7 +122,7 @@ function drawPieces(draw: Draw, isDamaged: boolean): readonly string[] {
   });
 }
 
-/** A connection, both of its ends. */
+/** Both ends of a test connection. */
 class Connection {
   readonly wire: Wire;
   readonly #on: Listening;
@@ -141,7 +141,7 @@ class Connection {
     return new Connection(on, wire, served);
   }
 
-  /** Resolves when the server has read it, and has sent every response that needs no waiting. */
+  /** Sends a piece. Resolves once the server has read it and sent all immediate responses. */
   async send(piece: string): Promise<void> {
     const { wire } = this;
     if (!wire.socket.writable) return;
@@ -152,7 +152,7 @@ class Connection {
     for (let turn = 0; turn < 20; turn += 1) await setImmediate();
   }
 
-  /** What came, without what differs between two equal responses. */
+  /** The received responses, without the parts that differ between equivalent responses. */
   get responses(): string {
     return this.wire.received
       .replaceAll(/^Date: .*$/gm, "Date")
@@ -162,8 +162,10 @@ class Connection {
   }
 }
 
-test("random streams get the same responses with and without node:http", () => compare(listen));
-test("random streams get the same responses over TLS", () => compare(listenSecurely));
+test("random request streams get the same responses with and without node:http", () =>
+  compare(listen));
+test("over TLS, random request streams get the same responses with and without node:http", () =>
+  compare(listenSecurely));
 
 async function compare(listenFast: typeof listen): Promise<void> {
   const patient = ["--timeouts.requestDefaultMs=60000", "--timeouts.requestMaxMs=60000"];
@@ -176,7 +178,7 @@ async function compare(listenFast: typeof listen): Promise<void> {
     const what = `seed ${seed}, round ${round}: ${JSON.stringify(pieces)}`;
     const lines = await Promise.all([Connection.open(fast), Connection.open(slow)]);
     const [one, other] = lines;
-    // From here on, the other connection belongs to node:http.
+    // This probe moves the reference connection to node:http.
     await other.send(`GET /livez HTTP/1.1\r\n${HOST}\r\n\r\n`);
     other.wire.received = "";
     slow.api.finished.length = 0;
@@ -193,7 +195,7 @@ async function compare(listenFast: typeof listen): Promise<void> {
     }
     await Promise.all(lines.map(({ wire }) => wire.untilClosed()));
     assert.equal(one.responses, other.responses, what);
-    // node:http also serves requests that wait for the same thing at once.
+    // Only the codes are compared, as node:http serves waiting requests concurrently.
     assert.deepEqual(codesOf(fast), codesOf(slow), what);
   }
 }

@@ -26,7 +26,7 @@ function read(text: string): PlainRequest | null {
   return readPlainRequest(Buffer.from(text, "latin1"), PLAIN_HEAD_BYTES_MAX, known);
 }
 
-/** A request as both readers describe it. */
+/** A parsed request, in a form that lets the fast path be compared with node:http. */
 interface Seen {
   readonly method: string | undefined;
   readonly url: string | undefined;
@@ -44,10 +44,10 @@ const reference = createServer(async (request, response) => {
   response.end();
 });
 
-/** Shows where the bytes before it end. */
+/** A final request that marks where the bytes under test end. */
 const LAST = "GET /last HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
 
-/** All requests that node:http finds in these bytes before `last`. */
+/** Returns all requests that node:http parses from these bytes before `LAST`. */
 async function readByNode(text: string): Promise<readonly Seen[]> {
   seen.length = 0;
   const [client, server]: readonly [Duplex, Duplex] = duplexPair();
@@ -58,7 +58,7 @@ async function readByNode(text: string): Promise<readonly Seen[]> {
   return [...seen];
 }
 
-/** Fails when node:http would read a plain request differently. */
+/** Fails if node:http would parse a request differently than the fast path does. */
 async function compare(text: string): Promise<boolean> {
   const request = read(text);
   if (request === null) return false;
@@ -69,7 +69,7 @@ async function compare(text: string): Promise<boolean> {
   return true;
 }
 
-test("gets, puts, transactions and batches of ordinary clients are plain", async () => {
+test("gets, puts, transactions and batches of ordinary clients take the fast path", async () => {
   for (const text of [
     GET,
     PUT,
@@ -84,7 +84,7 @@ test("gets, puts, transactions and batches of ordinary clients are plain", async
   }
 });
 
-test("what is not plain is left to node:http", () => {
+test("the fast path leaves unusual requests to node:http", () => {
   const header = (line: string): string => PUT.replace("Host: x", `Host: x\r\n${line}`);
   const others: readonly string[] = [
     "",
@@ -141,7 +141,7 @@ test("what is not plain is left to node:http", () => {
   for (const text of others) assert.equal(read(text), null, JSON.stringify(text));
 });
 
-test("no change of one byte makes a plain request that node:http reads differently", async () => {
+test("no one-byte change makes the fast path parse a request differently than node:http", async () => {
   let plain = 0;
   for (const text of [GET, PUT, post]) {
     for (let at = 0; at <= text.length; at += 1) {
@@ -149,7 +149,7 @@ test("no change of one byte makes a plain request that node:http reads different
       if (await compare(before + after)) plain += 1;
       for (let code = 0; code < 256; code += 1) {
         const byte = String.fromCharCode(code);
-        // Of letters and digits, a few stand for all.
+        // Skip most letters and digits, since a few represent them all.
         if (/[b-ln-y3-9]/i.test(byte)) continue;
         if (await compare(before + byte + after)) plain += 1;
         if (await compare(before + byte + text.slice(at))) plain += 1;
@@ -159,7 +159,7 @@ test("no change of one byte makes a plain request that node:http reads different
   assert.ok(plain > 1_000, `only ${plain} of them were plain`);
 });
 
-test("headers are remembered for a moment, and only so many", (t) => {
+test("parsed headers are cached only briefly, and only up to a limit", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const headers = new KnownHeaders();
   const readNumber = (n: number): unknown => headers.read(`Host: ${n}\r\n\r\n`);
@@ -173,7 +173,7 @@ test("headers are remembered for a moment, and only so many", (t) => {
   assert.notEqual(readNumber(0), again);
 });
 
-test("remembered headers don't make a request with another body or method plain", () => {
+test("cached headers don't let a request with an unsupported body or method take the fast path", () => {
   const headers = new KnownHeaders();
   const isPlain = (text: string): boolean =>
     readPlainRequest(Buffer.from(text, "latin1"), PLAIN_HEAD_BYTES_MAX, headers) !== null;

@@ -9,19 +9,19 @@ export interface PlainRequest {
   readonly method: "GET" | "PUT" | "POST";
   readonly url: string;
   readonly httpVersion: "1.1";
-  /** By lower-case name, as node:http gives them. */
+  /** The headers by lower-case name, as node:http provides them. */
   readonly headers: Readonly<Record<string, string>>;
-  /** Not copied: the bytes that were read hold nothing else but the headers. */
+  /** The body, as a view of the received bytes, which hold nothing else but the headers. */
   readonly body: Uint8Array;
   readonly complete: true;
 }
 
-/** Longest request line with headers. */
+/** Maximum size of the request line and the headers on the fast path. */
 export const PLAIN_HEAD_BYTES_MAX = 4_096;
 
 const blankLine = Buffer.from("\r\n\r\n");
 
-/** One space after the colon, none at the end, and only printable ASCII. */
+/** Matches a header line: one space after the colon, none at the end, only printable ASCII. */
 const fieldPattern = String.raw`[A-Za-z\d-]+: [!-~](?:[ -~]*[!-~])?\r\n`;
 const startPattern = String.raw`(?:GET|PUT) \/v1\/kv\/|POST \/v1\/(?:txn|batch)[ ?]`;
 const targetPattern = String.raw`\/[\w.~!$&'()*+,;=:@/%?-]*`;
@@ -30,7 +30,7 @@ const linePattern = new RegExp(
 );
 const fieldsPattern = new RegExp(String.raw`^(?:${fieldPattern})+\r\n$`);
 
-/** They change how a request is read or responded to. `Connection` and `Content-Length` do too. */
+/** Headers that affect parsing or responding, apart from `Connection` and `Content-Length`. */
 const specialHeaders: ReadonlySet<string> = new Set([
   "transfer-encoding",
   "expect",
@@ -39,12 +39,12 @@ const specialHeaders: ReadonlySet<string> = new Set([
 ]);
 
 const KEEP_ALIVE_PATTERN = /^keep-alive$/i;
-/** fastify rejects others, whatever the route. */
+/** Matches a well-formed Content-Type. fastify rejects any other, on every route. */
 const CONTENT_TYPE_PATTERN = /^[\w.+*-]+\/[\w.+*-]+(?:;|$)/;
 
 type Headers = PlainRequest["headers"];
 
-/** @param fields all lines after the first one. @returns null when they aren't plain */
+/** Parses the header lines in `fields`. @returns null if the fast path can't handle them */
 function readHeaders(fields: string): Headers | null {
   if (!fieldsPattern.test(fields)) return null;
   const headers: Record<string, string> = {};
@@ -52,7 +52,7 @@ function readHeaders(fields: string): Headers | null {
     const colon = fields.indexOf(":", at);
     const end = fields.indexOf("\r", colon);
     const name = fields.slice(at, colon).toLowerCase();
-    // Names that every object has, such as `constructor`, count as given.
+    // Inherited property names, such as `constructor`, count as duplicates.
     if (headers[name] !== undefined || specialHeaders.has(name)) return null;
     headers[name] = fields.slice(colon + 2, end);
     at = end + 2;
@@ -63,10 +63,10 @@ function readHeaders(fields: string): Headers | null {
 }
 
 export const KNOWN_HEADERS_MAX = 256;
-/** They hold tokens, which must not stay in memory. */
+/** How long parsed headers are cached. They contain tokens, which must not stay in memory. */
 export const KNOWN_HEADERS_MS = 1000;
 
-/** The headers of the last moments, by their text: most clients send the same ones each time. */
+/** A cache of recently parsed headers by their text, since most clients repeat the same ones. */
 export class KnownHeaders {
   readonly #byText = new Map<string, Headers>();
 
@@ -82,8 +82,8 @@ export class KnownHeaders {
 }
 
 /**
- * The request that `bytes` are, from the first to the last one.
- * @returns null when they are anything else: part of a request, several ones, or not plain
+ * Parses `bytes` as exactly one request for the fast path.
+ * @returns null for anything else: a part of a request, several requests, or an unusual one
  */
 export function readPlainRequest(
   bytes: Buffer,
@@ -92,7 +92,7 @@ export function readPlainRequest(
 ): PlainRequest | null {
   const headBytes = bytes.indexOf(blankLine) + blankLine.length;
   if (headBytes < blankLine.length || headBytes > headBytesMax) return null;
-  // Only the head: its strings keep alive what they were cut from.
+  // Decode only the head, because substrings keep their whole source string alive.
   const head = bytes.toString("latin1", 0, headBytes);
   const [line = "", word, url] = linePattern.exec(head) ?? [];
   if (url === undefined) return null;

@@ -1,4 +1,4 @@
-/** Writes the response to a plain request: the same bytes as `ServerResponse` of node:http. */
+/** Writes a response on the fast path, with the same bytes as `ServerResponse` of node:http. */
 import { STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
 
@@ -10,16 +10,16 @@ interface Connection {
   finish(isLast: boolean): void;
 }
 
-/** Longer bodies aren't copied to join them with their headers. */
+/** Size of the largest body that is copied into one buffer with its headers. */
 const JOINED_BYTES_MAX = 16_384;
 
-/** As node:http has it. */
+/** Matches the characters that node:http forbids in a header value. */
 const NOT_IN_VALUE = /[^\t\x20-\x7e\x80-\xff]/;
 
 let dateSecond = 0;
 let date = "";
 
-/** Formatted once a second. */
+/** Returns the value of the Date header, which is formatted only once a second. */
 function dateNow(): string {
   const second = Math.floor(Date.now() / 1000);
   if (second !== dateSecond) {
@@ -36,7 +36,7 @@ function toText(bytes: Uint8Array): string {
 /** The subset of `ServerResponse` that an exchange uses. */
 export class PlainResponse {
   readonly #connection: Connection;
-  /** What is sent before the next part of the body. */
+  /** The status line and headers, until they're sent with the next part of the body. */
   #head = "";
   headersSent = false;
   #isLast = false;
@@ -64,7 +64,7 @@ export class PlainResponse {
   }
 
   /**
-   * @param list name, value, name, value, …
+   * Sets the status and the headers. @param list name, value, name, value, …
    * @throws TypeError for a value that would end its line
    */
   writeHead(status: number, list: readonly string[]): void {
@@ -81,7 +81,7 @@ export class PlainResponse {
     this.headersSent = true;
   }
 
-  /** Writes a part of the body, before its last one. */
+  /** Writes a part of the body other than the last one. */
   write(piece: Uint8Array): void {
     const { socket } = this;
     if (!socket.writable) return;

@@ -11,9 +11,9 @@ import { ApiError } from "../../../service/index.ts";
 export interface BodyLimits {
   /** Longest body; the reader fails as soon as more has arrived. */
   readonly bytesMax: number;
-  /** Announced length, or null. Only a hint for the size of the buffer. */
+  /** The Content-Length, or null. It's only a hint for the size of the buffer. */
   readonly lengthHint: number | null;
-  /** Called before memory is taken. May throw, which ends the reader. */
+  /** Called before memory is allocated. If it throws, reading the body fails. */
   readonly reserve: (bytes: number) => void;
   readonly tooLong: () => Error;
 }
@@ -21,8 +21,8 @@ export interface BodyLimits {
 type Done = (error: Error | null, body?: Uint8Array) => void;
 
 /**
- * Copies each chunk. A chunk can keep the socket's whole read buffer alive, so a client that sends
- * single bytes would otherwise use far more memory than it's charged for.
+ * Collects a body by copying each chunk. A chunk can keep the socket's whole read buffer alive, so
+ * a client that sends single bytes would otherwise use far more memory than it's charged for.
  */
 class GrowingBuffer {
   readonly #limits: BodyLimits;
@@ -33,7 +33,7 @@ class GrowingBuffer {
     this.#limits = limits;
   }
 
-  /** @throws what `reserve` throws, and `tooLong` */
+  /** Appends a chunk. @throws the error of `reserve`, or that of `tooLong` */
   add(chunk: Uint8Array): void {
     const length = this.#length + chunk.length;
     if (length > this.#limits.bytesMax) throw this.#limits.tooLong();
@@ -46,7 +46,7 @@ class GrowingBuffer {
     return this.#buffer.subarray(0, this.#length);
   }
 
-  /** Doubles, but never takes memory for more than was announced or is allowed. */
+  /** Doubles the buffer, but never beyond the announced length or the limit. */
   #grow(needed: number): void {
     const { lengthHint, bytesMax, reserve } = this.#limits;
     const most = Math.min(lengthHint ?? bytesMax, bytesMax);
@@ -58,12 +58,12 @@ class GrowingBuffer {
   }
 }
 
-/** Calls `done` once. What arrives after a failure is discarded. */
+/** Reads a body, and calls `done` once. Data that arrives after a failure is discarded. */
 export function readBody(source: Readable, limits: BodyLimits, done: Done): void {
   const buffer = new GrowingBuffer(limits);
   const end = (error: Error | null): void => {
     source.off("data", onData).off("end", onEnd).off("error", end);
-    // Its owner ends the request; later errors add no information.
+    // The caller ends the request, so discard the rest of the body and ignore later errors.
     if (error !== null) source.on("error", () => undefined).resume();
     done(error, error === null ? buffer.content : undefined);
   };
@@ -83,13 +83,13 @@ export interface BodyRules {
   readonly bodyType: "none" | "value" | "json";
   /** The JSON document that an empty body stands for. By default, an empty body is rejected. */
   readonly emptyBody?: object | undefined;
-  /** Replaces `limits.bodyBytesMax`. */
+  /** The route's own limit for a JSON body, which overrides `limits.bodyBytesMax`. */
   readonly jsonBytesMax?: number | undefined;
-  /** Replaces the default of 1,024 parts. */
+  /** The route's own limit on JSON objects, lists, fields and items. The default is 1,024. */
   readonly partsLimit?: ((limits: LimitsConfig) => PartsLimit) | undefined;
 }
 
-/** A route without a body reads at most this much of one. */
+/** Maximum number of body bytes that are read on a route that takes no body. */
 const IGNORED_BODY_BYTES_MAX = 1024;
 
 export function bodyBytesMax(route: BodyRules, limits: LimitsConfig): number {
@@ -144,7 +144,7 @@ const defaultLimit: PartsLimit = {
     new ApiError("BODY_TOO_LARGE", `the body has more than ${DEFAULT_PARTS_MAX} parts`),
 };
 
-/** Where the string that begins at `start` ends. */
+/** Returns the offset at which the JSON string that begins at `start` ends. */
 function endOfString(body: Buffer, start: number): number {
   let end = body.indexOf(0x22, start + 1);
   while (end !== -1) {
@@ -161,9 +161,9 @@ function endOfString(body: Buffer, start: number): number {
 const DEPTH_MAX = 16;
 
 /**
- * Counts before parsing: a document of a few megabytes can have millions of parts, which take
- * seconds to parse, to check and to describe. So can a few thousand, each inside of the last: what
- * is wrong with one is described again at each level above it.
+ * Limits a JSON body's parts and depth before parsing. A few megabytes can have millions of parts,
+ * which take seconds to parse and validate. So can a few thousand nested ones, because an error is
+ * described again at each level above it.
  * @throws ApiError BODY_TOO_LARGE, or that of the limit
  */
 function checkParts(body: Buffer, { partsMax, tooMany }: PartsLimit): void {

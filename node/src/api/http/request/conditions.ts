@@ -1,4 +1,4 @@
-/** Conditional requests (RFC 9110 §13): from headers to the condition of a command or a read. */
+/** Converts conditional request headers (RFC 9110 §13) to the condition of a write or a read. */
 
 import type { IncomingHttpHeaders } from "node:http";
 import { formatEtag, parseEtag } from "@kvcluster/protocol";
@@ -6,14 +6,14 @@ import Type, { type TProperties } from "typebox";
 import { type Condition, toRevision } from "../../../kv/index.ts";
 import { ApiError } from "../../../service/index.ts";
 
-/** The header of a compare-and-set or a conditional delete. */
+/** The schema of If-Match, for a compare-and-set or a conditional delete. */
 export const ifMatchHeaders: TProperties = {
   "If-Match": Type.String({
     description: 'Only if the key exists (*) or has this ETag ("1a2b3c4d-42") or revision ("42")',
   }),
 };
 
-/** Both conditional headers. */
+/** The schemas of If-Match and If-None-Match. */
 export const conditionHeaders: TProperties = {
   ...ifMatchHeaders,
   "If-None-Match": Type.String({
@@ -30,10 +30,10 @@ function reject(header: string, why: string): ApiError {
   return new ApiError("INVALID_HEADER", `${header}: ${why}`);
 }
 
-/** No key has it. */
+/** A revision that no key has, for a condition that must fail. */
 const neverRevision = toRevision(0);
 
-/** The condition of one ETag of ours. @throws ApiError INVALID_HEADER for anything else */
+/** Converts one ETag of this API to a condition. @throws ApiError INVALID_HEADER otherwise */
 function readEtag(value: string, clusterId: string | null): Condition {
   const etag = parseEtag(value);
   if (etag === null || etag.modRevision === 0) {
@@ -41,12 +41,12 @@ function readEtag(value: string, clusterId: string | null): Condition {
   }
   const { modRevision } = etag;
   const isOurs = etag.clusterId === null || value === formatEtag(clusterId, modRevision);
-  // It is proposed all the same: the response to a condition that fails has the key's revision.
+  // Another cluster's ETag never matches. The write is still proposed, to get the key's revision.
   return { type: "modRevision", revision: isOurs ? toRevision(modRevision) : neverRevision };
 }
 
 /**
- * The guard of a write.
+ * Returns the condition that a write's headers specify.
  * @param clusterId null on a node without a cluster, which rejects the write anyway
  * @throws ApiError INVALID_HEADER
  */
@@ -62,7 +62,7 @@ export function writeCondition(headers: IncomingHttpHeaders, clusterId: string |
   throw reject("If-None-Match", "only * is supported for a write");
 }
 
-/** `*`, or ETags as they were sent. Never empty. */
+/** The value of a conditional header: `*`, or a non-empty list of ETags as they were sent. */
 type EtagList = "*" | readonly string[];
 
 /** What a read is conditional on. */
@@ -76,7 +76,7 @@ const etagListPattern = new RegExp(
   `^${ETAG_PATTERN.source}(?:[ \\t]*,[ \\t]*${ETAG_PATTERN.source})*$`,
 );
 
-/** @throws ApiError INVALID_HEADER for what is neither `*` nor a list of ETags */
+/** Parses `*` or a list of ETags. @throws ApiError INVALID_HEADER for anything else */
 function readEtagList(header: string, value: string | undefined): EtagList | null {
   if (value === undefined) return null;
   if (value === "*") return value;
@@ -84,7 +84,7 @@ function readEtagList(header: string, value: string | undefined): EtagList | nul
   return value.match(new RegExp(ETAG_PATTERN, "g")) ?? [];
 }
 
-/** null when the read is unconditional. @throws ApiError INVALID_HEADER */
+/** Returns a read's conditions, or null if it has none. @throws ApiError INVALID_HEADER */
 export function readConditions(headers: IncomingHttpHeaders): ReadConditions | null {
   const ifMatch = readEtagList("If-Match", headers["if-match"]);
   const ifNoneMatch = readEtagList("If-None-Match", headers["if-none-match"]);
@@ -100,7 +100,7 @@ function matchesWeakly(list: EtagList, etags: readonly string[]): boolean {
   return matchesStrongly(list, etags) || etags.some((etag) => list.includes(`W/${etag}`));
 }
 
-/** §13.2.2, for a key that exists at `modRevision`. */
+/** Evaluates a read's conditions (RFC 9110 §13.2.2) for a key that exists at `modRevision`. */
 export function evaluateRead(
   { ifMatch, ifNoneMatch }: ReadConditions,
   clusterId: string | null,

@@ -12,20 +12,20 @@ import type { ListRange } from "./parameters.ts";
 
 const FORMAT_VERSION = 1;
 const DIGEST_BYTES = 12;
-/** Longest token read: a key of the largest allowed size, and some. */
+/** Maximum length of a continue token: the largest allowed key, plus a margin. */
 const TOKEN_CHARS_MAX = 100_000;
 
-/** What a token is valid for. Another cluster may have the same revision with other keys. */
+/** The list that a continue token is valid for. It names the cluster, as revisions can repeat. */
 export interface TokenScope extends ListRange {
   readonly clusterId: string;
-  /** Of a list that shows groups; null: of one that shows every key. */
+  /** The delimiter by which the list groups keys, or null if it shows every key. */
   readonly delimiter: Uint8Array | null;
 }
 
 /** Where the next page begins. */
 export interface ContinuePoint {
   readonly revision: Revision;
-  /** Inclusive. */
+  /** The first key of the next page, inclusive. */
   readonly start: Uint8Array;
 }
 
@@ -40,7 +40,7 @@ function digest(payload: Uint8Array, scope: TokenScope): Uint8Array {
     .subarray(0, DIGEST_BYTES);
 }
 
-/** The token, safe in a URL. */
+/** Encodes a continue token, which is safe to use in a URL. */
 export function encodeContinue(point: ContinuePoint, scope: TokenScope): string {
   const payload = new ByteWriter()
     .u8(FORMAT_VERSION)
@@ -68,14 +68,14 @@ function isInside(key: Uint8Array, { start, end }: ListRange): boolean {
   return Buffer.compare(key, start) > 0 && (end.length === 0 || Buffer.compare(key, end) < 0);
 }
 
-/** @throws ApiError INVALID_CONTINUE */
+/** Decodes and verifies a continue token. @throws ApiError INVALID_CONTINUE */
 export function decodeContinue(token: string, scope: TokenScope): ContinuePoint {
   if (token.length > TOKEN_CHARS_MAX || !/^[A-Za-z0-9_-]+$/.test(token)) {
     throw reject("is not one of this API");
   }
   const bytes = Buffer.from(token, "base64url");
   const payload = bytes.subarray(0, Math.max(0, bytes.length - DIGEST_BYTES));
-  // Re-encoding shows bits beyond the last byte, which base64 decoders pass over.
+  // Re-encoding detects stray bits after the last byte, which base64 decoders ignore.
   if (bytes.length <= DIGEST_BYTES || bytes.toString("base64url") !== token) {
     throw reject("is damaged");
   }

@@ -60,7 +60,7 @@ test("a retried transaction returns what the first attempt read", async () => {
   assert.equal((await api.send({ url: "/v1/kv/a" })).body, "3");
 });
 
-test("a transaction without effect has none later", async () => {
+test("a retried transaction whose comparison failed has no effect, even if it would hold now", async () => {
   await using api = await makeApi();
   const request = once({
     method: "POST",
@@ -77,7 +77,7 @@ test("a transaction without effect has none later", async () => {
   assert.equal((await api.send({ url: "/v1/kv/b" })).statusCode, 404);
 });
 
-test("a rejection is repeated, although the condition would hold now", async () => {
+test("a retried conditional write gets the same 412, even if its condition would hold now", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   const condition = { "if-none-match": "*" };
@@ -87,7 +87,7 @@ test("a rejection is repeated, although the condition would hold now", async () 
   assert.equal((await api.send(request)).statusCode, 412);
 });
 
-test("a copy of a write succeeds after the end of its lease", async () => {
+test("a retried write succeeds even after its lease has ended", async () => {
   await using api = await makeApi();
   const lease = { method: "POST", url: "/v1/leases", payload: { ttlMs: 60_000 } } as const;
   const { id } = (await api.send(lease)).json();
@@ -97,18 +97,18 @@ test("a copy of a write succeeds after the end of its lease", async () => {
   assert.equal((await api.send(request)).body, first.body);
 });
 
-test("a copy of a write with a ttl succeeds while its lease ends", async () => {
+test("a retried write with a ttl succeeds while its lease is expiring", async () => {
   await using api = await makeApi();
   const request = once({ method: "PUT", url: "/v1/kv/a?ttl=5000", payload: "1" });
   const first = await api.send(request);
-  // The time of the lease is over, but it isn't deleted yet.
+  // The lease has expired, but it isn't deleted yet.
   api.node.memory.lease = () => Promise.resolve(0);
   const second = await api.send(request);
   assert.deepEqual([second.statusCode, second.body], [first.statusCode, first.body]);
   assert.equal(second.headers[headers.lease], first.headers[headers.lease]);
 });
 
-test("nobody can foresee the lease of a request, and take its ID first", async () => {
+test("the lease ID of an idempotent request is unpredictable, so no other client can take it", async () => {
   for (const request of [
     once({ method: "PUT", url: "/v1/kv/a?ttl=5000", payload: "1" }),
     once({ method: "POST", url: "/v1/leases", payload: { ttlMs: 5000 } }),
@@ -124,7 +124,7 @@ test("nobody can foresee the lease of a request, and take its ID first", async (
   }
 });
 
-test("a transaction that a quota rejects gets the stats", async () => {
+test("an idempotent transaction that exceeds a quota gets the quota's usage in its error", async () => {
   await using api = await makeApi();
   api.setup.service.quotas.follow([{ prefix: "", keys: 0 }]);
   const payload = { success: [{ type: "put", key: "a", value: "Mg==" }] };
@@ -132,7 +132,7 @@ test("a transaction that a quota rejects gets the stats", async () => {
   assert.match(problemOf(response).detail ?? "", /has 0 of 0 keys, and this write adds 1$/);
 });
 
-test("an idempotency key means one request, whatever its deadline", async () => {
+test("an idempotency key can't be reused for another request, but the deadline may differ", async () => {
   await using api = await makeApi();
   const request = once({ method: "PUT", url: "/v1/kv/a?timeout=2000", payload: "1" });
   await api.send(request);

@@ -4,11 +4,11 @@ import Type, { type TProperties } from "typebox";
 import type { Caller } from "../../../service/index.ts";
 import type { Target } from "./target.ts";
 
-/** The header of routes that can be retried safely. */
+/** The schema of the Idempotency-Key header, for routes that can be retried safely. */
 export const idempotencyHeaders: TProperties = {
   "Idempotency-Key": Type.String({
     description: "Identifies the request. A retry has no effect and gets the same response",
-    // Quoted, as in the IETF draft, or bare, as most clients send it.
+    // The key may be quoted, as in the IETF draft, or bare, as most clients send it.
     pattern: String.raw`^(?:"[\x20\x21\x23-\x5b\x5d-\x7e]{1,128}"|[\w.:~+/=-]{1,128})$`,
     patternErrorMessage:
       "1 to 128 characters in quotes, or letters, digits and any of . _ : ~ + / = -",
@@ -17,12 +17,12 @@ export const idempotencyHeaders: TProperties = {
 
 const noKey: Pick<Caller, "idempotency"> = {};
 
-/** A copy of the request may have another deadline. */
+/** Reports whether a parameter identifies the request. A retry may have another timeout. */
 function isPartOfRequest(parameter: string): boolean {
   return !/^timeout(=|$)/.test(parameter);
 }
 
-/** The idempotency key of a validated request, with what identifies the request. */
+/** Returns a validated request's idempotency key, with the data that identifies the request. */
 export function readIdempotency(
   method: string,
   target: Target,

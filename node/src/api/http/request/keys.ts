@@ -15,8 +15,8 @@ function hexValue(code: number): number {
 }
 
 /**
- * The bytes of `text`, which Node gives with one character per byte received. null when a `%` is
- * not followed by two hexadecimal digits.
+ * Percent-decodes `text`, which Node provides with one character per byte received. Returns null if
+ * a `%` isn't followed by two hexadecimal digits.
  * @param plusIsSpace true in a query (as forms write it), false in a path.
  */
 export function decodePercent(text: string, plusIsSpace: boolean): Buffer | null {
@@ -43,7 +43,7 @@ export function decodePercent(text: string, plusIsSpace: boolean): Buffer | null
   return bytes.subarray(0, length);
 }
 
-/** The key of `/v1/kv/{key}`. @throws ApiError INVALID_KEY */
+/** Decodes the key in `/v1/kv/{key}`. @throws ApiError INVALID_KEY */
 export function keyFromPath(encoded: string | null): Uint8Array {
   const key = encoded === null || encoded.includes("#") ? null : decodePercent(encoded, false);
   if (key === null) throw new ApiError("INVALID_KEY", "the key is not valid percent-encoding");
@@ -52,13 +52,13 @@ export function keyFromPath(encoded: string | null): Uint8Array {
 
 const BASE64_PATTERN = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** Strict base64 with padding; null for anything else. */
+/** Decodes strict base64 with padding. Returns null for anything else. */
 export function decodeBase64(text: string): Uint8Array | null {
   if (text.length % 4 !== 0 || !BASE64_PATTERN.test(text)) return null;
   return Buffer.from(text, "base64");
 }
 
-/** The key of a JSON object. @throws ApiError INVALID_KEY */
+/** Decodes the key of a JSON object. @throws ApiError INVALID_KEY */
 export function keyFromJson(json: JsonKey, where: string): Uint8Array {
   const { key, keyBase64 } = json;
   if ((key === undefined) === (keyBase64 === undefined)) {

@@ -11,7 +11,7 @@ type StalenessParameters = {
   readonly maxStaleness: Type.TInteger;
 };
 
-/** How fresh a read must be. */
+/** The query parameters that specify how fresh a read must be. */
 export const stalenessParameters: StalenessParameters = {
   consistency: Type.Unsafe({
     type: "string",
@@ -25,18 +25,18 @@ export const stalenessParameters: StalenessParameters = {
   }),
 };
 
-/** Reads at a past revision. */
+/** The query parameter for reading at a past revision. */
 export const revisionParameter: Type.TInteger = Type.Integer({
   minimum: 1,
   description: "Revision to read at. Defaults to the current one",
 });
 
-/** Of batches and range deletes. */
+/** The `atomic` query parameter of batches and range deletes. */
 export const atomicParameter: Type.TBoolean = Type.Boolean({
   description: "false: may span the partitions of a sharded store, each of which is all or nothing",
 });
 
-/** Returns null for a linearizable read, the default. @throws ApiError INVALID_PARAMETER */
+/** Returns a read's staleness limit; null if linearizable. @throws ApiError INVALID_PARAMETER */
 export function readStaleLimit(query: QueryOf<StalenessParameters>): StaleLimit | null {
   const maxAgeMs = query.maxStaleness ?? null;
   if (query.consistency === "stale") return { maxAgeMs };
@@ -66,7 +66,7 @@ export interface ListRange {
   readonly end: Uint8Array;
 }
 
-/** @throws ApiError INVALID_PARAMETER, INVALID_KEY */
+/** Reads a key range from the query. @throws ApiError INVALID_PARAMETER, INVALID_KEY */
 export function readRange({ prefix, start, end }: QueryOf<RangeParameters>): ListRange {
   if (prefix !== undefined) {
     if (start !== undefined || end !== undefined) {

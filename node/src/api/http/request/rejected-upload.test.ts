@@ -11,7 +11,7 @@ for (const [what, expected] of [
   ["too large", 413],
   ["without a token", 401],
 ] as const) {
-  test(`a client that reads no response before its upload ends learns why: ${what}`, async () => {
+  test(`a client that reads only after finishing its upload still gets the error: ${what}`, async () => {
     await using on = await listen("--limits.valueBytesMax=10");
     await using wire = await on.open();
     wire.socket.pause();
@@ -24,7 +24,7 @@ for (const [what, expected] of [
   });
 }
 
-test("nothing is done for a request that follows a rejected upload", async () => {
+test("a request that is pipelined after a rejected upload isn't executed", async () => {
   await using on = await listen("--limits.valueBytesMax=10");
   await using wire = await on.open();
   wire.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 100000");
@@ -36,16 +36,16 @@ test("nothing is done for a request that follows a rejected upload", async () =>
   assert.equal(on.api.node.memory.proposals, 0);
 });
 
-test("a rejected upload that never ends is cut", async () => {
+test("a rejected upload that never ends is disconnected", async () => {
   await using on = await listen();
   await using wire = await on.open();
-  // Such a client doesn't close its side when the server has closed its own.
+  // Simulate a client that keeps its side open after the server has closed its own.
   wire.socket.allowHalfOpen = true;
   wire.send("PUT /v1/kv/a HTTP/1.1", HOST, "Content-Length: 100000");
   await wire.until(1);
   assert.deepEqual(wire.statuses, [401]);
   const { server } = on.api.server.app;
-  // Shortened only now, so that the headers can't be late on a busy machine.
+  // Shorten the timeout only now, so that the headers can't be late on a busy machine.
   server.headersTimeout = 100;
   server.requestTimeout = 100;
   const countConnections = promisify(server.getConnections.bind(server));

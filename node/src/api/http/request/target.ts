@@ -3,31 +3,31 @@
  * Everything after `/v1/kv/` is therefore removed before routing.
  */
 
-/** Below it, the browser's own routes: whatever the console calls its pages and their state. */
+/** The path of the web console. Paths below it are routed by the page in the browser. */
 export const CONSOLE_PATH = "/console";
 const KEY_PREFIX = "/v1/kv/";
 /** The path under which the single-key routes are registered, as the OpenAPI document names it. */
 export const KEY_ROUTE_PATH = "/v1/kv/{key}";
 
-/** A request target in parts, all as they came. */
+/** The parts of a request target, none of them decoded. */
 export interface Target {
   /**
    * What the router looks up: the path without the query, `/v1/kv/{key}` for any single key, and
    * `/console` for everything below it.
    */
   readonly route: string;
-  /** The key, or what is below `/console`: percent-encoded; null on other paths. */
+  /** The percent-encoded key or path below `/console`, or null on other paths. */
   readonly key: string | null;
-  /** Percent-encoded, without the question mark. */
+  /** The query string, percent-encoded and without the question mark. */
   readonly query: string;
 }
 
-/** RFC 9112 §3.2.2: a server must take the absolute form of a target too. */
+/** Strips scheme and host, since a server must accept absolute targets (RFC 9112 §3.2.2). */
 function originForm(url: string): string {
   return url.startsWith("/") ? url : url.replace(/^https?:\/\/[^/?]*/i, "");
 }
 
-/** The parts of a request target. */
+/** Splits a request target into its route, key and query. */
 export function splitTarget(url: string): Target {
   const target = originForm(url);
   const at = target.indexOf("?");
@@ -39,6 +39,6 @@ export function splitTarget(url: string): Target {
   if (path === CONSOLE_PATH || path.startsWith(`${CONSOLE_PATH}/`)) {
     return { route: CONSOLE_PATH, key: path.slice(CONSOLE_PATH.length + 1), query: "" };
   }
-  // The router would take `*` for `/`.
+  // Add a leading slash, or the router would treat `*` as `/`.
   return { route: path.startsWith("/") ? path : `/${path}`, key: null, query };
 }

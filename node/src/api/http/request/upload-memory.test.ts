@@ -36,7 +36,7 @@ test("a body takes the memory of its length, however many chunks it has", async 
   assert.deepEqual(drip.reserved, [1, 1, 2, 4, 2]);
 });
 
-test("a body ends at its limit, or when there is no memory for it", async () => {
+test("reading a body fails at its size limit, or when there's no memory for it", async () => {
   assert.equal((await read(["x".repeat(100), "x"], {})).error?.message, "too long");
   const reserve = (): void => {
     throw new Error("no memory");
@@ -46,7 +46,7 @@ test("a body ends at its limit, or when there is no memory for it", async () => 
   assert.equal(rejected.body, undefined);
 });
 
-test("a body counts until its response is sent", async () => {
+test("a request body counts against the memory budget until its response is sent", async () => {
   await using api = await makeApi();
   const { promise, resolve } = Promise.withResolvers<void>();
   api.node.memory.gate = promise;

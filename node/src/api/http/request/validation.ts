@@ -21,7 +21,7 @@ export type Fields = Readonly<Record<string, unknown>>;
 
 const validators = new WeakMap<TSchema, Validator>();
 
-/** The compiled form of a schema. */
+/** Returns the compiled validator of a schema. */
 export function validatorOf(schema: TSchema): Validator {
   let validator = validators.get(schema);
   if (validator === undefined) {
@@ -38,7 +38,7 @@ interface FieldSchema {
   readonly enum?: readonly string[];
   readonly minimum?: number;
   readonly maximum?: number;
-  /** Completes "… must be" for a `pattern`. */
+  /** The text that follows "… must be" in the error for a value that violates `pattern`. */
   readonly patternErrorMessage?: string;
 }
 
@@ -52,7 +52,7 @@ function convert(text: string, { type }: FieldSchema): unknown {
   if (type === "integer" && /^\d{1,16}$/.test(text)) {
     return Number.isSafeInteger(Number(text)) ? Number(text) : text;
   }
-  // `?name` means `?name=true`.
+  // A boolean parameter without a value, as in `?name`, means true.
   if (type === "boolean" && (text === "" || text === "true")) return true;
   return type === "boolean" && text === "false" ? false : text;
 }
@@ -64,14 +64,14 @@ function expectedBy(schema: FieldSchema): string {
   return schema.enum?.join(" or ") ?? schema.patternErrorMessage ?? "a string";
 }
 
-/** @throws ApiError INVALID_PARAMETER */
+/** Converts and validates one parameter. @throws ApiError INVALID_PARAMETER */
 function checkParameter(name: string, text: string, schema: TSchema): unknown {
   const value = convert(text, schema);
   if (validatorOf(schema).Check(value)) return value;
   throw new ApiError("INVALID_PARAMETER", `parameter ${name} must be ${expectedBy(schema)}`);
 }
 
-/** @throws ApiError INVALID_KEY for bytes, else INVALID_PARAMETER */
+/** Decodes one query parameter. @throws ApiError INVALID_KEY for bytes, else INVALID_PARAMETER */
 function decodeParameter(name: string, encoded: string, schema: TSchema): unknown {
   const bytes = decodePercent(encoded, true);
   if (isBinary(schema)) {
@@ -125,7 +125,7 @@ export function headersCheck({ properties }: FieldsSchema): (headers: Fields) =>
   };
 }
 
-/** @throws ApiError INVALID_BODY, with the JSON pointer of the first mismatch */
+/** Validates a body. @throws ApiError INVALID_BODY with the first mismatch's JSON pointer */
 export function checkBody(body: unknown, schema: TSchema): void {
   if (isBinary(schema) || validatorOf(schema).Check(body)) return;
   const [first] = validatorOf(schema).Errors(body);
@@ -133,7 +133,7 @@ export function checkBody(body: unknown, schema: TSchema): void {
   throw new ApiError("INVALID_BODY", `${pointer.slice(0, 128)} ${first?.message ?? "is invalid"}`);
 }
 
-/** @throws ApiError INVALID_PARAMETER */
+/** Validates path parameters. @throws ApiError INVALID_PARAMETER */
 function checkParams(params: Fields, { properties }: FieldsSchema): void {
   for (const [name, schema] of Object.entries(properties)) {
     if (params[name] !== undefined) checkParameter(name, String(params[name]), schema);

@@ -16,7 +16,7 @@ import { CryptoError } from "../../../crypto/index.ts";
 
 const codes = Object.keys(errorTable) as ErrorCode[];
 
-test("the reference has every code of the table with its status, and no other", () => {
+test("the error reference lists exactly the codes of the error table, with their statuses", () => {
   const path = join(import.meta.dirname, "../../../../../docs/reference/errors.md");
   const page = readFileSync(path, "utf8");
   const documented = [...page.matchAll(/<\/a>`([A-Z_]+)`\n\n(\d{3}) · /g)];
@@ -26,7 +26,7 @@ test("the reference has every code of the table with its status, and no other", 
   );
 });
 
-test("every code is in one group, and its row is complete", () => {
+test("every error code is in one group of the reference, and its row is complete", () => {
   assert.deepEqual(
     errorGroups.flatMap((group) => group.codes),
     codes,
@@ -86,7 +86,7 @@ const leaseSeven: InjectOptions = {
 };
 const deleteA = { type: "delete", key: "a" };
 
-/** How each code is reached. Those of the connection itself are in http-server.test.ts. */
+/** How to provoke each error code. Connection errors are tested in http-server.test.ts. */
 const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
   BAD_REQUEST: { request: { url: "/v1/cluster/members/%zz" } },
   INVALID_KEY: { request: { url: "/v1/kv/%" } },
@@ -248,8 +248,8 @@ const ways: Readonly<Partial<Record<ErrorCode, Way>>> = {
 };
 
 /**
- * By bytes on a socket (http-server.test.ts), by the clock (auth/), by policies
- * (client-limits.test.ts), by the balancer (client/), by shards (tests/integration/sharding/).
+ * Codes that other tests provoke: with raw bytes (http-server.test.ts), the clock (auth/), policies
+ * (client-limits.test.ts), the balancer (client/) or shards (tests/integration/sharding/).
  */
 const elsewhere: readonly ErrorCode[] = [
   "CROSS_PARTITION",
@@ -268,7 +268,7 @@ const elsewhere: readonly ErrorCode[] = [
   "TOKEN_NOT_YET_VALID",
 ];
 
-test("every code has a request that reaches it", () => {
+test("every error code has a test request that provokes it", () => {
   const reached = [...Object.keys(ways), ...elsewhere].sort();
   assert.deepEqual(reached, [...codes].sort());
 });
@@ -282,7 +282,7 @@ const small = [
 ];
 
 for (const code of Object.keys(ways) as ErrorCode[]) {
-  test(`${code} has the response that the table specifies`, async () => {
+  test(`${code} gets the response that the error table specifies`, async () => {
     await using api = await makeApi(...small);
     const way = ways[code];
     assert.ok(way !== undefined);
@@ -300,7 +300,7 @@ for (const code of Object.keys(ways) as ErrorCode[]) {
     assert.equal(problem.requestId, response.headers["x-request-id"]);
     assert.deepEqual([...Value.Errors(problemSchema, problem)], []);
     assert.equal(response.headers["retry-after"], problem.status === 503 ? "1" : undefined);
-    // Behind a Service, the same connection leads to the same node again.
+    // A node error closes the connection, which would otherwise keep leading to the same node.
     assert.equal(response.headers["connection"], concernsNode(code) ? "close" : "keep-alive");
     assert.equal(
       response.headers["www-authenticate"] !== undefined,
@@ -320,7 +320,7 @@ test("an unexpected error's text goes to the log, not to the caller", async () =
   assert.match(api.logged.join(""), /"requestId":"my-id\.1".*disk path \/x is odd/);
 });
 
-test("a request id that is not one is replaced", async () => {
+test("an invalid request ID is replaced by a generated one", async () => {
   await using api = await makeApi();
   for (const bad of ["a b", "x".repeat(65), '"', "é"]) {
     const response = await api.send({ ...get, headers: { "x-request-id": bad } });
@@ -328,7 +328,7 @@ test("a request id that is not one is replaced", async () => {
   }
 });
 
-test("405 lists the methods of the path", async () => {
+test("a 405 response lists the methods that the path allows", async () => {
   await using api = await makeApi();
   const allowOf = async (method: "PATCH" | "OPTIONS", url: string): Promise<unknown> =>
     (await api.send({ method, url })).headers["allow"];

@@ -9,7 +9,7 @@ function item(n: number, value: string) {
   return { key: `clé "${n}"`, value, modRevision: n, createRevision: 1, version: 1 };
 }
 
-test("a document in pieces is the same JSON text", async () => {
+test("a JSON document that is serialized in pieces has the same text as one serialized at once", async () => {
   for (const count of [0, 1, 300]) {
     const items = Array.from({ length: count }, (_, n) => item(n, "v".repeat(n * 10)));
     const prefixes = [{ key: "a/" }, { key: "b/" }];
@@ -22,13 +22,13 @@ test("a document in pieces is the same JSON text", async () => {
   }
 });
 
-test("other work runs before a large document is complete", async () => {
+test("other work can run while a large JSON document is being serialized", async () => {
   let made = 0;
   const makeItem = () => {
     made += 1;
     return item(made, "v".repeat(1_000_000));
   };
-  // Each look at the clock takes 10 ms: a whole turn.
+  // Each reading of the fake clock advances it by 10 ms, which is a whole time slice.
   let nowMs = 0;
   const turns = new Scheduler(() => (nowMs += 10)).reads;
   const document = { revision: 1, items: Array.from({ length: 4 }, () => makeItem) };

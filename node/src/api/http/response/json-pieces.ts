@@ -5,14 +5,14 @@
 import type { JsonKey } from "@kvcluster/protocol";
 import type { TaskQueue } from "../../../service/index.ts";
 
-/** The same document, whose items and keys are serialized on demand. */
+/** A JSON document like `T`, but whose items and keys are serialized on demand. */
 export type Lazy<T> = T extends JsonKey
   ? () => T
   : T extends object
     ? { readonly [K in keyof T]: Lazy<T[K]> }
     : T;
 
-/** A piece is complete with so many characters. */
+/** The number of characters at which a piece is complete. */
 const PIECE_CHARS = 131_072;
 
 function* textsOf(part: unknown): Generator<string, void> {
@@ -38,7 +38,7 @@ function* textsOf(part: unknown): Generator<string, void> {
   }
 }
 
-/** The text of `document`, encoded. */
+/** Serializes `document` as JSON, and returns the encoded pieces. */
 export async function jsonPieces<T>(
   document: Lazy<T>,
   queue: TaskQueue,

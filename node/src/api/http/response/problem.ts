@@ -1,4 +1,4 @@
-/** From any error to a problem document (RFC 9457). */
+/** Converts any error to a problem document (RFC 9457). */
 import {
   type ErrorCode,
   errorInfo,
@@ -11,7 +11,7 @@ import { ApiError, codeOf, toApiError } from "../../../service/index.ts";
 import { ageHeaders } from "../request/parameters.ts";
 import type { PlainResponse, Route } from "../route.ts";
 
-/** A detail can repeat a part of the request, and error responses reserve no memory. */
+/** Maximum length of an error's detail, which can echo the request but reserves no memory. */
 const DETAIL_CHARS_MAX = 1024;
 const REALM = 'Bearer realm="kvcluster"';
 
@@ -39,7 +39,7 @@ const knownCodes: Readonly<Record<string, ErrorCode>> = {
   FST_ERR_CTP_INVALID_MEDIA_TYPE: "UNSUPPORTED_MEDIA_TYPE",
   FST_ERR_CTP_INVALID_TYPE: "UNSUPPORTED_MEDIA_TYPE",
   FST_ERR_MAX_PARAM_LENGTH: "INVALID_PARAMETER",
-  // The client went away while it sent its body.
+  // The client disconnected while it was sending its body.
   ECONNRESET: "BAD_REQUEST",
   ECONNABORTED: "BAD_REQUEST",
 };
@@ -51,7 +51,7 @@ function isClientError(error: unknown): boolean {
   );
 }
 
-/** The error as one of the table. @param route null when none was found. */
+/** Converts any error to an ApiError. @param route null if no route matched */
 export function errorOf(error: unknown, route: Route | null): ApiError {
   const known = knownCodes[codeOf(error)] ?? (isClientError(error) ? "BAD_REQUEST" : undefined);
   if (known === undefined || !(error instanceof Error)) {

@@ -12,7 +12,7 @@ const overloaded = { code: "OVERLOADED" };
 
 const identity = { issuer: "", subject: "reader" };
 
-/** A call of its own for each response. */
+/** Creates a fake admitted call, since each response needs its own. */
 function callOf(socket: Socket, { responses }: MemoryBudget) {
   const admitted = {
     owner: identity,
@@ -32,7 +32,7 @@ interface Connection {
   readonly responses: readonly ServerResponse[];
 }
 
-/** The responses of requests sent ahead on one real connection, none of them written yet. */
+/** Opens a real connection with pipelined requests, and returns their unwritten responses. */
 async function connectionWith(requests: number, path = "/"): Promise<Connection & Disposable> {
   const responses: ServerResponse[] = [];
   const server = createServer((request, response) => {
@@ -59,7 +59,7 @@ function closed(emitter: EventEmitter): Promise<unknown> {
   return EventEmitter.once(emitter, "close");
 }
 
-test("large responses count until they are read, and small ones always fit", async () => {
+test("large responses count against the budget until they're read, and small ones always fit", async () => {
   using connection = await connectionWith(2);
   const { socket, responses } = connection;
   const [first, second] = responses as [ServerResponse, ServerResponse];
@@ -112,7 +112,7 @@ test("a connection that closes releases all its memory, once", async () => {
   assert.equal(budget.responses.bytes, 0, "nobody takes it");
 });
 
-test("requests sent ahead on one connection are limited", async () => {
+test("the number of pipelined requests on one connection is limited", async () => {
   using connection = await connectionWith(REQUESTS_AHEAD_MAX + 2);
   const { socket, responses } = connection;
   const limits = new ResponseLimits(GRACE_MS);

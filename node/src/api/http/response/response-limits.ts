@@ -9,24 +9,24 @@ import type { Socket } from "node:net";
 import { type AdmittedCall, ApiError } from "../../../service/index.ts";
 import { abortHttp1, HEADERS_MAX, hasTooManyHeaders } from "../../../tls/index.ts";
 
-/** Responses up to this are bounded by the number of connections alone. */
+/** Size up to which a response reserves no memory. The connection limit bounds such responses. */
 const SMALL_BYTES = 65_536;
-/** The objects of a request and its response, with a short body. */
+/** Memory for the objects of a request and its response, with a short body. */
 const EXCHANGE_BYTES = 8192;
-/** Memory of a header's name or value, beside its text. */
+/** Memory of a header's name or value, in addition to its text. */
 const HEADER_STRING_BYTES = 48;
-/** Requests sent ahead on one connection: all of one chunk would be in memory at once. */
+/** Maximum pipelined requests per connection, as all those in one read are in memory at once. */
 export const REQUESTS_AHEAD_MAX = 16;
-/** Further ones, which are rejected. A single read can have thousands. */
+/** Maximum excess pipelined requests that get a rejection. One read can have thousands. */
 const REJECTED_AHEAD_MAX = 48;
-/** For all clients without permissions. Each of their connections could send 64 at once. */
+/** Pipelining rate for all clients without permissions. Each connection could send 64 at once. */
 const ANONYMOUS_AHEAD_PER_SECOND = 1000;
-/** 64 KiB a second. Else a client that sends a byte now and then could keep a response waiting. */
+/** Minimum read rate, 64 KiB a second. Otherwise, a trickling client could hold a response. */
 const SLOWEST_BYTES_PER_MS = 64;
 
-/** A response. It closes when its client's connection has taken it, or is gone. */
+/** A response, which closes once it's written to its connection or the connection is lost. */
 interface Closing {
-  /** null while the connection is busy with an earlier response. */
+  /** The response's socket, or null while the connection is busy with an earlier response. */
   readonly socket: Socket | null;
   once(event: "close", listener: () => void): unknown;
 }
@@ -47,7 +47,7 @@ interface Unread {
 }
 
 interface ConnectionState {
-  /** Requests that arrived while an earlier one had no complete response yet. */
+  /** The number of requests that arrived while an earlier one had no complete response yet. */
   pipelined: number;
   readonly unread: Set<Unread>;
 }
@@ -81,7 +81,7 @@ export class ResponseLimits {
       if (isPipelined && requester.admitted.owner === null) this.#countAnonymous();
       if (isPipelined || bytes > EXCHANGE_BYTES)
         this.#reserve(requester, response, EXCHANGE_BYTES + bytes);
-      // Its handler keeps the headers, even after the client has left.
+      // Charge large headers to the call, since its handler keeps them even after a disconnect.
       if (bytes > EXCHANGE_BYTES) requester.admitted.holdRequest(bytes);
     } catch (error) {
       if (isPipelined) abortHttp1(socket);
@@ -117,7 +117,7 @@ export class ResponseLimits {
     unread.timeout = setTimeout(() => socket.destroy(), timeoutMs).unref();
   }
 
-  /** @throws ApiError OVERLOADED */
+  /** Rate-limits pipelining by clients without permissions. @throws ApiError OVERLOADED */
   #countAnonymous(): void {
     const second = Math.floor(performance.now() / 1000);
     if (second !== this.#anonymous.second) this.#anonymous = { second, requests: 0 };

@@ -11,21 +11,21 @@ export async function writePiece(
   return await queue.run(() => writeNow(response, piece));
 }
 
-/** For a task of the scheduler. Returns a promise to wait for if the client doesn't keep up. */
+/** Writes within a scheduler task. Returns a promise to await if the client doesn't keep up. */
 export function writeNow(
   response: ServerResponse,
   piece: Uint8Array | string,
 ): Promise<void> | undefined {
-  // Without this, Node would write after the task, and the scheduler couldn't measure it.
+  // Corking makes Node write within this task, so that the scheduler can measure the write.
   const { socket } = response;
   socket?.cork();
   const isTaken = response.write(piece);
   socket?.uncork();
-  // The client may have left while the piece was being prepared: then no event follows.
+  // If the client has disconnected in the meantime, no event will follow, so don't wait.
   return isTaken || response.destroyed ? undefined : drained(response);
 }
 
-/** Listens at once: the event may come before any promise is resolved. */
+/** Waits for `drain` or `close`. It listens at once, as either can precede any promise. */
 function drained(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {

@@ -1,4 +1,4 @@
-/** The loaded rules, as administrators see them. */
+/** Tests how administrators query the loaded access rules. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AccessRules } from "@kvcluster/protocol";
@@ -38,7 +38,7 @@ function namesOf({ policies: found }: AccessRules): readonly string[] {
   return found.map(({ name, grants }) => `${name} ${grants.map(({ prefix }) => prefix).join("|")}`);
 }
 
-test("rules can be asked for by what they allow, and to whom", async () => {
+test("access rules can be filtered by what they allow, and to whom", async () => {
   using directory = makeDirectory();
   const file = directory.write("policies.yaml", JSON.stringify({ policies }));
   await using api = await makeApi(`--auth.policiesFile=${file}`);
@@ -62,7 +62,7 @@ test("rules can be asked for by what they allow, and to whom", async () => {
   }
 });
 
-test("a question that is half asked is rejected", async () => {
+test("an incomplete or malformed query for access rules is rejected", async () => {
   await using api = await makeApi();
   for (const parameters of [
     { key: "a" },
@@ -80,7 +80,7 @@ test("a question that is half asked is rejected", async () => {
   }
 });
 
-test("a subject without an issuer is rejected where it could be of several", async () => {
+test("a query for a subject without an issuer is rejected if policies name several issuers", async () => {
   using directory = makeDirectory();
   const [shop] = policies;
   const other = { ...shop, name: "other", match: { iss: "https://other.test" } };
@@ -90,7 +90,7 @@ test("a subject without an issuer is rejected where it could be of several", asy
   assert.match(problemOf(response).detail ?? "", /need iss, as policies name/);
 });
 
-test("tokens of an issuer without a key may do nothing, whatever policies say", async () => {
+test("tokens of an issuer without a key have no permissions, regardless of policies", async () => {
   using directory = makeDirectory();
   const gone = "https://gone.test";
   const both = { ...policies[0], match: { iss: [ISSUER, gone] } };

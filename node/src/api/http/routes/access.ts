@@ -1,4 +1,4 @@
-/** Logins, and permissions: the caller's own and, for administrators, all rules. */
+/** Routes for logins and permissions: the caller's own and, for administrators, all rules. */
 import {
   accessResponseSchema,
   accessRulesSchema,

@@ -1,4 +1,4 @@
-// The backup stream: what it contains, when it may begin, and how it ends when it can't be whole.
+// Tests the backup stream: what it contains, when it may begin, and how it ends on a failure.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
@@ -14,7 +14,7 @@ async function fill(api: TestApi, keys: number): Promise<void> {
   }
 }
 
-test("a backup is the header, the store's chunks and an end with totals", async () => {
+test("a backup consists of a header, the store's chunks and a trailer with totals", async () => {
   await using api = await makeApi();
   await fill(api, 50);
   const response = await api.send({ url: URL });
@@ -52,7 +52,7 @@ test("a backup begins after a read barrier, so it has all writes acknowledged be
   assert.equal((await backup).statusCode, 200);
 });
 
-test("without a leader a backup fails, unless a stale one is asked for", async () => {
+test("without a leader, a backup fails unless a stale one is requested", async () => {
   await using api = await makeApi("--limits.snapshotStreamsMax=1");
   await fill(api, 1);
   api.node.memory.reject("NO_LEADER");
@@ -62,7 +62,7 @@ test("without a leader a backup fails, unless a stale one is asked for", async (
   assert.equal(stale.headers["x-kv-staleness"], "0");
 });
 
-test("a stale backup fails and names salvage rather than omitting entries of the log", async () => {
+test("a stale backup that would omit log entries fails, and its error suggests salvage", async () => {
   await using api = await makeApi("--limits.snapshotStreamsMax=1");
   await fill(api, 1);
   const stale = { url: `${URL}?consistency=stale` };
@@ -75,7 +75,7 @@ test("a stale backup fails and names salvage rather than omitting entries of the
   assert.equal(api.node.openSnapshots, 0);
 });
 
-test("a backup that can't be finished breaks the connection instead of ending", async () => {
+test("a backup that can't be finished breaks the connection instead of ending normally", async () => {
   await using api = await makeApi();
   await fill(api, 50);
   const address = await api.server.listen("127.0.0.1:0");
@@ -88,7 +88,7 @@ test("a backup that can't be finished breaks the connection instead of ending", 
   await until(() => api.node.openSnapshots === 0);
 });
 
-test("a client that leaves before its backup begins keeps no stream and no state", async () => {
+test("a client that disconnects before its backup begins leaves no open stream or snapshot", async () => {
   await using api = await makeApi("--limits.snapshotStreamsMax=1");
   await fill(api, 1);
   const address = await api.server.listen("127.0.0.1:0");

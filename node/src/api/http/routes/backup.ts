@@ -1,4 +1,4 @@
-/** Continuous backups, and the switch to a standby. Each route covers all shards. */
+/** Routes for continuous backups and for switching to a standby. Each covers all shards. */
 import { backupStatusSchema } from "@kvcluster/protocol";
 import Type from "typebox";
 import { jsonResponse, type Route, route } from "../route.ts";

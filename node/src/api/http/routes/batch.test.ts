@@ -35,7 +35,7 @@ test("a batch with the same key twice is rejected and changes nothing", async ()
   assert.equal((await api.send({ url: "/v1/kv/a" })).statusCode, 404);
 });
 
-test("keys whose hashes are equal are different keys", async () => {
+test("a batch treats keys with equal hashes as different keys", async () => {
   await using api = await makeApi();
   const done = await batch(
     api,
@@ -70,7 +70,7 @@ test("bodies that violate the schema are rejected before anything is proposed", 
   assert.equal(api.node.memory.proposals, 0);
 });
 
-test("what is not JSON, not declared as JSON or not UTF-8 is rejected", async () => {
+test("a body that isn't JSON, isn't declared as JSON or isn't UTF-8 is rejected", async () => {
   await using api = await makeApi();
   const send = (payload: string | Buffer, type?: string) =>
     api.send({
@@ -110,7 +110,7 @@ test("brackets and commas in strings don't count as parts of a batch", async () 
   assert.equal(problemOf(open).code, "INVALID_JSON");
 });
 
-test("every operation of a batch must be granted", async () => {
+test("a batch needs permission for every one of its operations", async () => {
   await using api = await makeApi();
   const headers = { authorization: api.bearer([{ prefix: "app/", verbs: ["write"] }]) };
   const inside = { type: "put", key: "app/a", value: "" };
@@ -120,7 +120,7 @@ test("every operation of a batch must be granted", async () => {
   assert.equal(api.node.memory.proposals, 1);
 });
 
-test("a compaction beyond the present is rejected", async () => {
+test("a compaction at a future revision is rejected", async () => {
   await using api = await makeApi();
   const compact = (revision: unknown) =>
     api.send({ method: "POST", url: "/v1/compact", payload: { revision } });

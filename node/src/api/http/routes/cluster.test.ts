@@ -26,7 +26,7 @@ const learner = {
   clientAddress: "http://127.0.0.1:5002",
 };
 
-test("the cluster shows node, leader and members with what the leader knows", async () => {
+test("the cluster status shows the node, the leader, and the members as the leader sees them", async () => {
   await using api = await makeApi();
   const response = await api.send({ url: "/v1/cluster" });
   const body = response.json();
@@ -74,7 +74,7 @@ test("a member is admitted, promoted, moved, demoted and removed, by id or by na
   assert.equal(problemOf(await send("POST", "/99/promote")).code, "MEMBER_NOT_FOUND");
 });
 
-test("a name that is another member's id changes neither of them", async () => {
+test("a change is rejected if its target is one member's name and another member's ID", async () => {
   await using api = await makeApi();
   const url = "/v1/cluster/members";
   const payload = { ...learner, name: "1" };
@@ -85,7 +85,7 @@ test("a name that is another member's id changes neither of them", async () => {
   assert.equal((await api.send({ url })).json().members.length, 2);
 });
 
-test("the response to adding a member is the body of its join", async () => {
+test("the response to adding a member can be sent as the body of that node's join request", async () => {
   await using leader = await makeApi();
   await using blank = await makeApi();
   blank.node.makeBlank();
@@ -127,7 +127,7 @@ test("a blank node serves no data, bootstraps once, then serves", async () => {
   assert.equal((await api.send({ url: "/v1/kv/a" })).statusCode, 404);
 });
 
-test("addresses and names that nobody could use are rejected", async () => {
+test("invalid member addresses and names are rejected", async () => {
   await using api = await makeApi();
   const wrong = [
     { ...learner, name: "Node 2" },
@@ -149,7 +149,7 @@ test("addresses and names that nobody could use are rejected", async () => {
   assert.equal(problemOf(await api.send(patch)).code, "INVALID_BODY");
 });
 
-test("leadership goes to a member by id or name; an empty body means the best one", async () => {
+test("leadership is transferred to a member by ID or name, or to the best one by default", async () => {
   await using api = await makeApi();
   const transfer = (payload?: object) =>
     api.send({ method: "POST", url: "/v1/cluster/leader", ...(payload && { payload }) });
@@ -184,7 +184,7 @@ test("a drained node fails readiness and still serves", async () => {
   assert.equal(put.statusCode, 201);
 });
 
-test("probes need no token; liveness does not depend on the replica", async () => {
+test("health probes need no token, and liveness doesn't depend on the replica", async () => {
   await using api = await makeApi();
   const probe = (url: string) => api.server.app.inject({ url });
   api.node.phaseNow = "starting";

@@ -1,4 +1,4 @@
-/** Membership, leadership, and reports on all members: their metrics, watches and security. */
+/** Routes for membership, leadership, and reports on members' metrics, watches and security. */
 
 import {
   addMemberBodySchema,
@@ -62,7 +62,7 @@ async function respondToSecurity({ caller, service, query }: OwnCall): Promise<R
   return jsonResponse(await service.security.members(caller, scopeOf(query)));
 }
 
-/** Longest drain that ends by itself. */
+/** Maximum duration of a drain that ends automatically. */
 const DRAIN_MS_MAX = 3_600_000;
 
 const params = { id: Type.String({ description: "ID or name of the member" }) };
@@ -76,7 +76,7 @@ const drainParameters = {
 };
 type DrainCall = Call<QueryOf<typeof drainParameters>>;
 
-function respondToIdentity({ clusterId, nodeId, name }: NodeIdentity): Response {
+function identityResponse({ clusterId, nodeId, name }: NodeIdentity): Response {
   return jsonResponse({ clusterId, nodeId, name });
 }
 
@@ -133,7 +133,7 @@ export const clusterRoutes: readonly Route[] = [
       response: { 200: nodeIdentitySchema },
     },
     handler: async ({ caller, service }) =>
-      respondToIdentity(await service.cluster.bootstrap(caller)),
+      identityResponse(await service.cluster.bootstrap(caller)),
   }),
   route({
     method: "POST",
@@ -146,7 +146,7 @@ export const clusterRoutes: readonly Route[] = [
       response: { 200: nodeIdentitySchema },
     },
     handler: async ({ caller, service, body }) =>
-      respondToIdentity(await service.cluster.join(caller, body)),
+      identityResponse(await service.cluster.join(caller, body)),
   }),
   shardRoute({
     method: "GET",

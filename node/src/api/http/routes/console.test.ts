@@ -1,4 +1,4 @@
-/** The files of the web console, as a browser and a proxy get them. */
+/** Tests how the web console's files are served to a browser and a proxy. */
 import assert from "node:assert/strict";
 import { readdirSync } from "node:fs";
 import { connect } from "node:net";
@@ -12,21 +12,21 @@ import type { Call, PlainResponse } from "../route.ts";
 import { consoleRoutes } from "./console.ts";
 
 before(async () => {
-  // `make test` has made them.
+  // Build the console's bundles, unless `make test` has already built them.
   if (process.env["KVCLUSTER_TEST_BUNDLES"] === undefined) await bundleAnew("console");
 });
 
 const browser = { authorization: "", "accept-encoding": "gzip, deflate, br" };
 
-/** What the route responds by itself. */
-async function askFor(key: string, issuers: readonly SignInIssuer[]): Promise<PlainResponse> {
+/** Calls the console route's handler directly, and returns its response. */
+async function getFile(key: string, issuers: readonly SignInIssuer[]): Promise<PlainResponse> {
   const call = { key, headers: {}, service: { facts: { issuers } } } as unknown as Call;
   const response = await consoleRoutes[0]?.handler(call);
   assert.ok(response?.type === "plain");
   return response;
 }
 
-test("each address below /console is the page, whatever follows it", async () => {
+test("every path below /console serves the console's page", async () => {
   await using api = await makeApi();
   const pages = ["/console", "/console/", "/console/data?key=a%2Fb&unknown=1", "/console/%ff"];
   for (const url of pages) {
@@ -39,7 +39,7 @@ test("each address below /console is the page, whatever follows it", async () =>
   assert.equal((await api.send({ method: "PUT", url: "/console/a" })).statusCode, 405);
 });
 
-test("the page may run its own files and nothing else, in no frame", async () => {
+test("the console's security policy allows only its own scripts, and forbids framing", async () => {
   await using api = await makeApi();
   const { headers } = await api.send({ url: "/console", headers: browser });
   const policy = String(headers["content-security-policy"]);
@@ -49,17 +49,17 @@ test("the page may run its own files and nothing else, in no frame", async () =>
   assert.equal(headers["referrer-policy"], "no-referrer");
 });
 
-test("strangers learn where to sign in, and the page may ask there", async () => {
+test("anonymous clients can list the sign-in issuers, and the console may connect to them", async () => {
   const issuer = "https://id.example:8443/realms/shop";
   const issuers = [{ name: "people", issuer, clientId: "console" }];
-  const listed = await askFor("issuers.json", issuers);
+  const listed = await getFile("issuers.json", issuers);
   assert.deepEqual(JSON.parse(String(listed.body)), issuers);
-  const { headers } = await askFor("access", issuers);
+  const { headers } = await getFile("access", issuers);
   const policy = headers[headers.indexOf("content-security-policy") + 1];
   assert.match(policy ?? "", /; connect-src 'self' https:\/\/id\.example:8443; /);
 });
 
-test("other files keep for ever, and one of another release is not found", async () => {
+test("console assets are cached forever, and an asset of another release is not found", async () => {
   await using api = await makeApi();
   const page = (await api.send({ url: "/console" })).body;
   const [, script = ""] = /<script type="module" src="([^"]+)"/.exec(page) ?? [];
@@ -81,13 +81,13 @@ function largestFile(): string {
   return `files/${names.find((name) => name.startsWith("code-editor-"))}`;
 }
 
-test("a file is in memory once, however many ask for it", async () => {
-  const [first, second] = await Promise.all([0, 1].map(() => askFor(largestFile(), [])));
+test("a console file is in memory only once, however many clients request it", async () => {
+  const [first, second] = await Promise.all([0, 1].map(() => getFile(largestFile(), [])));
   assert.ok(first !== undefined && first.body.length > 65_536);
   assert.equal(first.body, second?.body);
 });
 
-test("files that strangers don't read leave the budget of other responses alone", async () => {
+test("console files that anonymous clients don't read don't use the budget of other responses", async () => {
   await using api = await makeApi("--limits.memoryBudgetBytes=4194304");
   const { hostname, port } = new URL(`http://${await api.server.listen("127.0.0.1:0")}`);
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "v".repeat(500_000) });
@@ -99,7 +99,7 @@ test("files that strangers don't read leave the budget of other responses alone"
   );
   const headers = { authorization: api.bearer() };
   const statuses = new Set<number>();
-  // At first, the system takes what nobody reads.
+  // Repeat, because at first the kernel's buffers absorb the unread responses.
   for (let round = 0; round < 50; round += 1) {
     for (const socket of deaf) socket.write(request);
     const response = await fetch(`http://${hostname}:${port}/v1/kv/a`, { headers });
@@ -110,7 +110,7 @@ test("files that strangers don't read leave the budget of other responses alone"
   assert.deepEqual([...statuses], [200]);
 });
 
-test("a browser lands in the console, and can follow the type of an error", async () => {
+test("a browser is redirected to the console, and can follow an error's type link", async () => {
   await using api = await makeApi();
   const get = (url: string) => api.send({ url, headers: browser });
   const root = await get("/");

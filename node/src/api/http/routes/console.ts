@@ -23,7 +23,7 @@ import {
   route,
 } from "../route.ts";
 
-/** `scripts/console-bundle.ts` writes it: beside the bundles of a node, or beside its sources. */
+/** Where `scripts/console-bundle.ts` puts the files: beside a node's bundles or its sources. */
 const directory = join(
   import.meta.dirname,
   import.meta.dirname.endsWith("routes") ? "../../../../.." : "../..",
@@ -38,8 +38,8 @@ const mediaTypes: Readonly<Record<string, string>> = {
 };
 
 /**
- * The page runs its own files, and talks to the node that it came from and to the issuers that
- * people sign in at: nothing else.
+ * Builds the console's security policy. The page may run only its own files, and connect only to
+ * its node and to the sign-in issuers.
  */
 function contentSecurityPolicy(issuers: readonly SignInIssuer[]): string {
   return [
@@ -70,12 +70,12 @@ interface StoredFile {
   readonly plain: Buffer;
 }
 
-/** By name. */
+/** The console's files by name. */
 type Files = ReadonlyMap<string, StoredFile>;
 
 const decompress = promisify(gunzip);
 
-/** Decompresses once, because unauthenticated clients can request files at any rate. */
+/** Loads a file, and decompresses it only once, as anonymous clients can request it at any rate. */
 async function readStored(name: string): Promise<StoredFile> {
   const compressed = await readFile(join(directory, name));
   return { compressed, plain: await decompress(compressed) };
@@ -87,19 +87,19 @@ async function readFiles(): Promise<Files> {
     const read = async (name: string) => [name, await readStored(name)] as const;
     return new Map(await Promise.all(names.map(read)));
   } catch (cause) {
-    // The next request tries again: the process may only have been short of file descriptors.
+    // Let the next request try again, since the process may only have lacked file descriptors.
     files = null;
     const why = "this node was built without the console: run `make build` and restart it";
     throw new ApiError("NOT_FOUND", why, { cause });
   }
 }
 
-/** They are small and never change while a node runs. */
+/** A cache of the console's files, which are small and never change while a node runs. */
 let files: Promise<Files> | null = null;
 
 /**
- * Every path outside `files/` gets the page, which does its own routing. A missing file gets a 404,
- * because the browser would try to run the page as a script.
+ * Picks the file for a path. Every path outside `files/` gets the page, which does its own routing.
+ * A missing file gets a 404, or the browser would try to run the page as a script.
  */
 function choose(known: Files, path: string): readonly [string, StoredFile] {
   const name = path.startsWith("files/") ? path.slice("files/".length) : "index.html";
@@ -108,7 +108,7 @@ function choose(known: Files, path: string): readonly [string, StoredFile] {
   return [name, file];
 }
 
-/** Where the page learns at which issuers people can sign in. */
+/** The name of the file that lists the sign-in issuers for the console. */
 const ISSUERS_NAME = "issuers.json";
 
 async function respondToFile({ key, headers, service }: Call): Promise<Response> {
@@ -125,7 +125,7 @@ async function respondToFile({ key, headers, service }: Call): Promise<Response>
       "content-type",
       mediaTypes[extname(name)] ?? "application/octet-stream",
       "cache-control",
-      // The names of other files change with what is in them.
+      // All files but the page can be cached forever, as their names change with their content.
       isPage ? "no-cache" : "public, max-age=31536000, immutable",
       ...(takesGzip ? ["content-encoding", "gzip"] : []),
       "content-security-policy",

@@ -34,7 +34,7 @@ test("a get returns the exact bytes with ETag and revision headers", async () =>
   assert.equal(head.rawPayload.length, 0);
 });
 
-test("an empty value is a value", async () => {
+test("an empty value is stored and returned like any other", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/empty" });
   const got = await api.send({ url: "/v1/kv/empty" });
@@ -42,7 +42,7 @@ test("an empty value is a value", async () => {
   assert.equal(got.rawPayload.length, 0);
 });
 
-test("keys are any bytes: slashes raw or encoded, percent, plus, NUL, 0xff, dots", async () => {
+test("keys can have any bytes: raw or encoded slashes, percent, plus, NUL, 0xff, dots", async () => {
   await using api = await makeApi();
   const same = [
     ["a/b", "a%2Fb"],
@@ -82,7 +82,7 @@ test("keys are any bytes: slashes raw or encoded, percent, plus, NUL, 0xff, dots
   }
 });
 
-test("a missing key is 404 KEY_NOT_FOUND, an empty or broken one 400 INVALID_KEY", async () => {
+test("a missing key gets 404 KEY_NOT_FOUND, and an empty or malformed one 400 INVALID_KEY", async () => {
   await using api = await makeApi();
   assert.equal(problemOf(await api.send({ url: "/v1/kv/none" })).code, "KEY_NOT_FOUND");
   for (const url of ["/v1/kv/", "/v1/kv/%", "/v1/kv/%zz", "/v1/kv/a%2"]) {
@@ -93,8 +93,8 @@ test("a missing key is 404 KEY_NOT_FOUND, an empty or broken one 400 INVALID_KEY
 test("a missing key is reported with a revision only if one was requested", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
-  // What is applied may be ahead of the revision that this node reports: the key may have been
-  // deleted after it (found by tests/integration/linearizability, seed 479522).
+  // The applied state may be ahead of the revision that this node reports, so the key may have been
+  // deleted after that revision (found by tests/integration/linearizability, seed 479522).
   for (const url of ["/v1/kv/none", "/v1/kv/none?consistency=stale"]) {
     assert.doesNotMatch(problemOf(await api.send({ url })).detail, /revision/);
   }
@@ -102,7 +102,7 @@ test("a missing key is reported with a revision only if one was requested", asyn
   assert.match(past.detail, /at revision 1$/);
 });
 
-test("If-Match writes only over the revision that was read; 412 has the current one", async () => {
+test("If-Match writes only if the revision is unchanged, and a 412 reports the current one", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "2" });
@@ -121,7 +121,7 @@ test("If-Match writes only over the revision that was read; 412 has the current 
   assert.equal(fresh.statusCode, 200);
 });
 
-test("an ETag doesn't match the same revision of a cluster that was made again", async () => {
+test("an ETag doesn't match the same revision of a recreated cluster", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "theirs" });
   const etag = String((await api.send({ url: "/v1/kv/a" })).headers["etag"]);
@@ -140,7 +140,7 @@ test("an ETag doesn't match the same revision of a cluster that was made again",
   assert.equal((await api.send(ours)).statusCode, 200);
 });
 
-test("If-None-Match: * creates only, If-Match: * changes only", async () => {
+test("If-None-Match: * only creates a key, and If-Match: * only updates one", async () => {
   await using api = await makeApi();
   const create = { method: "PUT", url: "/v1/kv/a", headers: { "if-none-match": "*" } } as const;
   const change = { method: "PUT", url: "/v1/kv/a", headers: { "if-match": "*" } } as const;
@@ -152,7 +152,7 @@ test("If-None-Match: * creates only, If-Match: * changes only", async () => {
   assert.equal((await api.send({ ...change, payload: "3" })).statusCode, 200);
 });
 
-test("conditions that this API cannot keep are rejected and change nothing", async () => {
+test("unsupported conditional headers are rejected and change nothing", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   const wrong = [
@@ -192,7 +192,7 @@ test("a conditional get returns 304 without a body, or 412", async () => {
   assert.equal(absent.statusCode, 412);
 });
 
-test("a delete honours If-Match, and is 404 when there was nothing", async () => {
+test("a delete honors If-Match, and returns 404 if the key doesn't exist", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   const remove = (headers: Record<string, string> = {}) =>
@@ -203,7 +203,7 @@ test("a delete honours If-Match, and is 404 when there was nothing", async () =>
   assert.equal(problemOf(await remove()).code, "KEY_NOT_FOUND");
 });
 
-test("a get at a revision returns history, 410 before compaction, 400 in the future", async () => {
+test("a get at a revision returns the old value, 410 if compacted, and 400 if in the future", async () => {
   await using api = await makeApi();
   for (const payload of ["1", "2", "3"]) {
     await api.send({ method: "PUT", url: "/v1/kv/a", payload });
@@ -221,7 +221,7 @@ test("a get at a revision returns history, 410 before compaction, 400 in the fut
   assert.equal(problemOf(gone).code, "REVISION_COMPACTED");
 });
 
-test("gets of one turn share a barrier; a stale get of young data asks for none", async () => {
+test("concurrent gets share a read barrier, and a stale get of fresh data needs none", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   const { memory } = api.node;
@@ -258,7 +258,7 @@ test("data older than maxStaleness is refreshed first, and not served if that fa
   }
 });
 
-test("a get never joins a barrier that began before it arrived", async () => {
+test("a get never joins a read barrier that began before the get arrived", async () => {
   await using api = await makeApi();
   const { memory } = api.node;
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
@@ -272,7 +272,7 @@ test("a get never joins a barrier that began before it arrived", async () => {
   await Promise.all([first, second]);
 });
 
-test("a value that does not decrypt is VALUE_UNREADABLE and is logged without it", async () => {
+test("a value that can't be decrypted gets VALUE_UNREADABLE, and the log omits the value", async () => {
   await using api = await makeApi();
   const value = Buffer.from("not sealed with this ring, secret");
   const command = {

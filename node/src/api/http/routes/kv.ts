@@ -40,7 +40,7 @@ import {
 } from "../route.ts";
 import { leaseOfPut } from "./leases.ts";
 
-/** For the OpenAPI document only. The router never sees a key (request/target.ts). */
+/** The key parameter, only for OpenAPI. The router never sees a key (request/target.ts). */
 const params = {
   key: Type.String({ description: "The key's bytes, percent-encoded. A / may be literal or %2F" }),
 };
@@ -124,7 +124,7 @@ async function respondToGet(call: Call<QueryOf<typeof getParameters>>): Promise<
 
 type PutQuery = QueryOf<typeof putParameters>;
 
-/** `?lease=ID`, or `kept` for the lease that the key has. @throws ApiError INVALID_PARAMETER */
+/** Reads `?lease=`: an ID, or `kept` for the current one. @throws ApiError INVALID_PARAMETER */
 function readLease({ lease, ttl }: PutQuery): Pick<PutOperation, "lease"> {
   if (lease !== undefined && ttl !== undefined) {
     throw new ApiError("INVALID_PARAMETER", "a key can't have both a lease and a ttl");

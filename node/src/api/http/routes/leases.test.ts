@@ -25,7 +25,7 @@ test("a lease is created, used, renewed and ended over HTTP", async () => {
   const url = `/v1/leases/${id}`;
   for (const key of ["b", "a"]) {
     const written = await api.send(put(`${key}?lease=${id}`));
-    // Only a lease that the caller doesn't know yet is in the response.
+    // The response names the lease only if the caller doesn't know it yet.
     assert.equal(written.headers[headers.lease], undefined);
   }
   assert.deepEqual((await api.send({ url })).json(), {
@@ -38,7 +38,7 @@ test("a lease is created, used, renewed and ended over HTTP", async () => {
   assert.deepEqual((await api.send({ url: "/v1/leases" })).json(), { leases: [{ id, ttlMs }] });
   const renewal = await api.send({ method: "POST", url: `${url}/renew` });
   assert.deepEqual(renewal.json(), { remainingMs: 5000 });
-  // One key loses the lease, the other one keeps it.
+  // Rewrite both keys, so that one is detached from the lease and the other keeps it.
   await api.send(put("a"));
   await api.send(put("b?lease=kept"));
   const ended = await api.send({ method: "DELETE", url });
@@ -77,7 +77,7 @@ test("leases are limited, and a rejected write with a ttl leaves none behind", a
   }
 });
 
-test("batches and transactions give keys to leases, and see which one a key has", async () => {
+test("batches and transactions can attach keys to leases, and compare a key's lease", async () => {
   await using api = await makeApi();
   await api.send(grant({ id: "7", ttlMs: 5000 }));
   const put = { type: "put", value: "MQ==", lease: "7" };
@@ -103,7 +103,7 @@ test("a transaction compares all 64 bits of a lease's ID", async () => {
   await api.send(put(`a?lease=${id}`));
   for (const [operand, isSame] of [
     [id, true],
-    // As a number, both would be the same.
+    // As JavaScript numbers, the two IDs would be equal.
     ["18446744073709551614", false],
     ["0", false],
   ] as const) {
@@ -116,7 +116,7 @@ test("a transaction compares all 64 bits of a lease's ID", async () => {
   assert.equal(response.json().succeeded, true);
 });
 
-test("a client with other prefixes can't use a lease that has no keys yet", async () => {
+test("a client with grants on other prefixes than its creator can't use a lease without keys", async () => {
   await using api = await makeApi();
   await api.send(grant({ id: "18446744073709551615", ttlMs: 5000 }));
   const url = "/v1/leases/18446744073709551615";
@@ -139,7 +139,7 @@ test("a client with other prefixes can't use a lease that has no keys yet", asyn
   assert.equal((await api.send(put("app/a?lease=7"))).statusCode, 201);
 });
 
-test("a rejection to revoke a lease doesn't name the key that is in the way", async () => {
+test("a forbidden lease revocation doesn't reveal the key that the caller can't write", async () => {
   await using api = await makeApi();
   await api.send(grant({ id: "7", ttlMs: 5000 }));
   await api.send(put("secret?lease=7"));
@@ -149,7 +149,7 @@ test("a rejection to revoke a lease doesn't name the key that is in the way", as
   assert.doesNotMatch(rejected.body, /secret/);
 });
 
-test("a node that is behind doesn't take an ID's former owner for the present one", async () => {
+test("a lagging node doesn't mistake a lease ID's former owner for its current one", async () => {
   await using api = await makeApi();
   await api.send(grant({ id: "7", ttlMs: 5000 }));
   const { memory } = api.node;
@@ -178,7 +178,7 @@ test("ending a lease needs the right to write its keys", async () => {
   assert.equal((await api.send(end)).statusCode, 200);
 });
 
-test("IDs and times that no lease can have are rejected", async () => {
+test("invalid lease IDs and TTLs are rejected", async () => {
   await using api = await makeApi();
   for (const [request, code] of [
     [grant({ ttlMs: 999 }), "INVALID_BODY"],

@@ -14,17 +14,17 @@ import { ApiError, keyToJson } from "../../../service/index.ts";
 import { idempotencyHeaders } from "../request/idempotency.ts";
 import { type Call, jsonResponse, type Response, type Route, route } from "../route.ts";
 
-/** Leases of one page. */
+/** Maximum number of leases in one page. */
 const PAGE_MAX = 1000;
 
-/** @throws ApiError INVALID_PARAMETER */
+/** Parses a lease ID. @throws ApiError INVALID_PARAMETER */
 export function leaseFromText(text: string, where: string): bigint {
   const id = /^\d{1,20}$/.test(text) ? BigInt(text) : 0n;
   if (id > 0n && BigInt.asUintN(64, id) === id) return id;
   throw new ApiError("INVALID_PARAMETER", `${where} must be a lease ID from 1 to 2^64 - 1`);
 }
 
-/** Of a put: absent, an ID, or `kept`. @throws ApiError INVALID_PARAMETER */
+/** Parses a put's lease: absent, an ID, or `kept`. @throws ApiError INVALID_PARAMETER */
 export function leaseOfPut(
   lease: string | null | undefined,
   where: string,
@@ -110,7 +110,7 @@ export const leaseRoutes: readonly Route[] = [
     method: "POST",
     url: "/v1/leases/:id/renew",
     access: "write",
-    // An expired lease stays expired, and renewing one twice is the same as once.
+    // Renewals are safe to retry: an expired lease stays expired, and a repeat changes nothing.
     mutates: false,
     schema: {
       summary: "Renew a lease for its full time to live",

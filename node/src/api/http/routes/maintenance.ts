@@ -1,4 +1,4 @@
-/** Maintenance: compaction, and a node's status, state hash and backup. */
+/** Routes for maintenance: compaction, and a node's status, state hash and backup. */
 import type { ServerResponse } from "node:http";
 import {
   type CompactRequest,

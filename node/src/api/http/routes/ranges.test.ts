@@ -58,7 +58,7 @@ test("pages of one list show one revision, whatever is written between them", as
   assert.deepEqual([names(third), third.continue], [["e"], undefined]);
 });
 
-test("a page at a revision that is applied here asks no leader, a first page does", async () => {
+test("a page at a locally applied revision needs no leader, but a list's first page does", async () => {
   await using api = await makeApi();
   await fill(api, ["a", "b", "c"]);
   const first = await list(api, "prefix=&limit=1");
@@ -70,7 +70,7 @@ test("a page at a revision that is applied here asks no leader, a first page doe
   assert.deepEqual([future.statusCode >= 400, api.node.memory.barriers], [true, 2]);
 });
 
-test("keysOnly leaves values out, revision lists the past, stale reports its age", async () => {
+test("keysOnly omits values, revision lists a past state, and a stale list reports its age", async () => {
   await using api = await makeApi();
   await fill(api, ["a", "b"]);
   assert.equal((await list(api, "prefix=&keysOnly=true")).items[0]?.value, undefined);
@@ -83,7 +83,7 @@ function prefixesOf(page: ListPage): (string | undefined)[] | undefined {
   return page.prefixes?.map(({ key, keyBase64 }) => key ?? keyBase64);
 }
 
-test("with a delimiter, keys that have it further on are one prefix", async () => {
+test("a list with a delimiter groups keys by their common prefix up to the delimiter", async () => {
   await using api = await makeApi();
   await fill(api, ["a", "a%2F1", "a/2/x", "a/2/y", "a/%2Fb", "%2Fa", "b/c/d", "%FF/1", "%FF/2"]);
   const root = await list(api, "prefix=&delimiter=/");
@@ -99,7 +99,7 @@ test("with a delimiter, keys that have it further on are one prefix", async () =
   assert.equal((await list(api, "prefix=a")).prefixes, undefined);
 });
 
-test("pages of a tree have each key and prefix once, whatever is written meanwhile", async () => {
+test("pages of a delimited list have each key and prefix once, despite concurrent writes", async () => {
   await using api = await makeApi();
   await fill(api, ["a/1", "a/2", "b", "c/1", "d", "e/1"]);
   const found: unknown[] = [];
@@ -113,7 +113,7 @@ test("pages of a tree have each key and prefix once, whatever is written meanwhi
   assert.deepEqual(found, [["b", "a/"], ["d", "c/"], ["e/"]]);
 });
 
-test("a delimiter that can't be used as asked is rejected", async () => {
+test("a delimiter is rejected if it's invalid or conflicts with other parameters", async () => {
   await using api = await makeApi();
   await fill(api, ["a/1", "b"]);
   const { continue: token } = await list(api, "prefix=&delimiter=/&limit=1");
@@ -131,7 +131,7 @@ test("a delimiter that can't be used as asked is rejected", async () => {
   assert.deepEqual(names(await list(api, `prefix=&delimiter=${"x".repeat(64)}`)), ["a/1", "b"]);
 });
 
-test("a count that reaches its limit says so", async () => {
+test("a count that reaches its limit is marked as truncated", async () => {
   await using api = await makeApi("--limits.countMax=2");
   await fill(api, ["a", "b", "c"]);
   const page = await list(api, "prefix=&limit=1&count");
@@ -147,7 +147,7 @@ test("a page ends at its byte limit with at least one item", async () => {
   assert.notEqual(page.continue, undefined);
 });
 
-test("a changed, foreign or cut continue token is rejected by name", async () => {
+test("a modified, foreign or truncated continue token is rejected with a specific error", async () => {
   await using api = await makeApi();
   await fill(api, ["a/1", "a/2", "b"]);
   const { continue: token = "" } = await list(api, "prefix=a/&limit=1");
@@ -169,7 +169,7 @@ test("a changed, foreign or cut continue token is rejected by name", async () =>
   }
 });
 
-test("a list doesn't continue in a cluster that was made again", async () => {
+test("a list can't be continued in a recreated cluster", async () => {
   await using api = await makeApi();
   await fill(api, ["a", "b", "c"]);
   const { continue: token } = await list(api, "prefix=&limit=1");
@@ -182,7 +182,7 @@ test("a list doesn't continue in a cluster that was made again", async () => {
   assert.equal(problemOf(await api.send(next)).code, "NOT_BOOTSTRAPPED");
 });
 
-test("a page whose revision was compacted meanwhile is 410", async () => {
+test("a page whose revision has since been compacted gets 410", async () => {
   await using api = await makeApi();
   await fill(api, ["a", "b", "c"]);
   const { continue: token } = await list(api, "prefix=&limit=1");
@@ -192,7 +192,7 @@ test("a page whose revision was compacted meanwhile is 410", async () => {
   assert.equal(problemOf(response).code, "REVISION_COMPACTED");
 });
 
-test("ranges that cannot be meant are rejected", async () => {
+test("a list with an invalid range or invalid parameters is rejected", async () => {
   await using api = await makeApi();
   const wrong = [
     ["", "INVALID_PARAMETER"],
@@ -222,7 +222,7 @@ test("a plus in a query is a space, as forms write it; %2B is a plus", async () 
   assert.deepEqual(names(await list(api, "prefix=a%2B")), ["a+b"]);
 });
 
-test("a larger limit than a page may have gets the largest page", async () => {
+test("a limit above the maximum page size gets a page of the maximum size", async () => {
   await using api = await makeApi("--limits.pageItemsMax=2", "--limits.pageItemsDefault=1");
   await fill(api, ["a", "b", "c"]);
   const page = await list(api, "prefix=&limit=1000");

@@ -65,7 +65,7 @@ const deleteParameters = {
 };
 type DeleteQuery = QueryOf<typeof deleteParameters>;
 
-/** A key for a response. @throws ApiError VALUE_UNREADABLE */
+/** Converts a key to an item of a list response. @throws ApiError VALUE_UNREADABLE */
 export function toItem({ key, metadata, value }: KeyOfRange, keysOnly: boolean): ListItem {
   const { modRevision, createRevision, version, lease } = metadata;
   const leased = lease === 0n ? null : { lease: String(lease) };
@@ -78,14 +78,14 @@ export function toItem({ key, metadata, value }: KeyOfRange, keysOnly: boolean):
   };
 }
 
-/** The key right after `key`. */
+/** Returns the smallest key that is greater than `key`. */
 function successor(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
 }
 
-/** Where the page after this one starts; null: this is the last one. */
+/** Returns the start key of the next page, or null if this page is the last. */
 function nextStart({ rows, groups, more }: RangePage): Uint8Array | null {
   if (!more) return null;
   const key = rows.at(-1)?.key;
@@ -96,10 +96,10 @@ function nextStart({ rows, groups, more }: RangePage): Uint8Array | null {
   return key === undefined ? null : successor(key);
 }
 
-/** The search for a much longer one takes quadratic time: a page would hold up the event loop. */
+/** Maximum size of a delimiter. Searching for one takes quadratic time on the event loop. */
 const DELIMITER_BYTES_MAX = 64;
 
-/** @throws ApiError INVALID_PARAMETER */
+/** Reads a list's delimiter from the query. @throws ApiError INVALID_PARAMETER */
 function readDelimiter({ delimiter, prefix, count }: ListQuery): Uint8Array | null {
   if (delimiter === undefined) return null;
   if (delimiter.length === 0) throw new ApiError("INVALID_PARAMETER", "delimiter is empty");
@@ -166,8 +166,8 @@ async function respondToList({ caller, service, query }: Call<ListQuery>): Promi
 }
 
 /**
- * A list without an end goes to the last key. A delete must name its range completely, so that an
- * unset variable in a script doesn't delete the store. @throws ApiError INVALID_PARAMETER
+ * Reads the range of a delete. Unlike a list, it must name its range completely, so that an unset
+ * variable in a script doesn't delete the store. @throws ApiError INVALID_PARAMETER
  */
 function readRangeToDelete(query: DeleteQuery): ListRange {
   const given = (["prefix", "start", "end"] as const).filter((name) => query[name] !== undefined);

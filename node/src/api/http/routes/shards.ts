@@ -1,4 +1,4 @@
-/** Shards: their status, their configuration, and moves between them. */
+/** Routes for shards: their status, their configuration, and moves between them. */
 import {
   keyLocationSchema,
   moveRequestSchema,

@@ -41,7 +41,7 @@ import {
 import { leaseOfPut } from "./leases.ts";
 import { toItem } from "./ranges.ts";
 
-/** @throws ApiError INVALID_KEY, INVALID_BODY */
+/** Decodes one operation of a batch. @throws ApiError INVALID_KEY, INVALID_BODY */
 function decodeOperation(operation: BatchOperation, index: number): PutOperation | DeleteOperation {
   const where = `operations[${index}]`;
   const key = keyFromJson(operation, where);
@@ -56,7 +56,7 @@ async function respondToBatch(
 ): Promise<Response> {
   const { service, caller, query } = call;
   const endsAt = performance.now() + caller.deadlineMs;
-  // Megabytes at once would hold up everything else.
+  // Decode in time slices, because megabytes at once would block the event loop.
   const operations = await service.scheduler.bodies.map(call.body.operations, decodeOperation);
   const deadlineMs = Math.max(1, endsAt - performance.now());
   const write = { type: "batch", operations } as const;
@@ -65,7 +65,7 @@ async function respondToBatch(
   return jsonResponse({ revision, puts, deletes }, 200, [headers.revision, String(revision)]);
 }
 
-/** The object of an operation with its fields, of which the largest kind has eight. */
+/** JSON parts of one operation: its object, and up to eight fields. */
 const PARTS_OF_OPERATION = 9;
 
 function toRange(json: JsonRange, where: string): KeyRange {
@@ -122,7 +122,7 @@ function toOperation(json: TransactionStep, where: string): ClientOperation {
     case "delete": {
       const { returnPrevious: returnsPrevious = false } = json;
       const range = toRange(json, where);
-      // An unset variable in a script must not delete the store.
+      // Require a complete range, so that an unset variable in a script can't delete the store.
       if (range.start.length > 0 && (range.end === null || json.prefix || range.end.length > 0)) {
         return { type: "delete", range, returnsPrevious };
       }
@@ -140,7 +140,7 @@ function toOperation(json: TransactionStep, where: string): ClientOperation {
   }
 }
 
-/** @param where with a full stop, or empty */
+/** Converts a transaction. @param where its path for errors, ending in a dot, or empty */
 function toTransaction(json: TransactionRequest, where: string): ClientTransaction {
   return {
     comparisons: (json.compare ?? []).map((one, at) => toComparison(one, `${where}compare[${at}]`)),
@@ -204,7 +204,7 @@ export const transactionRoutes: readonly Route[] = [
     url: "/v1/batch",
     access: "write",
     partsLimit: ({ batchOperationsMax }) => ({
-      // The object and its list, then each operation with up to four fields.
+      // Allow the body's object and its list, plus each operation with up to four fields.
       partsMax: 2 + 5 * batchOperationsMax,
       tooMany: () => batchTooLarge(batchOperationsMax),
     }),
@@ -223,7 +223,7 @@ export const transactionRoutes: readonly Route[] = [
     url: "/v1/txn",
     access: "readOrWrite",
     partsLimit: ({ batchOperationsMax }) => ({
-      // Four times the operations of a batch, at all levels of nesting.
+      // Allow four times as many operations as a batch, counted over all levels of nesting.
       partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,
       tooMany: () => batchTooLarge(batchOperationsMax),
     }),

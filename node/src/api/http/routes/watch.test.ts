@@ -8,10 +8,10 @@ import { makeApi } from "../../../../testing/api/http/api.ts";
 
 const KEYS = 20;
 const VALUE = "v".repeat(100_000);
-/** One value in base64, and what gathers before a piece is written. */
+/** Largest expected piece: one value in base64, plus what is buffered before a write. */
 const PIECE_BYTES_MAX = 250_000;
 
-test("the values before a range delete are sent in pieces, not all at once", async () => {
+test("a watch sends the previous values of a range delete in pieces, not all at once", async () => {
   await using api = await makeApi();
   for (let n = 0; n < KEYS; n += 1) {
     const put = await api.send({ method: "PUT", url: `/v1/kv/a/${n}`, payload: VALUE });
@@ -95,7 +95,7 @@ test("a change is read once for all who watch it", async () => {
   assert.equal(reads, 1);
 });
 
-test("what was there before a range delete doesn't stay in memory", async () => {
+test("the previous values of a watched range delete don't stay in memory", async () => {
   await using api = await makeApi();
   const keys = 800;
   const value = Buffer.alloc(5_900).toString("base64");
@@ -163,7 +163,7 @@ test("large changes that clients don't read stay within the memory budget", asyn
   );
   const { watchBuffers } = api.setup.service;
   const value = Buffer.alloc(2 ** 20);
-  // At first, the system takes what nobody reads.
+  // Repeat, because at first the kernel's buffers absorb the unread events.
   for (let puts = 0; watchBuffers.bytes < bytesMax / 2; puts += 1) {
     assert.ok(puts < 100, "the system has taken everything");
     await api.send({ method: "PUT", url: "/v1/kv/a", payload: value });

@@ -37,17 +37,17 @@ import {
 } from "../route.ts";
 import { toItem } from "./ranges.ts";
 
-/** Events are written together up to this length. */
+/** Maximum number of characters of events that are written together. */
 const BATCH_CHARS = 8_192;
 /** An upper bound for what `eventStart` and `EVENT_END` add to the text of a change. */
 const FRAMING_CHARS = 88;
-/** Texts up to this length are cached for other watches. */
+/** Length of the longest encoded change that is cached for other watches. */
 const CACHED_CHARS_MAX = 8_192;
-/** Total size of a cache, which keeps the latest texts. */
+/** Maximum total size of a cache of encoded changes, which keeps the latest ones. */
 const CACHE_BYTES_MAX = 4 * 2 ** 20;
 /** The memory of a change, without its text. */
 const CHANGE_BYTES = 512;
-/** Texts that are encoded concurrently. Each may hold a large value, encrypted and decrypted. */
+/** Maximum concurrent encodings. Each may hold a large value, encrypted and decrypted. */
 const ENCODINGS_MAX = 16;
 
 function eventStart(name: "changes" | "progress", revision: number): string {
@@ -77,7 +77,7 @@ function readWatched(query: WatchQuery): KeyRange {
   return { start: key, end: null };
 }
 
-/** Clients that connect again send the id of the last event that they got. */
+/** Returns a watch's start revision. A reconnecting client sends the ID of its last event. */
 function readFrom(query: WatchQuery, given: IncomingHttpHeaders): number | null {
   const from = query.revision ?? null;
   const last = given["last-event-id"];
@@ -111,7 +111,7 @@ async function encodeChange(
   });
 }
 
-/** Encodes a change once for all of its watches, also if they ask while it's being encoded. */
+/** Encodes a change once for all of its watches, even if they request it during the encoding. */
 class TextCache {
   static readonly #encodings = new Semaphore(ENCODINGS_MAX);
   readonly #withPrevious: boolean;
@@ -146,7 +146,7 @@ class TextCache {
     }
   }
 
-  /** Evicts the oldest texts. The hub may keep the thousands of changes of a range delete. */
+  /** Caches a text and evicts the oldest, since the watch hub may keep thousands of changes. */
   #add(change: Change, bytes: number): void {
     this.#sizes.set(change, bytes);
     this.#bytes += bytes;
@@ -162,7 +162,7 @@ class TextCache {
 const plainTexts = new TextCache(false);
 const textsWithPrevious = new TextCache(true);
 
-/** A batch may begin or end inside an event. Clients never dispatch an incomplete one. */
+/** Encodes a batch, which may split an event. Clients never dispatch an incomplete event. */
 function encodeBatch(batch: EventBatch<string>): string {
   const { events, changes, first } = batch;
   let piece = "";
@@ -186,7 +186,7 @@ function encoderOf(
   const texts = query.previous === true ? textsWithPrevious : plainTexts;
   return {
     batchBytes: BATCH_CHARS,
-    // A batch of small changes is never longer.
+    // A batch of small changes never exceeds this size, so it needs no memory reservation.
     unreservedBytesMax: 2 * BATCH_CHARS,
     addEvent: async (events, change) => {
       const text = await texts.get(change, sends);
@@ -196,7 +196,7 @@ function encoderOf(
     // The event's ID lets a client resume if its connection breaks before the first change.
     sendCreated: () => write(progressOf((watch.start ?? watch.from) - 1)),
     sendEvents: (batch) => write(encodeBatch(batch)),
-    // It also keeps proxies from closing an idle connection.
+    // Progress events also keep proxies from closing an idle connection.
     sendProgress: (revision) => write(progressOf(revision)),
     sendFailure: (error) => {
       throw error;
@@ -238,14 +238,14 @@ async function respondToWatch(call: Call<WatchQuery>): Promise<Response> {
         return writeNow(response, text);
       };
       const encoder = encoderOf(watch, write, call);
-      // Otherwise the watch would count against the limits until its next event.
+      // Close the watch at once, or it would count against the limits until its next event.
       response.once("close", () => stream.close());
       try {
         await stream.add(watch, encoder);
         if (!response.destroyed) await stream.ended;
       } catch (error) {
         if (response.destroyed) return;
-        // The status is sent already, so the reason comes as an event.
+        // The HTTP status has already been sent, so the error is sent as an event.
         const { body } = problemResponse(errorOf(error, null), "", service.facts.clusterId());
         response.end(`event: error\ndata: ${body}\n\n`);
       } finally {

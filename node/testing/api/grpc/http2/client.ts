@@ -1,4 +1,4 @@
-/** A client that can send any bytes to a connection, without a socket between them. */
+/** An HTTP/2 test client that sends arbitrary bytes to a server connection, without a socket. */
 
 import { setImmediate as turn } from "node:timers/promises";
 import { Connection, type ConnectionSetup } from "../../../../src/api/grpc/http2/connection.ts";
@@ -46,7 +46,7 @@ export const frames = {
 
 export class RawClient {
   readonly connection: Connection;
-  /** What the server has sent. */
+  /** The frames that the server has sent. */
   readonly received: Frame[] = [];
   /** Streams that reached the handler, which does nothing by itself. */
   readonly streams: ServerStream[] = [];

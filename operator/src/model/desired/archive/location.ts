@@ -19,18 +19,18 @@ export function archiveUrl(location: ArchiveLocation & { readonly asOf?: string 
     caFile: s3?.caConfigMap && `${paths.archive}/ca.crt`,
     serverSideEncryption: s3?.serverSideEncryption,
     kmsKeyId: s3?.kmsKeyId,
-    // The tool rejects it for a directory, which is better than restoring another state.
+    // The tool rejects `asOf` for a directory, which is safer than restoring the wrong state.
     asOf,
   }).flatMap(([name, value]) => (value ? `${name}=${encodeURIComponent(value)}` : []));
   return query.length === 0 ? url : `${url}?${query.join("&")}`;
 }
 
-/** Equal for two locations that differ only in how they are accessed. */
+/** Returns a key that is equal for archive locations that differ only in how they're accessed. */
 export function archiveIdentity({ s3, persistentVolumeClaim: claim }: ArchiveLocation): string {
   return [s3?.endpoint, s3?.url, claim?.claimName, claim?.path].join(" ");
 }
 
-/** The Secret and the ConfigMap are optional, so a node starts without them. */
+/** Returns an archive's volumes. Its Secret and ConfigMap are optional, so nodes start anyway. */
 export function locationVolumes(location: ArchiveLocation = {}): readonly JsonObject[] {
   const name = archiveVolumes.location;
   const { claimName } = location.persistentVolumeClaim ?? {};
@@ -52,7 +52,7 @@ export function locationMounts(location?: ArchiveLocation): readonly JsonObject[
   return locationVolumes(location).map(({ name }) => ({ name, mountPath: paths.archive }));
 }
 
-/** `spec.bootstrap.restore`. By default, a store begins with the archive that it writes to. */
+/** Returns `spec.bootstrap.restore`. By default, a store restores from its own backup archive. */
 export function restoreSpecOf(cluster: KVCluster): RestoreSpec | undefined {
   const { bootstrap, backup } = cluster.spec;
   if (bootstrap.restore !== undefined) return bootstrap.restore;
@@ -70,7 +70,7 @@ export function hasLocation({ s3, persistentVolumeClaim }: ArchiveLocation): boo
   return s3 !== undefined || persistentVolumeClaim !== undefined;
 }
 
-/** Returns null unless the store begins with an archive. */
+/** Returns the archive restore that a store starts from, or null if it has none. */
 export function archiveRestoreOf(cluster: KVCluster): ArchiveRestore | null {
   const spec = restoreSpecOf(cluster);
   if (spec?.archive === undefined) return null;

@@ -15,7 +15,7 @@ import { buildArchiveRestorePod, buildFollowerPod, buildPlanPod, requestOf } fro
 const s3 = { url: "s3://b/p", endpoint: "https://s3:9000", credentialsSecret: "bucket" };
 const status = { backup: { timeline: "abc", periods: [], keysNeeded: [] } };
 
-test("nodes get the settings and optional credentials, and never the recovery key", () => {
+test("nodes get the backup settings and optional credentials, but never the recovery key", () => {
   const inputs = inputsWith({ backup: { s3, interval: "2m" } });
   assert.partialDeepStrictEqual(nodeConfig(inputs.cluster, inputs.issuer)["backup"], {
     url:
@@ -30,7 +30,7 @@ test("nodes get the settings and optional credentials, and never the recovery ke
   assert.doesNotMatch(JSON.stringify(volumes), /recovery/);
 });
 
-test("every pod of the tool has the key service, the service account and a way out", () => {
+test("every backup-tool pod gets the key service, the service account and the egress rules", () => {
   const volumeMounts = [{ name: "kms", mountPath: "/run/kms" }];
   const egress = [{ ports: [{ port: 9000 }] }];
   const spec = {
@@ -72,11 +72,11 @@ test("a restore from another archive uses its credentials, and never starts blan
   assert.doesNotMatch(pod, /"bucket"/);
 });
 
-test("the CronJob of the longest name has a valid name", () => {
+test("the restore test's CronJob has a valid name even for the longest cluster name", () => {
   assert.equal(childNames("a".repeat(52)).restoreTest.length, 52);
 });
 
-test("only a restore reads the bucket's past, and all pods get its encryption and proxy", () => {
+test("only a restore's pods get asOf, but all pods get the bucket's encryption and proxy settings", () => {
   const env = [{ name: "HTTPS_PROXY", value: "http://proxy:3128" }];
   const backup = { s3: { ...s3, serverSideEncryption: "aws:kms", kmsKeyId: "alias/a" } };
   const podsFor = (asOf: string) => {
@@ -98,7 +98,7 @@ test("only a restore reads the bucket's past, and all pods get its encryption an
   assert.notEqual(podsFor("2026-05-04T13:58:00Z").request, request, "a new time needs a new plan");
 });
 
-test("nodes name their store, and a plan names its owner or its standby", () => {
+test("nodes get their store's name for the archive, and a plan pod gets --owner or --standby", () => {
   const argsOf = (bootstrap: object): string => {
     const inputs = inputsWith({ backup: { s3 }, bootstrap });
     const restore = archiveRestoreOf(inputs.cluster) ?? assert.fail();

@@ -35,7 +35,7 @@ import {
   locationVolumes,
 } from "./location.ts";
 
-/** Writable with a read-only root file system, and gone with the pod. */
+/** The standby's status file. /dev/shm is writable even with a read-only root file system. */
 const STATUS_FILE = "/dev/shm/caught-up.json";
 const RECOVERY_KEY = "recovery-key";
 
@@ -50,7 +50,7 @@ function buildPod(inputs: DesiredInputs, location: ArchiveLocation, pod: Archive
   return buildToolPod(inputs, {
     ...pod,
     tool: "backup-tool",
-    // A plan has the user's prefixes.
+    // Escape the arguments, because a restore plan contains user-defined prefixes.
     args: args.map(escapeArgument),
     source: null,
     labels: { [ARCHIVE_LABEL]: storeOf(inputs.cluster).name },
@@ -61,7 +61,7 @@ function buildPod(inputs: DesiredInputs, location: ArchiveLocation, pod: Archive
   });
 }
 
-/** Only these pods see the private recovery key. */
+/** Builds a pod that reads the archive. Only such pods mount the private recovery key. */
 function buildReader(inputs: DesiredInputs, restore: ArchiveRestore, pod: ArchivePod): KubeObject {
   const { recoveryKeySecret: named } = restore;
   const name = archiveVolumes.recoveryKey;
@@ -69,7 +69,7 @@ function buildReader(inputs: DesiredInputs, restore: ArchiveRestore, pod: Archiv
     secretName: named ?? namesOf(inputs.cluster).recoveryKeySecret,
     items: [{ key: RECOVERY_KEY, path: RECOVERY_KEY }],
     defaultMode: 0o400,
-    // The tool's error reaches the conditions. That of a failed mount doesn't.
+    // Optional, because the tool's error reaches the conditions, but a failed mount doesn't.
     optional: true,
   };
   const flag = named === undefined ? "--optional-recovery-key" : "--recovery-key";
@@ -81,7 +81,7 @@ function buildReader(inputs: DesiredInputs, restore: ArchiveRestore, pod: Archiv
   });
 }
 
-/** Has room for one shard, and is deleted with its pod. */
+/** Returns a scratch volume that has room for one shard and is deleted with its pod. */
 function scratchVolume(cluster: KVCluster): JsonObject {
   return { ephemeral: { volumeClaimTemplate: { spec: claimSpec(cluster) } } };
 }
@@ -103,7 +103,7 @@ export function requestOf({ spec }: KVCluster, restore: ArchiveRestore): string 
   return stableHash({ archive, timeline, toTime, toRevision, asOf, ifEmpty, follow, shards });
 }
 
-/** An age counts from the KVCluster's creation, so that every attempt restores the same moment. */
+/** Resolves the restore point. An age counts from the KVCluster's creation, so retries agree. */
 function pointOf(
   { metadata }: KVCluster,
   { toTime, toRevision }: ArchiveRestore,
@@ -115,7 +115,7 @@ function pointOf(
   return target === null ? toTime : formatTarget(target);
 }
 
-/** Chooses the timeline and the point for all shards. The kubelet retries it with a backoff. */
+/** Builds the pod that picks the timeline and point for all shards. The kubelet retries it. */
 export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): KubeObject {
   const { cluster } = inputs;
   const { name, namespace, uid } = cluster.metadata;
@@ -193,7 +193,7 @@ export function restoreTests(inputs: DesiredInputs): readonly KubeObject[] {
   const job: JsonObject = {
     backoffLimit: 1,
     activeDeadlineSeconds: RESTORE_TIMEOUT_SECONDS,
-    // The volume exists for as long as its pod does.
+    // Delete a finished Job after an hour, because its volume exists as long as its pod.
     ttlSecondsAfterFinished: 3600,
     template: { metadata: { labels: metadata.labels, annotations }, spec },
   };

@@ -1,4 +1,4 @@
-/** When a restore test is overdue. The alert and the condition Restorable agree on it. */
+/** Computes when a restore test is overdue, for both the alert and the Restorable condition. */
 
 /** An upper bound for the days between two runs of a cron schedule. */
 function daysBetweenRuns(schedule: string): number {

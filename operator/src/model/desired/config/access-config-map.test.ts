@@ -12,25 +12,25 @@ const issuer: IssuerView = {
 };
 const silent = { type: "unknown", why: "no response" } as const;
 
-test("nodes get the API server's keys as they are", () => {
+test("nodes get the API server's signing keys unmodified", () => {
   const map = childOf(inputsWith({}, { issuer }), "ConfigMap/store-access");
   assert.equal(valueAt(map, "data", "jwks.json"), '{"keys":[7]}');
 });
 
-test("no keys are handed out that nobody asked for", () => {
+test("nodes get no signing keys if service account tokens are disabled", () => {
   const off = inputsWith({ auth: { serviceAccountTokens: false } }, { issuer });
   const map = childOf(off, "ConfigMap/store-access");
   assert.deepEqual(Object.keys(map["data"] as object), ["policies.yaml"]);
 });
 
-test("an API server that does not respond takes no keys away from the nodes", () => {
+test("nodes keep their signing keys while the API server doesn't respond", () => {
   const inputs = inputsWith({}, { issuer });
   assert.deepEqual(knownIssuer(settled(inputs, { issuer: silent })), issuer);
   const other = { ...issuer, jwks: '{"keys":[8]}' };
   assert.deepEqual(knownIssuer(settled(inputs, { issuer: other })), other);
 });
 
-test("an issuer that this process hasn't seen yet is not taken away from the nodes", () => {
+test("nodes keep an issuer that this operator process hasn't seen yet", () => {
   const both = { ...issuer, issuers: ["https://api.example", "https://old.example"] };
   const inputs = inputsWith({}, { issuer: both });
   const partial = { ...issuer, isPartial: true };
@@ -40,7 +40,7 @@ test("an issuer that this process hasn't seen yet is not taken away from the nod
   assert.deepEqual(knownIssuer(settled(inputs, { issuer })), issuer);
 });
 
-test("keys stay until every issuer that nodes believe has been seen", () => {
+test("signing keys are kept until every issuer that the nodes trust has been seen", () => {
   const other = ["https://other.example"];
   const both = { ...issuer, issuers: [...issuer.issuers, ...other], jwks: '{"keys":[7,8]}' };
   const inputs = inputsWith({}, { issuer: both });
@@ -51,13 +51,13 @@ test("keys stay until every issuer that nodes believe has been seen", () => {
   assert.deepEqual(knownIssuer(settled(inputs, { issuer: all })), all);
 });
 
-test("what was never known stays unknown", () => {
+test("an issuer that was never discovered stays unknown", () => {
   const inputs = inputsWith({}, { issuer: silent });
   assert.deepEqual(knownIssuer(settled(inputs)), silent);
   assert.deepEqual(knownIssuer(settled(inputs, { children: new Map() })), silent);
 });
 
-test("it is reported when applications cannot be let in, and only then", () => {
+test("an error is reported exactly when service account tokens can't be verified", () => {
   const inputs = inputsWith({}, { issuer: silent });
   assert.deepEqual(issuerErrors(settled(inputs)), [
     "service-account tokens are rejected because the API server's keys are unknown: no response",

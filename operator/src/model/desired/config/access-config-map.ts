@@ -1,7 +1,7 @@
 /**
- * ConfigMap NAME-access: policies, the API server's keys and the CAs of clients. Nodes read
- * it again without a restart.
- * It also remembers the API server's issuer, for the time when it cannot be looked up.
+ * ConfigMap NAME-access: policies, the API server's signing keys and the clients' CAs. Nodes reload
+ * it without a restart. It also stores the API server's issuer, as a fallback for when discovery
+ * fails.
  */
 
 import type { KubeObject } from "../../kube-object.ts";
@@ -57,7 +57,7 @@ export function knownIssuer({ cluster, issuer, children }: Observed): IssuerView
   return { type: "known", issuers, jwks };
 }
 
-/** Each as JSON. None in what a person has broken. */
+/** Returns each key of a JWKS as JSON, or no keys if the text is invalid, as after a bad edit. */
 function keysIn(jwks: unknown): readonly string[] {
   try {
     const parsed: unknown = JSON.parse(String(jwks));

@@ -14,7 +14,7 @@ import { certificateSecretName, hasTls, podsOfStore } from "../tls.ts";
 
 const KEY = "ca.crt";
 
-/** None before the first CA is known. */
+/** Returns the ConfigMap with the CAs, or an empty list until the first CA is known. */
 export function caConfigMaps({ cluster, caCerts = "" }: DesiredInputs): readonly KubeObject[] {
   if (caCerts === "") return [];
   return [
@@ -29,7 +29,7 @@ export function caConfigMaps({ cluster, caCerts = "" }: DesiredInputs): readonly
 
 type Present = Pick<Observed, "cluster" | "children" | "certificates">;
 
-/** PEM. Empty: nothing is published yet. */
+/** Returns the CAs in the live ConfigMap as PEM, or "" if none are published yet. */
 function publishedCaCerts({ cluster, children }: Present): string {
   const { caConfigMap } = namesOf(cluster);
   const text = valueAt(children.get(`ConfigMap/${caConfigMap}`), "data", KEY);
@@ -41,9 +41,9 @@ function certificatesIn(pem: string): readonly string[] {
 }
 
 /**
- * PEM. When a cluster changes between the operator's certificates and the user's, the former
- * CAs stay until all nodes have restarted: until then, some show the former certificate.
- * With nothing new to publish, the ConfigMap keeps its contents, and only its metadata is updated.
+ * Returns the CAs to publish, as PEM. During a switch between the operator's certificates and the
+ * user's, the former CAs stay until all nodes have restarted with the new certificate. With nothing
+ * new to publish, the ConfigMap keeps its contents, and only its metadata is updated.
  */
 export function caCertsToPublish(observed: Observed): string {
   const { cluster, certificates } = observed;
@@ -58,8 +58,8 @@ export function caCertsToPublish(observed: Observed): string {
 }
 
 /**
- * What the operator trusts when it connects to nodes, PEM: also without the ConfigMap, which
- * somebody may have edited or deleted.
+ * Returns the CAs that the operator trusts when it connects to nodes, as PEM. This works even if
+ * someone has edited or deleted the ConfigMap.
  */
 export function trustedCaCerts(present: Present): string {
   const issued = present.certificates?.caCertsText ?? "";

@@ -11,7 +11,7 @@ interface Others {
   readonly memoryBytes?: number;
 }
 
-/** What the node makes of its ConfigMap and the environment of its pod `store-0`. */
+/** Loads the configuration as the node `store-0` would, from its ConfigMap and environment. */
 function load(spec: object, others: Others = {}): Config {
   const { memoryBytes, ...given } = others;
   const inputs = inputsWith(spec, given);
@@ -33,7 +33,7 @@ function load(spec: object, others: Others = {}): Config {
   });
 }
 
-test("the node accepts the configuration that it is given", () => {
+test("the node accepts the configuration that the operator generates", () => {
   const config = load({});
   assert.equal(config.name, "store-0");
   assert.equal(config.dataDir, "/var/lib/kvcluster/data");
@@ -53,7 +53,7 @@ test("the node accepts the configuration that it is given", () => {
   assert.equal(config.auth.policiesFile, "/etc/kvcluster/access/policies.yaml");
 });
 
-test("administrators' tokens may grant, tokens of service accounts only by policies", () => {
+test("admin tokens may carry grants, but service account tokens get them only from policies", () => {
   assert.deepEqual(load({}).auth.keys, [
     {
       name: "admin",
@@ -74,12 +74,12 @@ test("administrators' tokens may grant, tokens of service accounts only by polic
   ]);
 });
 
-test("the audience is the spec's when it names one", () => {
+test("the token audience comes from the spec if it names one", () => {
   const { keys } = load({ auth: { audiences: ["a", "b"] } }).auth;
   assert.deepEqual(keys[1]?.audiences, ["a", "b"]);
 });
 
-test("without service-account tokens, or with their issuer unknown, administrators remain", () => {
+test("only the admin key is configured if service account tokens are off or their issuer is unknown", () => {
   const off = load({ auth: { serviceAccountTokens: false } });
   const unknown = load({}, { issuer: { type: "unknown", why: "no response" } });
   for (const { auth } of [off, unknown])
@@ -89,7 +89,7 @@ test("without service-account tokens, or with their issuer unknown, administrato
     );
 });
 
-test("foreign issuers are known by a public key or a key set, and grant nothing themselves", () => {
+test("external issuers are configured by a public key or a key set, and their tokens carry no grants", () => {
   const [, , jwks, pem] = load(fullSpec).auth.keys;
   assert.deepEqual(jwks, {
     name: "corporate",
@@ -112,7 +112,7 @@ test("foreign issuers are known by a public key or a key set, and grant nothing 
   });
 });
 
-test("settings of the spec reach the node, and their extremes contradict nothing", () => {
+test("the spec's settings reach the node, which accepts even their extreme values", () => {
   const mebibyte = 1024 * 1024;
   const config = load(fullSpec);
   const { limits, storage, compaction, auth, audit } = config;

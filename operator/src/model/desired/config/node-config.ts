@@ -12,10 +12,10 @@ import { durationMs } from "../../time.ts";
 import { archiveUrl } from "../archive/location.ts";
 import type { JsonObject } from "../json.ts";
 
-/** A node finishes what is in flight for so long at SIGTERM, ms; the pod's grace holds it. */
+/** How long a node may finish requests after SIGTERM, in ms. The pod's grace period covers it. */
 export const SHUTDOWN_GRACE_MS = 10_000;
 
-/** Where a key or key set of a foreign issuer is mounted, below `paths.issuers`. */
+/** Returns the file name of an external issuer's key or key set, below `paths.issuers`. */
 export function issuerFile(issuer: IssuerSpec): string {
   return `${issuer.name}.${issuer.jwks === undefined ? "pem" : "json"}`;
 }
@@ -31,11 +31,11 @@ interface AuthKey {
   readonly consoleClientId?: string;
   readonly consoleScopes?: readonly string[];
   readonly grants: "trusted" | "policies";
-  /** A node starts without it: its publisher must not be able to stop the store. */
+  /** Whether a node starts without this key, so that its publisher can't stop the store. */
   readonly optional?: boolean;
 }
 
-/** Tokens of administrators, the operator and the pods' preStop, signed by the generated secret. */
+/** The generated key that signs the tokens of administrators, the operator and preStop hooks. */
 const adminKey: AuthKey = {
   name: "admin",
   algorithm: "HS256",
@@ -45,13 +45,13 @@ const adminKey: AuthKey = {
   grants: "trusted",
 };
 
-/** Projected service-account tokens; none while the API server's issuer is unknown. */
+/** Returns the keys for service account tokens, or none while the issuer is unknown. */
 function kubernetesKeys(cluster: KVCluster, issuer: IssuerView): readonly AuthKey[] {
   const { metadata, spec } = cluster;
   if (!spec.auth.serviceAccountTokens || issuer.type === "unknown") return [];
   const { audiences } = spec.auth;
   return issuer.issuers.map((url, i) => ({
-    // No issuer of the spec can have a name with a slash.
+    // The slash prevents a conflict, because issuer names in the spec can't contain one.
     name: i === 0 ? "kubernetes" : `kubernetes/${i + 1}`,
     jwksFile: paths.jwks,
     issuer: url,
@@ -69,7 +69,7 @@ function keysOf(spec: IssuerSpec): Partial<AuthKey> {
   return publicKey === undefined ? { jwksFile: file } : { algorithm: publicKey.algorithm, file };
 }
 
-/** The schema of the resource keeps the names of our own keys from being taken. */
+/** Returns the key of an external issuer. The schema rejects the names of the built-in keys. */
 function foreignKey(spec: IssuerSpec): AuthKey {
   return {
     name: spec.name,
@@ -85,7 +85,7 @@ function foreignKey(spec: IssuerSpec): AuthKey {
 
 const BODY_BYTES_DEFAULT = 4 * 1024 * 1024;
 
-/** A batch with one put of the largest value must fit into a body, as base64. */
+/** Returns the node's limits. A request body must fit one put of the largest value as base64. */
 function limitsOf({ limits }: SettingsSpec): JsonObject {
   if (limits?.valueBytesMax === undefined) return limits === undefined ? {} : { limits };
   const longestPut = Math.ceil(((limits.valueBytesMax + KEY_BYTES_MAX_MAX) * 4) / 3) + 1024;
@@ -107,7 +107,7 @@ function backupSettings(cluster: KVCluster, backup: BackupSpec): JsonObject {
   };
 }
 
-/** Settings by name, as the node's configuration file nests them. What isn't set is left out. */
+/** Returns the node's settings, nested as in its configuration file. Unset ones are omitted. */
 export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
   const { raft, auth, encryption, logLevel, backup, settings = {} } = cluster.spec;
   const { storage, compaction, audit } = settings;
@@ -125,7 +125,7 @@ export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
     ...(encryption.keyServiceSocket === undefined
       ? {}
       : { keyService: { socket: encryption.keyServiceSocket } }),
-    // Every address of the pod, of both families: a Kubernetes cluster may have IPv6 only.
+    // Listen on all IPv4 and IPv6 addresses, because a Kubernetes cluster may be IPv6-only.
     listen: {
       http: `[::]:${ports.http}`,
       peer: `[::]:${ports.peer}`,
@@ -147,7 +147,7 @@ export function nodeConfig(cluster: KVCluster, issuer: IssuerView): JsonObject {
   };
 }
 
-/** `node.yaml`. JSON, which is YAML, indented for people. */
+/** Returns the text of `node.yaml`: indented JSON, which is valid YAML. */
 export function nodeConfigText(cluster: KVCluster, issuer: IssuerView): string {
   return `# Written by kvcluster-operator; changes here are put back.\n${JSON.stringify(
     nodeConfig(cluster, issuer),

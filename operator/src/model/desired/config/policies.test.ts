@@ -36,7 +36,7 @@ function policy(whom: object): object {
   };
 }
 
-test("a policy for a service account is for that one, in the namespace of the KVCluster", () => {
+test("a policy for a service account matches only that account in the KVCluster's namespace", () => {
   const auth = policy({ serviceAccounts: [{ name: "web" }, { name: "job", namespace: "batch" }] });
   assert.deepEqual(granted(auth, accountOf("shop", "web")), ["p/"]);
   assert.deepEqual(granted(auth, accountOf("batch", "job")), ["p/"]);
@@ -44,7 +44,7 @@ test("a policy for a service account is for that one, in the namespace of the KV
   assert.deepEqual(granted(auth, accountOf("shop", "web2")), []);
 });
 
-test("a policy for a namespace is for every service account in it and no other", () => {
+test("a policy for a namespace matches every service account in it and no other", () => {
   const auth = policy({ namespaces: ["batch", "jobs"] });
   assert.deepEqual(granted(auth, accountOf("batch", "any")), ["p/"]);
   assert.deepEqual(granted(auth, accountOf("jobs", "any")), ["p/"]);
@@ -86,20 +86,20 @@ test("another issuer's token with the same names is granted nothing", () => {
   assert.deepEqual(granted(overruled, { iss: "https://evil.example", team: "a" }), []);
 });
 
-test("while the API server's issuer is unknown, policies for service accounts wait", () => {
+test("policies for service accounts are omitted while the API server's issuer is unknown", () => {
   const auth = policy({ serviceAccounts: [{ name: "web" }], namespaces: ["shop"] });
   const unknown = { type: "unknown", why: "no response" } as const;
   assert.deepEqual(granted(auth, accountOf("shop", "web"), unknown), []);
 });
 
-test("the four ways to be meant add up, under names that stay unique", () => {
+test("a policy's four kinds of subjects become four policies with unique names", () => {
   const map = childOf(inputsWith(fullSpec), "ConfigMap/store-access");
   const file = JSON.parse(String(valueAt(map, "data", "policies.yaml")));
   const names = file.policies.map((entry: { name: string }) => entry.name);
   assert.deepEqual(names, ["app/service-accounts", "app/namespaces", "app/users", "app/claims"]);
 });
 
-test("the limits of a policy hold for every client that it names", () => {
+test("a policy's limits apply to every client that it matches", () => {
   const limits = { requestsPerSecond: 5, watches: 2 };
   const whom = { serviceAccounts: [{ name: "web" }], namespaces: ["batch"] };
   const auth = {
@@ -116,7 +116,7 @@ test("the limits of a policy hold for every client that it names", () => {
   }
 });
 
-test("a policy that nodes would reject is left out and reported, and the others work on", () => {
+test("a policy that nodes would reject is omitted and reported, and the others still apply", () => {
   const grants = [{ prefix: "p/", verbs: ["read"] }];
   const good = { name: "good", namespaces: ["shop"], grants };
   const bad: readonly (readonly [RegExp, object])[] = [
@@ -138,7 +138,7 @@ test("a policy that nodes would reject is left out and reported, and the others 
   assert.deepEqual(granted(full, accountOf("shop", "web")), ["ü".repeat(2048)]);
 });
 
-test("a star in a name is a star", () => {
+test("an asterisk in a name is matched literally, not as a wildcard", () => {
   const inputs = inputsWith({ auth: policy({ namespaces: ["shop"] }) });
   const [first] = inputs.cluster.spec.auth.policies;
   assert.ok(first !== undefined);

@@ -11,10 +11,10 @@ import type { DesiredInputs } from "../inputs.ts";
 
 const PREFIX_BYTES_MAX = 4096;
 const CLAIM_PARTS_MAX = 8;
-/** YAML takes no longer key on one line. */
+/** Maximum length of a claim's name, because YAML limits the length of a single-line key. */
 const CLAIM_CHARACTERS_MAX = 1000;
 
-/** UTF-8 bytes; a pure layer has no TextEncoder. */
+/** Returns a string's length in UTF-8 bytes. This pure layer has no TextEncoder. */
 function bytesOf(text: string): number {
   const sizeOf = (character: string): number => {
     const code = character.codePointAt(0) ?? 0;
@@ -31,7 +31,7 @@ function hasUsablePrefix({ prefix }: { readonly prefix: string }): boolean {
   return prefix.isWellFormed() && bytesOf(prefix) <= PREFIX_BYTES_MAX;
 }
 
-/** What is wrong with a policy, with the remedy; null: nothing. */
+/** Returns what is wrong with a policy and how to fix it, or null if it's valid. */
 export function policyError({ grants, claims }: PolicySpec): string | null {
   if (!grants.every(hasUsablePrefix)) return prefixError;
   const names = Object.keys(claims?.match ?? {});
@@ -58,12 +58,12 @@ export function policyErrors({ spec }: KVCluster): readonly string[] {
 type Match = Policy["match"];
 type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer" | "users">;
 
-/** A star at the end of a value matches any rest; in a name it must be a plain star. */
+/** Escapes a name, because a trailing asterisk would otherwise be a wildcard. */
 function literal(name: string): string {
   return name.replace(/\*$/, "\\*");
 }
 
-/** Claims of service accounts (Kubernetes, "Bound service account tokens"). */
+/** Returns claim matchers for service accounts (Kubernetes, "Bound service account tokens"). */
 function serviceAccountMatches(
   policy: PolicySpec,
   namespace: string,
@@ -79,7 +79,7 @@ function serviceAccountMatches(
   ];
 }
 
-/** One policy of the spec is up to four of the file: any of its parts is enough. */
+/** Expands a policy of the spec to up to four node policies, one for each kind of subject. */
 function policiesOf(spec: PolicySpec, namespace: string, issuer: Match["iss"] | null): Policy[] {
   const { claims, limits, users } = spec;
   const grants = spec.grants.map(({ prefix, verbs }) => ({ prefix, verbs }));

@@ -1,32 +1,32 @@
-/** What an alert is, and how it becomes a rule of Prometheus. */
+/** The definition of an alert, and its conversion to a Prometheus rule. */
 import type { Json, JsonObject } from "../../api/json.ts";
 
-/** `critical`: the store does not serve or is about to lose something; it should page. */
+/** An alert's severity. `critical` should page: the store is down or about to lose data. */
 export type Severity = "critical" | "warning";
 
 /** A Prometheus alerting rule. Each has a runbook in docs/operations/runbooks. */
 export interface Alert {
-  /** Also the name of its runbook. */
+  /** The alert's name, which is also the name of its runbook. */
   readonly name: string;
   readonly severity: Severity;
-  /** PromQL; it has a result while something is wrong. */
+  /** The PromQL expression, which returns a result while something is wrong. */
   readonly expression: string;
-  /** It must be so for this long: a duration of Prometheus; `0s`: at once. */
+  /** How long the expression must hold, as a Prometheus duration. `0s` fires at once. */
   readonly after: string;
-  /** One line; templates of Prometheus are allowed. */
+  /** A one-line summary, which may use Prometheus templates. */
   readonly summary: string;
-  /** What it means and the metric that shows it. */
+  /** What the alert means, and which metric shows the problem. */
   readonly description: string;
 }
 
-/** Where an alert's runbook is, from the root of the repository. */
+/** Returns the path of an alert's runbook, relative to the repository root. */
 export function runbookOf(alert: string): string {
   return `docs/operations/runbooks/${alert}.md`;
 }
 
 /**
- * Only a whole address is a `runbook_url`: receivers make a link of it.
- * @param runbookBaseUrl where the runbooks are published; empty: nowhere
+ * Returns the runbook annotation. Only a full URL is a `runbook_url`, as receivers link to it.
+ * @param runbookBaseUrl where the runbooks are published, or "" if they aren't
  */
 function runbookAnnotation(alert: string, runbookBaseUrl: string): JsonObject {
   return runbookBaseUrl === ""
@@ -48,7 +48,7 @@ function alertingRule(alert: Alert, runbookBaseUrl: string): JsonObject {
   };
 }
 
-/** The `groups` of a rule file. */
+/** Returns the `groups` of a Prometheus rule file. */
 export function ruleGroups(
   groups: Readonly<Record<string, readonly Alert[]>>,
   runbookBaseUrl = "",

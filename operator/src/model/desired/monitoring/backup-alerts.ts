@@ -43,7 +43,7 @@ function uploadAlerts(of: Series, title: string): Alert[] {
     {
       name: "KVClusterBackupAbsent",
       severity: "warning",
-      // A standby has no leader, and other alerts cover a store that has lost its own.
+      // Require a leader: a standby has none, and other alerts cover a store that lost its leader.
       expression: `${of("kvcluster_is_leader")} == 1 unless ${lag}`,
       after: "30m",
       summary: `The leader of ${title} reports no backup metrics.`,
@@ -108,7 +108,7 @@ function overdueTestAlert(cluster: KVCluster, of: Series, schedule: string): Ale
   const days = testAgeDaysMax(schedule);
   const olderThanLimit = (time: string): string => `time() - ${time} > ${days} * 86400`;
   const tested = of("kvcluster_backup_last_test_timestamp_seconds");
-  // A first test is due if the archive or Prometheus shows that backups were on that long ago.
+  // The first restore test is due once the archive or Prometheus shows backups that old.
   const isDue = [
     `${tested} > 0`,
     olderThanLimit(of("kvcluster_backup_restorable_since_timestamp_seconds")),

@@ -10,10 +10,10 @@ import {
   withUniformShard,
 } from "./series.ts";
 
-/** Each shard has its own leader and quorum. An unsharded store's series lack the label. */
+/** Names the shard in an alert's text. It's empty for an unsharded store, which lacks the label. */
 export const SHARD = "{{ with $labels.shard }} (shard {{ . }}){{ end }}";
 
-/** Voters that serve; zero, not absent, when there is none. */
+/** Returns PromQL for the number of serving voters, which is zero, not absent, without any. */
 function servingVoters(of: Series): string {
   return (
     `(count by (shard) ((${of("kvcluster_ready")} == 1) unless on (pod) ` +
@@ -25,10 +25,10 @@ function voters(of: Series): string {
   return `max by (shard) (${of("kvcluster_members", 'role="voter"')})`;
 }
 
-/** Only for a cluster with a ServiceMonitor of ours: without metrics, it would fire forever. */
+/** The alert for missing metrics. It needs our ServiceMonitor, or it would fire forever. */
 export const ABSENCE_ALERT = "KVClusterAbsent";
 
-/** The other shards must not hide one that isn't scraped. */
+/** Returns PromQL for missing metrics, per shard, so that scraped shards don't hide another. */
 function absence(cluster: KVCluster): string {
   const of = seriesOf(cluster);
   const scraped = `${of("up")} == 1`;
@@ -89,7 +89,7 @@ function quorumAlert(cluster: KVCluster): Alert {
   };
 }
 
-/** The leader's view; the lag of a member that does not respond at all says nothing new. */
+/** Returns alerts on members as the leader sees them. Lag is ignored for unreachable members. */
 function memberAlerts(cluster: KVCluster): Alert[] {
   const of = joinedSeriesOf(cluster);
   const title = titleOf(cluster);
@@ -319,7 +319,7 @@ export function auditAlerts(cluster: KVCluster): readonly Alert[] {
 export function shardAlerts(cluster: KVCluster): readonly Alert[] {
   const of = joinedSeriesOf(cluster);
   const title = titleOf(cluster);
-  // A node that is cut off sees every shard as down, but it gets no requests.
+  // Count only ready nodes: a partitioned one sees every shard as down, but gets no requests.
   const available = `${of("kvcluster_shard_available")} and on (pod) ${of("kvcluster_ready")} == 1`;
   const age = `max(${of("kvcluster_shard_move_age_seconds")})`;
   const changes = `max(changes(${of("kvcluster_shard_move_copied_bytes")}[15m]))`;
@@ -335,7 +335,7 @@ export function shardAlerts(cluster: KVCluster): readonly Alert[] {
     {
       name: "KVClusterMoveStuck",
       severity: "warning",
-      // A move that never catches up with the writes keeps copying.
+      // Also limit the total age, since a move that never catches up with writes keeps copying.
       expression: `(${age} > 900 and ${changes} == 0) or ${age} > 6 * 3600`,
       after: "5m",
       summary: `A move between the shards of ${title} is stuck.`,

@@ -24,9 +24,9 @@ export interface Query {
 
 export interface Panel {
   readonly title: string;
-  /** `stat`: a metric; `timeseries`: lines. */
+  /** The panel's type: `stat` shows a single value, and `timeseries` shows a graph. */
   readonly type: "stat" | "timeseries";
-  /** A unit of Grafana. */
+  /** The Grafana unit of the panel's values. */
   readonly unit: "short" | "s" | "bytes" | "percentunit" | "reqps";
   readonly meaning: string;
   readonly queries: readonly Query[];
@@ -99,7 +99,7 @@ function health(cluster: KVCluster, of: Series): Row {
   };
 }
 
-/** @param all ignores the selected shards, because other shards report on them */
+/** Returns the shards row. @param all ignores the shard selector, as shards report on each other */
 function shards(of: Series, all: Series): Row {
   const reports = all("kvcluster_shard_available", 'target=~"$shard"');
   const available = `${reports} and on (pod) ${all("kvcluster_ready")} == 1`;
@@ -138,7 +138,7 @@ function requests(of: Series): Row {
           expression: quantile(
             0.99,
             "method",
-            // A watch lasts until its client leaves.
+            // Exclude watches from the latency, because a watch lasts until its client disconnects.
             of("kvcluster_http_request_duration_seconds_bucket", 'route!="/v1/watch"'),
           ),
           legend: "{{method}}",
@@ -311,7 +311,7 @@ function grafanaPanel(panel: Panel, instance: JsonObject): JsonObject {
   };
 }
 
-/** A title and below it the row's panels side by side. */
+/** Lays out a dashboard row: a title with the row's panels side by side below it. */
 function layOutRow(row: Row, y: number): { readonly panels: JsonObject[]; readonly below: number } {
   const w = Math.floor(GRID_WIDTH / Math.min(row.panels.length, 4));
   const h = Math.max(...row.panels.map(({ type }) => panelHeight[type]));
@@ -339,13 +339,13 @@ function shardSelector(cluster: KVCluster): JsonObject {
     sort: SORT_BY_NUMBER,
     multi: true,
     includeAll: true,
-    // It also matches the series from before sharding was turned on.
+    // The pattern `.*` also matches the series from before sharding was turned on.
     allValue: ".*",
     current: { text: "All", value: "$__all" },
   };
 }
 
-/** The dashboard itself, as Grafana imports it. */
+/** Returns the dashboard's JSON, as Grafana imports it. */
 export function grafanaDashboard(cluster: KVCluster): JsonObject {
   const panels: JsonObject[] = [];
   let y = 0;
@@ -380,7 +380,7 @@ export function buildDashboard(cluster: KVCluster): KubeObject {
     metadata: childMetadata(cluster, childNames(name).dashboard, {
       labels: { ...cluster.spec.monitoring.dashboard.labels, ...sidecarLabel },
     }),
-    // The sidecar puts the files of all namespaces into one directory.
+    // Include the namespace, because Grafana's sidecar puts all dashboards into one directory.
     data: { [`kvcluster-${namespace}-${name}.json`]: JSON.stringify(grafanaDashboard(cluster)) },
   };
 }

@@ -1,4 +1,4 @@
-/** Rules, runbooks, dashboard and metrics are held together. */
+/** Checks that alerting rules, runbooks, the dashboard and the metrics are consistent. */
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -22,7 +22,7 @@ const ownAlerts = Object.values(clusterAlerts(cluster)).flat();
 const alerts = [...ownAlerts, ...operatorAlerts];
 
 const docs = [...metricGroups.flatMap(({ metrics }) => metrics), ...Object.values(metricTable)];
-/** Names of series: a histogram has three. */
+/** The names of all exported series. A histogram exports three. */
 const known = new Map(
   docs.flatMap(({ name, type, labels }) =>
     (type === "histogram" ? ["_bucket", "_sum", "_count"] : [""]).map(
@@ -35,7 +35,7 @@ function metricsIn(expression: string): string[] {
   return expression.match(/\bkvcluster_\w+/g) ?? [];
 }
 
-/** Matchers `metric{…}` → names of labels matched. */
+/** Returns each `metric{…}` selector in an expression, with the labels that it matches on. */
 function matchersIn(expression: string): [string, string[]][] {
   return [...expression.matchAll(/\b(kvcluster_\w+|up)\{([^}]*)\}/g)].map(
     ([, metric = "", inner = ""]) => [
@@ -45,7 +45,7 @@ function matchersIn(expression: string): [string, string[]][] {
   );
 }
 
-test("alerts ask only for metrics and labels that nodes and operator export", () => {
+test("alerts use only metrics and labels that the nodes and the operator export", () => {
   for (const { name, expression } of alerts) {
     const metrics = metricsIn(expression);
     assert.ok(metrics.length > 0 || name === "KVClusterAbsent", name);
@@ -57,7 +57,7 @@ test("alerts ask only for metrics and labels that nodes and operator export", ()
   }
 });
 
-test("the alerts of a KVCluster look at its own series only", () => {
+test("the alerts of a KVCluster select only its own series", () => {
   for (const { name, expression } of ownAlerts) {
     const own = expression.match(/\{namespace="shop",kvcluster="store"[,}]/g) ?? [];
     const series = expression.match(/\b(kvcluster_\w+|up)\b(?=[{[ ])/g) ?? [];
@@ -66,7 +66,7 @@ test("the alerts of a KVCluster look at its own series only", () => {
   }
 });
 
-test("labels that an alert speaks of survive its expression", () => {
+test("every label that an alert's text uses is kept by its expression", () => {
   const aggregated = (expression: string): string[] | null => {
     const by = [...expression.matchAll(/by \(([^)]*)\)/g)].map(([, labels = ""]) => labels);
     return by.length === 0 ? null : (by[0]?.split(/, /) ?? []);
@@ -82,7 +82,7 @@ test("labels that an alert speaks of survive its expression", () => {
   }
 });
 
-test("every alert has a severity, a summary, a description and a runbook, and its own name", () => {
+test("every alert has a severity, a summary, a description, a runbook and a unique name", () => {
   assert.equal(new Set(alerts.map(({ name }) => name)).size, alerts.length);
   for (const { name, severity, summary, description, after } of alerts) {
     assert.match(name, /^KVCluster[A-Z][A-Za-z]+$/);
@@ -97,7 +97,7 @@ test("every alert has a severity, a summary, a description and a runbook, and it
   }
 });
 
-test("alerts and runbooks are the same, and a runbook leads from meaning to mitigation", () => {
+test("alerts and runbooks match one to one, and each runbook has sections from meaning to mitigation", () => {
   const files = readdirSync(join(root, "docs/operations/runbooks"));
   assert.deepEqual(
     files.map((file) => `docs/operations/runbooks/${file}`).sort(),
@@ -122,7 +122,7 @@ function panelsOf(dashboard: JsonObject): JsonObject[] {
   return (Array.isArray(dashboard["panels"]) ? dashboard["panels"] : []).filter(isJsonObject);
 }
 
-test("the dashboard asks only for metrics that nodes export, and for one KVCluster", () => {
+test("the dashboard queries only metrics that nodes export, and only for its own KVCluster", () => {
   const dashboard = grafanaDashboard(cluster);
   assert.equal(dashboard["title"], "KVCluster shop/store");
   const asked = series(dashboard);
@@ -154,7 +154,7 @@ test("no two panels of the dashboard overlap, and each fits the grid", () => {
   }
 });
 
-test("labels of the spec reach the monitors, ours win", () => {
+test("the spec's labels are added to the monitors, but don't override the operator's", () => {
   const labelled = clusterWith({
     monitoring: {
       serviceMonitor: { labels: { release: "prometheus" }, interval: "15s" },
@@ -176,7 +176,7 @@ test("labels of the spec reach the monitors, ours win", () => {
   assert.match(JSON.stringify(monitor["spec"]), /"interval":"15s"/);
 });
 
-test("the lag that is too much follows from the log that is kept", () => {
+test("the threshold of the lag alert is derived from the number of retained log entries", () => {
   const lagOf = (snapshotCatchupEntries: number): string =>
     consensusAlerts(clusterWith({ raft: { snapshotCatchupEntries } })).find(
       ({ name }) => name === "KVClusterMemberLagging",
@@ -185,7 +185,7 @@ test("the lag that is too much follows from the log that is kept", () => {
   assert.match(lagOf(100), /> 1000\)/);
 });
 
-test("a KVCluster that is to have no nodes has no alerts", () => {
+test("a KVCluster that is scaled to zero has no alerts", () => {
   assert.deepEqual(buildPrometheusRule(inputsWith({ replicas: 0 }))["spec"], { groups: [] });
 });
 
@@ -193,7 +193,7 @@ function rulesOf(inputs: DesiredInputs): string {
   return JSON.stringify(clusterRuleGroups(inputs));
 }
 
-test("the absence of stats is an alert only where the operator has Prometheus scrape", () => {
+test("the alert for missing metrics exists only if the operator creates a ServiceMonitor", () => {
   const isAlert = (inputs: DesiredInputs): boolean => rulesOf(inputs).includes('"KVClusterAbsent"');
   assert.equal(isAlert(inputsWith()), true);
   assert.equal(isAlert(inputsWith({ monitoring: { serviceMonitor: { enabled: false } } })), false);
@@ -201,7 +201,7 @@ test("the absence of stats is an alert only where the operator has Prometheus sc
   assert.equal(isAlert(inputsWith({}, { capabilities })), false);
 });
 
-test("an alert links to its runbook by a whole address, or names the file", () => {
+test("an alert links to its runbook by a full URL, or else names the file", () => {
   const inputs = inputsWith();
   assert.doesNotMatch(rulesOf(inputs), /runbook_url/);
   assert.match(rulesOf(inputs), /"runbook":"docs\/operations\/runbooks\/KVClusterNoLeader\.md"/);

@@ -43,7 +43,7 @@ export const operatorAlerts: readonly Alert[] = [
   {
     name: "KVClusterUnavailable",
     severity: "critical",
-    // A cluster that is hibernated or still starting isn't Available either, but it isn't Degraded.
+    // Require Degraded too, because a hibernated or starting cluster is also not Available.
     expression: `(${condition("Available")} == 0) and (${condition("Degraded")} == 1)`,
     after: "2m",
     summary: `Clients can't use ${NAMED}.`,

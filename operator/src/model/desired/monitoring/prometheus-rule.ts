@@ -32,7 +32,7 @@ function isScraped({ cluster, capabilities }: DesiredInputs): boolean {
   return cluster.spec.monitoring.serviceMonitor.enabled && capabilities.serviceMonitor;
 }
 
-/** The `groups`; none while the KVCluster is to have no nodes, whose absence is meant. */
+/** Returns the rule groups, or none while the KVCluster is deliberately scaled to zero. */
 export function clusterRuleGroups(inputs: DesiredInputs): readonly Json[] {
   const { cluster, defaults } = inputs;
   if (cluster.spec.replicas === 0 || cluster.status?.restore?.mode === "Follow") return [];

@@ -8,7 +8,7 @@ export const CLUSTER_SERIES_LABEL = "kvcluster";
 /** Selects the series of a metric that belong to one KVCluster. */
 export type Series = (metric: string, matchers?: string) => string;
 
-/** Names of namespaces and KVClusters need no escaping: they are DNS labels. */
+/** Returns the selector of a KVCluster's series. Its names are DNS labels and need no escaping. */
 export function seriesOf({ metadata }: KVCluster): Series {
   return (metric, matchers = "") => {
     const own = `namespace="${metadata.namespace}",${CLUSTER_SERIES_LABEL}="${metadata.name}"`;
@@ -35,13 +35,13 @@ export function joinedSeriesOf(cluster: KVCluster): Series {
   return shardSeriesOf(cluster, ["", ...joinedShards(cluster)].join("|"));
 }
 
-/** While sharding is turned on or off, only some nodes of shard 0 have the label. */
+/** Makes the `shard` label uniform, as only some nodes have it while sharding is switched. */
 export function withUniformShard(cluster: KVCluster, series: string): string {
   const [from, to] = hasSharding(cluster) ? ["", "0"] : ["0", ""];
   return `label_replace(${series}, "shard", "${to}", "shard", "${from}")`;
 }
 
-/** `NAMESPACE/NAME`, for people. */
+/** Returns `NAMESPACE/NAME`, for use in alerts and titles. */
 export function titleOf({ metadata }: KVCluster): string {
   return `${metadata.namespace}/${metadata.name}`;
 }

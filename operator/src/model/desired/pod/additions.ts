@@ -1,8 +1,8 @@
 /**
- * What others may not add. An apply takes nothing away that somebody else put in; mostly that does
- * no harm and is let be (`kubectl rollout restart` writes an annotation into the pod template). But
- * one more label in a selector selects nothing, and one more port of the same name makes the next
- * apply invalid. These fields are ours alone and are overwritten first.
+ * Fields that others may not add to. An apply keeps additions by others, which is usually harmless
+ * (`kubectl rollout restart` annotates the pod template). But an extra label makes a selector match
+ * nothing, and an extra port of the same name makes the next apply invalid. So the operator
+ * overwrites these fields first.
  */
 import type { KubeObject } from "../../kube-object.ts";
 import { isJsonObject, type JsonObject, valueAt } from "../json.ts";
@@ -14,7 +14,7 @@ const ownFields: Readonly<Record<string, readonly Path[]>> = {
   Service: [
     ["spec", "ports"],
     ["spec", "selector"],
-    // Clients would be sent to nodes that are not ready, or past the nodes.
+    // These fields would send clients to unready nodes, or to other addresses altogether.
     ["spec", "publishNotReadyAddresses"],
     ["spec", "externalIPs"],
   ],
@@ -29,13 +29,13 @@ const ownFields: Readonly<Record<string, readonly Path[]>> = {
 };
 
 export interface Additions {
-  /** The fields that hold more than we want. */
+  /** The paths of the fields that contain unwanted additions. */
   readonly paths: readonly Path[];
-  /** A JSON merge patch (RFC 7386) that takes all of it away. */
+  /** A JSON merge patch (RFC 7386) that removes the unwanted additions. */
   readonly patch: JsonObject;
 }
 
-/** What somebody added to fields that are ours alone; null: nothing. */
+/** Returns what others added to fields that only the operator may set, or null if nothing. */
 export function additionsTo(intent: KubeObject, live: KubeObject): Additions | null {
   const found = (ownFields[intent.kind] ?? []).flatMap((path) => {
     const patch = removalOf(valueAt(intent, ...path), valueAt(live, ...path));
@@ -46,7 +46,7 @@ export function additionsTo(intent: KubeObject, live: KubeObject): Additions | n
   return { paths: found.map(({ path }) => path), patch: patches.reduce(merge) };
 }
 
-/** The patch of one field; undefined: there is nothing in it that we do not want. */
+/** Returns the patch that removes additions from one field, or undefined if it has none. */
 function removalOf(intent: unknown, live: unknown): unknown {
   if (live === undefined) return undefined;
   if (intent === undefined) return null;
@@ -58,7 +58,7 @@ function removalOf(intent: unknown, live: unknown): unknown {
   if (!isJsonObject(intent) || !isJsonObject(live)) return undefined;
   const added = Object.keys(live).filter((name) => intent[name] === undefined);
   if (added.length === 0) return undefined;
-  // With our own entries: a selector that only lost some would match other clusters for a moment.
+  // Include our own entries, or the patched selector could briefly match other clusters.
   return { ...intent, ...Object.fromEntries(added.map((name) => [name, null])) };
 }
 

@@ -15,17 +15,17 @@ const preStopCommand = ["node", "/app/node/dist/pre-stop.js"];
  * (`storage.heapBytes`). The rest is for RocksDB's caches, sockets and Buffers.
  */
 const HEAP_SHARE = 3 / 8;
-/** One of three parts of the space for new objects, up to V8's default. */
+/** V8's semi-space size (a third of the young generation) as a share of the memory limit. */
 const SEMI_SPACE_SHARE = 1 / 64;
-const SEMI_SPACE_MI_BMAX = 16;
+const SEMI_SPACE_MIB_MAX = 16;
 const MEBIBYTE = 1024 * 1024;
 
-/** Without a limit, V8 chooses by itself. */
+/** Returns the V8 heap options for a memory limit. Without a limit, V8's defaults apply. */
 function heapLimit(limit: string | undefined): readonly JsonObject[] {
   const bytes = limit === undefined ? null : bytesOf(limit);
   if (bytes === null) return [];
   const partOf = (share: number): number => Math.floor((bytes * share) / MEBIBYTE);
-  const semiSpaceMiB = Math.min(SEMI_SPACE_MI_BMAX, partOf(SEMI_SPACE_SHARE));
+  const semiSpaceMiB = Math.min(SEMI_SPACE_MIB_MAX, partOf(SEMI_SPACE_SHARE));
   const flags = [
     `--max-old-space-size=${partOf(HEAP_SHARE)}`,
     `--max-semi-space-size=${semiSpaceMiB}`,
@@ -58,13 +58,13 @@ function get(path: string): JsonObject {
 }
 
 /**
- * On the metrics port, which responds while the client port is full or drains. Liveness never
- * depends on the other nodes; readiness follows within seconds, because the Service balances by it.
+ * The probes use the metrics port, which responds even while the client port is full or draining.
+ * Liveness never depends on other nodes. Readiness reacts in seconds, as the Service routes by it.
  */
 const probes: JsonObject = {
-  // Recovery opens the log and the store; ten minutes are for a volume that is very slow.
+  // Startup opens the log and the state. Ten minutes allow for a very slow volume.
   startupProbe: { ...get("/startupz"), periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 300 },
-  // A node that is busy is not killed for it: one minute without a response.
+  // Liveness fails only after a minute without a response, so that a busy node isn't killed.
   livenessProbe: { ...get("/livez"), periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6 },
   readinessProbe: { ...get("/readyz"), periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2 },
 };
@@ -76,8 +76,8 @@ const defaultSecurityContext: JsonObject = {
 };
 
 /**
- * What every container with the node's image has.
- * @param variables its own, beginning with the node's name
+ * Returns the fields that all containers with the node's image share.
+ * @param variables the container's own environment variables, starting with the node's name
  */
 export function baseContainer(
   { cluster, image }: DesiredInputs,

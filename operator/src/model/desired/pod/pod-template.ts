@@ -28,13 +28,13 @@ import { schemeOf } from "../tls.ts";
 import { buildNodeContainer } from "./node-container.ts";
 import { volumes, withCurrentVolume } from "./volumes.ts";
 
-/** User and group of the images. */
+/** The user and group ID that the images run as. */
 const USER_ID = 10_001;
 
 /**
- * preStop hands leadership over and ends within 12 s, then the node drains once more, finishes
- * what is in flight (`timeouts.shutdownGraceMs`, 10 s) and closes the store. A node that is done is
- * gone at once; the rest is for a slow disk.
+ * The pod's grace period. The preStop hook transfers leadership within 12 s. Then the node drains
+ * again, finishes its requests (`timeouts.shutdownGraceMs`, 10 s), closes the store and exits. The
+ * remaining time is a margin for a slow disk.
  */
 const TERMINATION_GRACE_SECONDS = 60;
 
@@ -43,17 +43,17 @@ const defaultSecurityContext: JsonObject = {
   runAsUser: USER_ID,
   runAsGroup: USER_ID,
   fsGroup: USER_ID,
-  // A full volume is not walked through at every start.
+  // Avoid recursively changing the ownership of a large volume at every start.
   fsGroupChangePolicy: "OnRootMismatch",
   seccompProfile: { type: "RuntimeDefault" },
 };
 
-/** Replaced as a whole: platforms that choose the IDs reject some of the fields. */
+/** The spec's security context fully replaces the default, which some platforms reject in part. */
 export function podSecurityContext({ spec }: KVCluster): JsonObject {
   return spec.podTemplate.securityContext ?? defaultSecurityContext;
 }
 
-/** What every pod of ours has, whatever runs in it. */
+/** Returns the pod spec fields that all of the operator's pods share. */
 export function basePodSpec(cluster: KVCluster): JsonObject {
   const { imagePullSecrets } = cluster.spec.podTemplate;
   return {

@@ -13,7 +13,7 @@ function pathsIn(inputs: ReturnType<typeof withMount>): readonly string[] {
   );
 }
 
-test("a mount over the data or the secrets of a node is left out and reported", () => {
+test("a user's mount that would hide a node's data or secrets is omitted and reported", () => {
   const own = pathsIn(inputsWith());
   for (const path of [
     ...["/var/lib/kvcluster/data", "/var/lib/kvcluster/", "//var/lib/x/../kvcluster/./data"],

@@ -34,7 +34,7 @@ function configMap(name: string, configMapName: string): JsonObject {
   };
 }
 
-/** Only the keys that the node needs, whatever else is in the Secret. */
+/** Returns a Secret volume with only the keys that the node needs. */
 function secret(name: string, secretName: string, ...files: readonly string[]): JsonObject {
   return {
     name,
@@ -49,7 +49,7 @@ function secret(name: string, secretName: string, ...files: readonly string[]): 
 const PEER_TLS_NAME = "peer-tls";
 const PEER_KEYS_NAME = "peer-keys";
 
-/** Certificates and keys apart: a pod sees all certificates, and no key but its own. */
+/** Returns separate volumes for peer certificates and keys, so that a pod sees only its own key. */
 function peerTlsVolumes(cluster: KVCluster): readonly JsonObject[] {
   const { peerCertificatesSecret } = namesOf(cluster);
   const filesOf = (end: string): readonly string[] => memberNames(cluster).map((n) => n + end);
@@ -66,7 +66,7 @@ function issuerVolumes({ spec }: KVCluster): readonly JsonObject[] {
     const reference = (issuer.publicKey ?? issuer.jwks)?.configMapKeyRef;
     if (reference === undefined) return [];
     const { name, key } = reference;
-    // Optional: pods start without a ConfigMap or a key that is not there yet.
+    // The ConfigMap is optional, so that pods start even if it or its key doesn't exist yet.
     return [{ configMap: { name, items: [{ key, path: issuerFile(issuer) }], optional: true } }];
   });
   if (sources.length === 0) return [];
@@ -95,8 +95,8 @@ export function volumes({ cluster }: DesiredInputs): readonly JsonObject[] {
 }
 
 /**
- * The pod's own key among those of all members. A running container keeps the file that it has
- * started with, so the operator renews certificates and leaves their keys as they are.
+ * Mounts only the pod's own private key. A running container keeps the file that it started with,
+ * so the operator renews certificates without changing their keys.
  */
 const peerKeyMount: JsonObject = {
   name: PEER_KEYS_NAME,
@@ -125,7 +125,7 @@ export function withCurrentVolume(cluster: KVCluster, container: JsonObject): Js
   return { ...container, volumeMounts };
 }
 
-/** Whole directories but for one key, no `subPath`: only so do changes reach a running pod. */
+/** Returns a node's mounts. Only the peer key uses `subPath`, which doesn't receive updates. */
 export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] {
   const readOnly = (name: string, mountPath: string): JsonObject => ({
     name,
@@ -152,7 +152,7 @@ export function volumeMounts({ cluster }: DesiredInputs): readonly JsonObject[] 
 
 const ownDirectories: readonly string[] = [paths.volume, "/etc/kvcluster"];
 
-/** The absolute path without empty parts, `.` and `..`. */
+/** Normalizes an absolute path by resolving empty segments, `.` and `..`. */
 function normalize(path: string): string {
   const parts: string[] = [];
   for (const part of path.split("/")) {
@@ -171,7 +171,7 @@ function hidesOwn({ mountPath }: NamedPiece): boolean {
   return ownDirectories.some((directory) => path === directory || path.startsWith(`${directory}/`));
 }
 
-/** The mounts that are left out, with the remedy. */
+/** Returns an error with a fix for each user mount that was omitted. */
 export function mountErrors({ spec }: KVCluster): readonly string[] {
   return (spec.podTemplate.volumeMounts ?? [])
     .filter(hidesOwn)

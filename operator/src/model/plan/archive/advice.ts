@@ -28,7 +28,7 @@ export function archiveAdvice(cluster: KVCluster): string | null {
   );
 }
 
-/** Like `archiveAdvice`, but a store without an archive is sent to its backup files. */
+/** Returns advice on restoring lost data: from the archive, or else from backup files. */
 export function restoreAdvice(cluster: KVCluster): string {
   return archiveAdvice(cluster) ?? "restore a backup (docs/operations/backup.md)";
 }

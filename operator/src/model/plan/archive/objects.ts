@@ -28,7 +28,7 @@ export function planArchiveObjects(
   }
   const { plan } = work;
   const planning = syncPod(planPod, work.isPlanning ? buildPlanPod(inputs, restore) : null, now);
-  // Only after the pod is gone: until then, it could still report a store on this claim.
+  // Delete the claim only after the pod is gone, since the pod could still report a store on it.
   if (work.isDiscarding && restorePod === null) return [...planning, ...discardClaims(observed)];
   const follower = work.isFollowing ? buildFollowerPod(inputs, restore) : null;
   if (plan !== undefined && restorePod !== null && canFinish(restorePod, follower)) {
@@ -40,7 +40,7 @@ export function planArchiveObjects(
   return [...planning, ...claim, ...syncPod(restorePod, pod, now)];
 }
 
-/** Otherwise an ordinary restore replaces it, which continues from the state on its claim. */
+/** Whether a standby's pod can finish the restore. If not, a restore pod resumes from its claim. */
 function canFinish(live: ObservedRestorePod, follower: KubeObject | null): boolean {
   return isCurrent(live, follower) && !live.isLeaving && live.outcome.type === "running";
 }

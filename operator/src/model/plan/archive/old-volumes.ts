@@ -1,4 +1,4 @@
-/** Finds the volumes of an earlier store that would take the place of a restore or a standby. */
+/** Finds an earlier store's volumes, which nodes would use instead of a restore or a standby. */
 import { type ArchiveRestore, needsNewVolumes } from "../../desired/archive/location.ts";
 import { shardName } from "../../names.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
@@ -36,7 +36,7 @@ function deletion({ cluster }: Observed, objects: readonly string[]): string {
   return `kubectl -n ${cluster.metadata.namespace} delete ${objects.join(" ")}`;
 }
 
-/** For a standby, or a restore of a chosen point. Returns null if nothing is in its way. */
+/** Returns why old volumes block a standby or a point-in-time restore, or null if they don't. */
 export function whyVolumesBlock(observed: Observed, restore: ArchiveRestore): string | null {
   if (!needsNewVolumes(observed.cluster) || mayUseVolumes(observed)) return null;
   const objects = [...ownObjects(observed), ...shardObjects(observed)];
@@ -45,7 +45,7 @@ export function whyVolumesBlock(observed: Observed, restore: ArchiveRestore): st
     ? "a standby never starts on the volumes of an earlier store, which may be outdated"
     : "the volumes of an earlier store exist, so the archive can't be restored";
   const discard = `To ${restore.follow ? "follow" : "restore"} the archive, delete them`;
-  // The API server doesn't let `follow` be removed.
+  // A standby must be recreated, because the API server doesn't let `follow` be removed.
   const keep = restore.follow
     ? "delete the KVCluster with --cascade=orphan, and create it without spec.bootstrap"
     : "remove spec.bootstrap";

@@ -5,7 +5,7 @@ import type { Observed } from "../../observed.ts";
 import { hasSharding } from "../../store.ts";
 import { storeViewsOf } from "../facts/store-views.ts";
 
-/** Returns null unless the leaders of all shards have responded. */
+/** Returns the store's backup status, or null unless all shards' leaders have responded. */
 export function backupReportOf(observed: Observed): BackupStatus | null {
   const { leaderView } = storeViewsOf(observed);
   const responses = observed.nodes.filter((node) => node.type === "responded");
@@ -17,7 +17,7 @@ export function mayArchiveNeed(observed: Observed, key: string): boolean {
   const report = backupReportOf(observed);
   if (report === null) return true;
   const { restore, recoveredFrom } = observed.cluster.status ?? {};
-  // The store reports the keys of earlier timelines, but only of those in its own archive.
+  // The store reports the keys of earlier timelines only if they're in its own archive.
   const hasAncestor =
     report.parent !== null || restore?.mode === "Restore" || recoveredFrom !== undefined;
   return report.shards.some(
@@ -37,7 +37,7 @@ export function whyBackupIsUnusable({ cluster, archiveClaim }: Observed): string
   return isUsable ? null : `all nodes mount ${claim}: use one with the mode ReadWriteMany`;
 }
 
-/** The KVCluster that the nodes are configured from. Serving comes before archiving. */
+/** Drops an unusable `spec.backup` from a KVCluster, so that its nodes can still start. */
 export function withUsableBackup(observed: Observed, cluster: KVCluster): KVCluster {
   if (whyBackupIsUnusable(observed) === null) return cluster;
   const { backup: _, ...spec } = cluster.spec;

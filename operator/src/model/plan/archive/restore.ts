@@ -23,25 +23,25 @@ import { whyShardVolumesBlock, whyVolumesBlock } from "./old-volumes.ts";
 import { backupReportOf } from "./report.ts";
 import { timelineAdvice } from "./timeline.ts";
 
-/** Errors of the tool that no retry overcomes until a person has acted. */
+/** Errors of the restore tool that retries can't fix until a person intervenes. */
 const LASTING_ERROR =
   /^(TIMELINE_\w+|FENCE_FAILED|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION): /;
 
-/** The recorded plan. Returns null if the spec asks for another one. */
+/** Returns the restore plan in the status, or null if the spec now requests another one. */
 function currentPlan(cluster: KVCluster, restore: ArchiveRestore): RestoreStatus | null {
   const recorded = cluster.status?.restore;
   if (recorded?.request !== requestOf(cluster, restore)) return null;
   return recorded.mode === "Follow" && restore.promote !== undefined ? null : recorded;
 }
 
-/** Whether no backup has to be restored instead. */
+/** Reports whether a store may start empty, because there is no backup to restore. */
 export function mayStartBlank(cluster: KVCluster): boolean {
   const restore = archiveRestoreOf(cluster);
   if (restore === null) return cluster.spec.bootstrap.restore === undefined;
   return currentPlan(cluster, restore)?.mode === "Blank";
 }
 
-/** A later demotion has another reason. */
+/** Clears the recorded read-only reason once the store is writable, so that it isn't reused. */
 function withoutPastDemotion(
   observed: Observed,
   recorded: RestoreStatus | undefined,
@@ -52,7 +52,7 @@ function withoutPastDemotion(
   return rest;
 }
 
-/** The next `status.restore`. */
+/** Returns the next value of `status.restore`. */
 export function restoreStatusOf(
   observed: Observed,
   state: RestoreState | null,
@@ -69,7 +69,7 @@ export function restoreStatusOf(
   return { ...result, mode: isFinal ? "Restore" : "Follow", request };
 }
 
-/** For a KVCluster without a store. Returns null if its nodes should start. */
+/** Returns the state of a new KVCluster's archive restore, or null if its nodes should start. */
 export function archiveStateOf(observed: Observed, restore: ArchiveRestore): RestoreState | null {
   const { cluster, claims, statefulSet, nodes } = observed;
   const retained = claims.filter((one) => !one.isForRestore && !isBeingDeleted(one));
@@ -77,7 +77,7 @@ export function archiveStateOf(observed: Observed, restore: ArchiveRestore): Res
   if (obstacle !== null) return { type: "blocked", why: obstacle };
   if (mayStartBlank(cluster) || inheritedStatus(observed) !== null) return null;
   if (statefulSet !== null || retained.length > 0) {
-    // Existing volumes win. If they turn out to be blank, the archive has to be empty too.
+    // Existing volumes take precedence. If they turn out to be blank, check the archive anyway.
     const areBlank = nodes.every((node) => node.type === "responded" && node.phase === "blank");
     const isOpen = restore.ifEmpty === "StartBlank" && currentPlan(cluster, restore) === null;
     const mustCheck = nodes.length > 0 && areBlank && isOpen && !isShard(cluster);
@@ -155,7 +155,7 @@ function following(
   const { name } = cluster.metadata;
   const work = { isFollowing: true };
   if (restorePod?.isReady !== true || restorePod.isLeaving) {
-    // A follower waits out its errors, so the operator doesn't see them.
+    // A standby's pod retries on errors without exiting, so the operator can only give hints.
     const key = keyAdvice(cluster, restore, "ARCHIVE_KEY_MISSING");
     const task = `hasn't caught up with the archive (see its log; for ARCHIVE_KEY_MISSING, ${key})`;
     return { ...describePod(cluster, restorePod, { name: restorePodName(name), task }), work };

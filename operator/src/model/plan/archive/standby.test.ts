@@ -15,7 +15,7 @@ function recreate(archive: Record<string, string | number | boolean | object>, s
   return factsOf({ ...scene, cluster: clusterWith(JSON.parse(JSON.stringify(spec))) });
 }
 
-test("a standby or a chosen point never takes over the volumes of an earlier store", () => {
+test("a standby or a point-in-time restore never takes over the volumes of an earlier store", () => {
   for (const archive of [
     { follow: true },
     { follow: true, promote: "Planned" },
@@ -34,7 +34,7 @@ test("a standby or a chosen point never takes over the volumes of an earlier sto
   }
 });
 
-test("retained volumes replace a restore of the latest state of their own archive", () => {
+test("retained volumes are used instead of restoring the latest state of their own archive", () => {
   for (const scene of leftovers) assert.equal(recreate({}, scene).restore, null);
 });
 

@@ -100,7 +100,7 @@ test("a demoted store is Degraded, and still Ready", () => {
   assert.match(shown(planned, "Ready"), /^True/);
 });
 
-test("nodes run without a claim that they couldn't all mount", () => {
+test("nodes run without the archive's claim if they couldn't all mount it", () => {
   const observed = observeWith({ persistentVolumeClaim: { claimName: "shelf", path: "a" } });
   for (const mode of [null, "ReadWriteOnce", "ReadWriteMany"]) {
     const claim = mode === null ? {} : { archiveClaim: { accessModes: [mode] } };
@@ -137,7 +137,7 @@ test("a standby that stays behind becomes Degraded, and a pod on a lost machine 
   assert.deepEqual([early, late].map(isForced), [false, true]);
 });
 
-test("a restore test counts until the next one is overdue, or until a gap", () => {
+test("a passed restore test counts until the next one is overdue or the archive has a gap", () => {
   const testedAt = (timeMs: number, periodMs: number): string => {
     const point = { revision: 1, timeMs: periodMs };
     const lastTest = { timeMs, durationMs: 1, error: "" };
@@ -149,7 +149,7 @@ test("a restore test counts until the next one is overdue, or until a gap", () =
   assert.match(testedAt(NOW - 2000, NOW - 1000), /^True TestOutdated: .* newer/);
 });
 
-test("a store from an archive warns until it has an archive of its own", () => {
+test("a store restored from an archive warns until it has an archive of its own", () => {
   const archive = { s3: { url: "s3://b/p" } };
   const { bootstrap } = clusterWith({ bootstrap: { restore: { archive } } }).spec;
   const restored = { clusterId: CLUSTER_ID, restore: { mode: "Restore", request: "" } } as const;
@@ -161,7 +161,7 @@ test("a store from an archive warns until it has an archive of its own", () => {
   assert.equal(conditionOf(planner(observe({}), defaults).status, "Archiving"), null);
 });
 
-test("a store without data names its archive, and saves the key ring before any deletion", () => {
+test("the advice after a data loss names the archive, and saves the key ring before any deletion", () => {
   const observed = observeWith({ s3: { url: "s3://b/p" } });
   const nodes = observed.nodes.map(
     (node) => ({ ...node, phase: "blank", identity: null, status: null }) as const,
@@ -203,7 +203,7 @@ function eventsOf({ statusEvents }: Plan): readonly string[] {
   return statusEvents.map(({ reason }) => reason);
 }
 
-test("a branch is reported once as an Event, and for a day as a condition", () => {
+test("a timeline branch is reported once as an Event, and for a day in a condition", () => {
   const parent = { timeline: CLUSTER_ID, origin: "branch", revision: 5, timeMs: NOW } as const;
   const branched = { ...backupReport({}), timeline: "new", parent };
   const first = planWith(branched, planWith(backupReport({})).status);
@@ -215,14 +215,14 @@ test("a branch is reported once as an Event, and for a day as a condition", () =
   assert.match(shown(planWith(old), "Archiving"), /^True UpToDate/);
 });
 
-test("a second store on the same prefix is named in a condition and an Event", () => {
+test("a second store that uses the same archive prefix is named in a condition and an Event", () => {
   const otherTimelines = [{ timeline: "abc", name: "copy", namespace: "staging" }];
   const planned = planWith({ ...backupReport({}), otherTimelines });
   assert.match(shown(planned, "Archiving"), /^True SharedArchive: .*abc \(staging\/copy\)/);
   assert.ok(eventsOf(planned).includes("BackupAtRisk"));
 });
 
-test("a read-only store says whether it was replaced or restored that way", () => {
+test("a read-only store reports whether a standby replaced it or it was restored as read-only", () => {
   const replaced = planWith(backupReport({}, { demotion: "replaced" }));
   assert.match(shown(replaced, "Degraded"), /^True Replaced/);
   assert.ok(eventsOf(replaced).includes("Replaced"));

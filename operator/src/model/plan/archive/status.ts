@@ -23,10 +23,10 @@ import {
 } from "./timeline.ts";
 
 const PERIOD_STEP_MS = 300_000;
-/** How long an entry may wait beyond twice `spec.backup.interval`. */
+/** How long a log entry may wait for its upload, beyond twice `spec.backup.interval`. */
 const UPLOAD_MS_MAX = 60_000;
 const DAY_MS = 86_400_000;
-/** A standby's pod that restarts has to import a full backup again. */
+/** How long a standby may lag before it's reported. A restart has to import a full backup. */
 const STANDBY_BEHIND_AFTER_MS = 900_000;
 const MESSAGE_CHARACTERS_MAX = 1_000;
 
@@ -69,7 +69,7 @@ export function backupStatusOf(facts: Facts): ArchiveStatus | undefined {
 
 type Period = ArchiveStatus["periods"][number];
 
-/** Times are rounded inward, so that each of them can be restored. */
+/** Converts a restorable period. Its bounds are rounded inward, so that both are restorable. */
 function toPeriod({ from, to }: RestorablePeriod): Period {
   const fromMs = Math.ceil(from.timeMs / 1000) * 1000;
   const times = { from: formatTime(fromMs), to: formatTime(Math.max(fromMs, to.timeMs)) };
@@ -87,7 +87,7 @@ function periodsOf(report: BackupStatus, shown: Period | undefined): readonly Pe
 
 function lastTestOf({ shards }: BackupStatus): ArchiveStatus["lastTest"] {
   const tests = shards.flatMap(({ lastTest }) => lastTest ?? []);
-  // A passed test counts only if it has covered every shard.
+  // A passed restore test counts only if it covered every shard.
   const oldest = tests.toSorted((one, other) => one.timeMs - other.timeMs)[0];
   const test =
     tests.find(({ error }) => error !== "") ??
@@ -106,7 +106,7 @@ const NOT_CONFIGURED: Finding<ArchivingReason> = {
   message: "the store begins with an archive, but has no backups of its own: set spec.backup",
 };
 
-/** The status remembers it after `spec.bootstrap` was removed. */
+/** Whether the store was restored from an archive, even if `spec.bootstrap` was removed since. */
 function comesFromArchive({ cluster }: Facts): boolean {
   const isRestored = cluster.status?.restore?.mode === "Restore";
   return !isShard(cluster) && (isRestored || cluster.spec.bootstrap.restore?.archive !== undefined);
@@ -129,7 +129,7 @@ function notReported({ clusterId }: Facts): Finding<"NotReported"> {
   return { status: "Unknown", reason: "NotReported", message };
 }
 
-/** Quotes the first problem with one of the tasks. Returns null if there is none. */
+/** Describes the first problem that one of these archive tasks has, or returns null. */
 function quote(
   { backup, cluster }: Facts,
   type: Condition["type"],
@@ -141,7 +141,7 @@ function quote(
   if (problem === undefined) return null;
   const where = shards.length > 1 ? `shard ${problem.shard}: ` : "";
   const cause = `${where}${TASKS[problem.task]} fails with ${problem.code}: `;
-  // The server's text may have an object name or a request ID, which differ with each attempt.
+  // Keep the earlier message: the server's text may include a request ID that keeps changing.
   const shown = conditionOf(cluster.status, type);
   const isShown = shown?.observedGeneration === cluster.metadata.generation;
   if (isShown && shown.message.startsWith(cause)) return shown.message;
@@ -164,7 +164,7 @@ function findArchiving(facts: Facts): Finding<ArchivingReason> {
     const message = "uploads don't keep up with the writes, so the archive may get a gap";
     return { status: "False", reason: "Lagging", message };
   }
-  // Without a listing, a leader can't know that its uploads continue what the archive has.
+  // Without listing the archive, a leader can't know that its uploads continue it.
   const listing = quote(facts, "Archiving", ["list"]);
   if (listing !== null) return { status: "False", reason: "UploadsFailing", message: listing };
   if (backup.shards.some(({ isListed }) => !isListed)) return notReported(facts);
@@ -227,14 +227,14 @@ function judgeTest(
   return { reason: "Tested", message: passed };
 }
 
-/** A standby has no nodes, so no metric shows that it has stopped following. */
+/** Reports a standby that has stopped following. It has no nodes, so no metric shows that. */
 export function findStandbyProblems({ restore, restoreStatus }: Facts): readonly Problem[] {
   if (restoreStatus?.mode !== "Follow" || restore?.type !== "running") return [];
   const grace = { symptom: "StandbyBehind", ms: STANDBY_BEHIND_AFTER_MS };
   return [{ reason: "StandbyBehind", message: restore.why, grace }];
 }
 
-/** Why the store is read-only, if there is more to say than the nodes' alarms do. */
+/** Explains why a demoted store is read-only, if the nodes' alarms don't already. */
 export function findDemotionProblems({
   backup,
   cluster,
@@ -272,7 +272,7 @@ export function backupEvents(facts: Facts, status: KVClusterStatus): readonly Ev
   return [...warnings, ...branches, ...creationEvents(facts)];
 }
 
-/** When the store's ID is recorded. */
+/** Returns the Events about an archive restore, in the reconcile that records the cluster ID. */
 function creationEvents({ cluster, clusterId }: Facts): readonly EventIntent[] {
   const { spec, status } = cluster;
   if (clusterId === null || status?.clusterId !== undefined || isShard(cluster)) return [];

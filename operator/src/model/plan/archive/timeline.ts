@@ -1,14 +1,14 @@
-/** Says how a store stands to the others in its archive: branched, replaced, or one of several. */
+/** Describes how a store relates to others in its archive: branched, replaced or one of several. */
 import { type BackupStatus, describeTimeline } from "@kvcluster/protocol";
 import type { ArchiveStatus, RestoreStatus } from "../../api/types.ts";
 import type { ArchiveRestore } from "../../desired/archive/location.ts";
 import { formatTime } from "../../time.ts";
 
-/** How long a condition shows a branch. `status.backup.parent` keeps it. */
+/** How long a condition reports a timeline branch. `status.backup.parent` keeps it afterwards. */
 const BRANCH_SHOWN_MS = 86_400_000;
 const FIELD = "spec.bootstrap.restore.archive";
 
-/** The fields that an error of the plan asks for, as further sentences. May be empty. */
+/** Returns advice on which spec fields resolve a timeline error, or "" for other errors. */
 export function timelineAdvice({ follow }: ArchiveRestore, error: string): string {
   if (/TIMELINE_(AMBIGUOUS|NOT_FOUND)/.test(error)) return `. The field is ${FIELD}.timeline`;
   if (!/TIMELINE_(REPLACED|DEMOTED|IN_USE)/.test(error)) return "";
@@ -23,7 +23,7 @@ export function parentStatusOf({ parent }: BackupStatus): Pick<ArchiveStatus, "p
   return { parent: { timeline, origin, revision, time: formatTime(timeMs) } };
 }
 
-/** Returns null unless the store has left its former timeline because its disks were outdated. */
+/** Describes the timeline branch that outdated disks caused, or returns null without one. */
 export function describeBranch({ timeline, parent }: BackupStatus): string | null {
   if (parent?.origin !== "branch") return null;
   return (

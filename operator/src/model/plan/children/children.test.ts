@@ -33,7 +33,7 @@ function reported(actions: readonly KubeAction[]): readonly string[] {
   });
 }
 
-/** The observation with one child replaced, or taken away by null. */
+/** Returns the observation with one child replaced, or removed if the new value is null. */
 function withChild(
   observed: Observed,
   key: string,
@@ -69,11 +69,11 @@ function claim(fields: Partial<ObservedClaim> = {}): ObservedClaim {
 
 const plain = inputsWith();
 
-test("a settled cluster is left alone", () => {
+test("a cluster that matches its spec gets no actions", () => {
   assert.deepEqual(plan(plain, settled(plain, { claims: [claim()] })), []);
 });
 
-test("a new cluster gets its secrets first and its StatefulSet after all that pods need", () => {
+test("a new cluster gets its Secrets first, and its StatefulSet after all of the pods' dependencies", () => {
   const nothing = settled(plain, { children: new Map(), secrets: new Map() });
   const actions = reported(plan(plain, nothing));
   assert.deepEqual(actions.slice(0, 3), [
@@ -101,7 +101,7 @@ test("a child that is missing or differs is applied, with the reason", () => {
   assert.equal(isNew(edited), undefined);
 });
 
-test("what others added to a selector or to a Service's ports is overwritten first", () => {
+test("additions by others to a selector or to a Service's ports are removed before the apply", () => {
   const edited = withChild(settled(plain), "Service/store", (live) => {
     const spec = live["spec"] as { selector: object; ports: object[] };
     const ports = [{ name: "http", port: 80, protocol: "TCP" }];
@@ -121,7 +121,7 @@ test("what others added to a selector or to a Service's ports is overwritten fir
   });
 });
 
-test("a restart asked for with kubectl is not undone", () => {
+test("a kubectl rollout restart isn't reverted", () => {
   const restarted = withChild(settled(plain), "StatefulSet/store", (live) => {
     const spec = live["spec"] as { template: { metadata: { annotations: object } } };
     Object.assign(spec.template.metadata.annotations, { "kubectl.kubernetes.io/restartedAt": "x" });
@@ -130,7 +130,7 @@ test("a restart asked for with kubectl is not undone", () => {
   assert.deepEqual(plan(plain, restarted), []);
 });
 
-test("a StatefulSet whose immutable fields differ is made again around its pods", () => {
+test("a StatefulSet whose immutable fields differ is recreated without deleting its pods", () => {
   const grown = inputsWith({ storage: { size: "20Gi" } });
   const actions = reported(
     plan(grown, settled(plain, { cluster: grown.cluster, claims: [claim()] })),
@@ -142,7 +142,7 @@ test("a StatefulSet whose immutable fields differ is made again around its pods"
   ]);
 });
 
-test("a StatefulSet that is on its way out is waited for, whatever else differs", () => {
+test("a StatefulSet that is being deleted is left alone, even if it differs", () => {
   const deletionTimestamp = "2026-11-01T10:00:00Z";
   const deleted = withChild(settled(plain), "StatefulSet/store", (live) => ({
     ...inMetadata({ deletionTimestamp })(live),
@@ -153,7 +153,7 @@ test("a StatefulSet that is on its way out is waited for, whatever else differs"
   assert.deepEqual(reported(plan(plain, gone)), ["apply StatefulSet/store: created"]);
 });
 
-test("a headless Service that got an address is deleted, to be made again", () => {
+test("a headless Service that has a cluster IP is deleted, so that it can be recreated", () => {
   const wrong = withChild(settled(plain), "Service/store-peers", (live) => ({
     ...live,
     spec: { ...(live["spec"] as object), clusterIP: "10.0.0.1" },
@@ -183,7 +183,7 @@ test("a child without an owner, left by a cluster of the same name, is taken ove
   );
 });
 
-test("what is switched off is deleted once, and only what we own", () => {
+test("a child that the spec disables is deleted once, and only if the KVCluster owns it", () => {
   const off = inputsWith({ networkPolicy: { enabled: false } });
   const before = settled(plain, { cluster: off.cluster });
   assert.deepEqual(reported(plan(off, before)), [
@@ -192,7 +192,7 @@ test("what is switched off is deleted once, and only what we own", () => {
   assert.deepEqual(plan(off, settled(off)), []);
 });
 
-test("a ServiceMonitor is deleted when switched off, unless its kind is gone with it", () => {
+test("a disabled ServiceMonitor is deleted, unless its CRD is gone too", () => {
   const monitor = { ...settled(plain).children.get("Service/store"), kind: "ServiceMonitor" };
   const off = inputsWith({ monitoring: { serviceMonitor: { enabled: false } } });
   const base = settled(off);
@@ -235,7 +235,7 @@ test("claims get their labels and annotations, unless a webhook has rejected the
   assert.deepEqual(plan(plain, { ...lacking, mutations }), []);
 });
 
-test("a Secret of an earlier cluster of the name is kept from going with it", () => {
+test("a Secret owned by a deleted cluster of the same name is saved from garbage collection", () => {
   const secrets = new Map(settled(plain).secrets);
   const peer = secrets.get("store-peer");
   assert.ok(peer !== undefined);
@@ -244,7 +244,7 @@ test("a Secret of an earlier cluster of the name is kept from going with it", ()
   assert.deepEqual(reported(plan(plain, left)), ["setOwned Secret/store-peer false"]);
 });
 
-test("a Secret of the user's own is neither made nor owned; its absence is an error", () => {
+test("a user-provided Secret is neither created nor owned, and it's an error if it's missing", () => {
   const own = inputsWith({
     encryption: { secretName: "mine" },
     storage: { retention: { whenDeleted: "Delete" } },
@@ -266,7 +266,7 @@ test("a Secret of the user's own is neither made nor owned; its absence is an er
   assert.deepEqual(secretErrors({ ...there, secrets: broken }), ["Secret mine: no active key"]);
 });
 
-test("a key ring under which values are stored is never made again: its loss is reported", () => {
+test("a lost key ring that encrypted stored values is reported and never regenerated", () => {
   const secrets = new Map(settled(plain).secrets);
   secrets.delete("store-keyring");
   secrets.delete("store-peer");
@@ -284,14 +284,14 @@ test("a key ring under which values are stored is never made again: its loss is 
   assert.deepEqual(secretErrors(begun), []);
 });
 
-test("a peer secret that nodes may hold is never made again: its loss is reported", () => {
+test("a lost peer secret that nodes may still use is reported and never regenerated", () => {
   const secrets = new Map(settled(plain).secrets);
   secrets.delete("store-peer");
   const known = { ...plain.cluster, status: { clusterId: "c1" } };
   const lost = settled(plain, { secrets, cluster: known });
   assert.deepEqual(reported(plan(plain, lost)), []);
   assert.match(secretErrors(lost)[0] ?? "", /^Secret store-peer, .* is missing: restore it/);
-  // The ID is in the status some time after the nodes have begun, and in a cache still later.
+  // Nodes can have data before the status, or its cached copy, has the cluster ID.
   const started = settled(plain, { secrets, claims: [claim()] });
   assert.deepEqual(reported(plan(plain, started)), []);
   const fresh = settled(plain, { secrets, claims: [claim({ phase: "Pending" })] });

@@ -38,12 +38,12 @@ import { rememberedNodes } from "./replicas.ts";
 import { immutableDifference, keepIdentity, withIdentityOf } from "./stateful-set-identity.ts";
 import { sizeErrors, withVolumeSize } from "./volume-size.ts";
 
-/** What the planner decides about the children. */
+/** The planner's decisions that shape the child objects, such as the number of replicas. */
 export interface ChildrenWants {
-  /** Of the StatefulSet. */
+  /** The desired replicas of the StatefulSet. */
   readonly replicas: number;
   readonly image: string;
-  /** Voters of the store as last known. */
+  /** The last known number of voters. */
   readonly voters: number;
   readonly restore: RestoreState | null;
   readonly recovery: Recovery | null;
@@ -57,7 +57,7 @@ export interface ChildrenPlan {
   readonly errors: readonly string[];
   /** Objects that a mutating webhook changed as they were applied, with what it changed. */
   readonly mutated: readonly string[];
-  /** Why the Service for clients can't reach the pods. Null or omitted: it can. */
+  /** Why the client Service can't reach the pods. Null or omitted if it can. */
   readonly whyUnroutable?: string | null;
   /** Objects that don't work, as Kubernetes reports them. */
   readonly problems?: readonly Problem[];
@@ -81,7 +81,7 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const known = { cluster, capabilities, issuer: knownIssuer(observed), caCerts, defaults };
   const users = usersToPublish(observed);
   const inputs = { ...known, ...wants, replicas, users, restartedAt: restartedAtOf(observed) };
-  // The nodes start when the first one has the backup's data.
+  // Hold back the StatefulSet until the backup is restored to the first node's volume.
   const isHeldBack = wants.restore !== null || (replicas === 0 && wants.replicas > 0);
   const isWanted = ({ kind }: KubeObject): boolean => !isHeldBack || kind !== "StatefulSet";
   const desired = desiredChildren({ ...inputs, cluster: withUsableBackup(observed, cluster) })
@@ -116,12 +116,12 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   };
 };
 
-/** Whether the template of the pods may be another one after these actions. */
+/** Reports whether these actions may change the StatefulSet's pod template. */
 export function touchesStatefulSet(actions: readonly KubeAction[]): boolean {
   return actions.some((action) => action.type === "apply" && action.object.kind === "StatefulSet");
 }
 
-/** @param desired as `desiredChildren` gives them, in the order in which they are made */
+/** Plans the actions on all children. @param desired the children, in creation order */
 export function planChildren(
   observed: Observed,
   desired: readonly KubeObject[],
@@ -131,7 +131,7 @@ export function planChildren(
     ...desired.flatMap((object) => planChild(observed, object)),
     ...planRemovals(observed, desired),
     ...planOwnership(observed),
-    // Last: a storage class that cannot grow volumes rejects, and must hold up nothing else.
+    // Resize last, because a storage class may reject it, and that must block nothing else.
     ...planResizes(observed),
   ];
 }
@@ -151,8 +151,8 @@ function isOurs({ cluster }: Observed, live: KubeObject): boolean {
 }
 
 /**
- * Children whose names are taken by an object with another controller: `KIND/NAME`. They are left
- * alone. Those of a KVCluster of this name that was deleted go by themselves within seconds.
+ * Returns the children, as `KIND/NAME`, whose names are taken by objects with another controller.
+ * They're left alone. Those of a deleted KVCluster of this name disappear within seconds.
  */
 export function foreignChildren(
   observed: Observed,
@@ -164,7 +164,7 @@ export function foreignChildren(
   });
 }
 
-/** Children that aren't as wanted, and won't be, because the API server changes what is applied. */
+/** Describes the children that never match the desired state, because a webhook mutates them. */
 function mutatedChildren(
   { children, mutations }: Observed,
   desired: readonly KubeObject[],
@@ -213,11 +213,11 @@ function planReplacement(
     const why = immutableDifference(object, live);
     const { uid } = live.metadata;
     if (why === null || uid === undefined) return null;
-    // After a recovery, any pods that it has are old members. Its successor must not adopt them.
+    // After a recovery, the old StatefulSet's pods are former members, which must not be adopted.
     if ((observed.statefulSet?.volumeGeneration ?? 1) < currentGeneration(observed)) {
       return [{ type: "deleteChild", object: live, why: "a recovery replaced its volumes" }];
     }
-    // A quota or a policy may forbid it forever: whatever can be changed in place comes first.
+    // Apply in-place changes first, because a quota or a policy may block the recreation forever.
     const changes = planChild(observed, withIdentityOf(live, object));
     return changes.length > 0 ? changes : [{ type: "orphanStatefulSet", uid, object, why }];
   }
@@ -226,7 +226,7 @@ function planReplacement(
   return [{ type: "deleteChild", object: live, why: `spec.clusterIP is ${address}, wanted None` }];
 }
 
-/** Children that the spec or the API server's kinds can switch off: `KIND/NAME`. */
+/** Returns the children that the spec or a missing CRD can disable, as `KIND/NAME`. */
 function optionalChildren({ cluster, capabilities }: Observed): readonly string[] {
   const names = namesOf(cluster);
   return [
@@ -257,7 +257,7 @@ function planResizes({ cluster, claims }: Observed): readonly KubeAction[] {
     .map(({ name }) => ({ type: "resizeClaim", claim: name, size }));
 }
 
-/** A request shrinks only if its volume has not grown yet, and stays above what the volume has. */
+/** Whether a claim needs a resize. Its request may shrink only to a size above its capacity. */
 function isResizable({ requested, capacity }: ObservedClaim, size: string): boolean {
   const change = compareQuantities(size, requested) ?? 0;
   if (change >= 0) return change > 0;

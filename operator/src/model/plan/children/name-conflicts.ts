@@ -1,15 +1,13 @@
 /**
- * Secrets and volume claims of others that have the name of one of ours. They are left alone, and
- * no pod may start with them: the StatefulSet would mount them by name.
+ * Unrelated Secrets and volume claims that have one of our names. They're left alone, and no pod
+ * may start, because the StatefulSet would mount them by name.
  */
 
 import { CLUSTER_LABEL, childLabels } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
 import { storeOf } from "../../store.ts";
 
-/**
- * What to do about each, in words. Never to delete it: it may be ours and have lost its label.
- */
+/** Returns advice for each name conflict. Never suggests deletion: it may be ours but unlabeled. */
 export function nameConflicts({ cluster, unmanaged }: Observed): readonly string[] {
   const { name } = cluster.metadata;
   return [...unmanaged].sort().map((key) => {

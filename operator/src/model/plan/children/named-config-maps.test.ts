@@ -27,7 +27,7 @@ function seen(configMaps: ReadonlyMap<string, readonly string[]>) {
   };
 }
 
-test("a ConfigMap that the spec names and a key that it lacks are reported with what to do", () => {
+test("a missing ConfigMap or ConfigMap key that the spec names is reported with a fix", () => {
   assert.deepEqual(configMapErrors(seen(new Map())), [
     "ConfigMap tokens of issuer dex in spec.auth.issuers is missing: create it with key dex.json",
     "ConfigMap tokens of issuer vault in spec.auth.issuers is missing: " +
@@ -39,7 +39,7 @@ test("a ConfigMap that the spec names and a key that it lacks are reported with 
   assert.deepEqual(configMapErrors(seen(new Map([["tokens", ["dex.json", "vault.json"]]]))), []);
 });
 
-test("it makes the cluster Degraded, whose nodes run all the same", () => {
+test("a missing ConfigMap makes the cluster Degraded, but its nodes still run", () => {
   const { status, statusEvents } = plan(seen(new Map()), defaults);
   const reported = (type: string) => status.conditions?.find((one) => one.type === type);
   assert.equal(reported("Degraded")?.reason, "Misconfigured");

@@ -20,7 +20,7 @@ export function namedConfigMaps({ spec }: KVCluster): readonly NamedConfigMap[] 
   });
 }
 
-/** What is missing, with the remedy. */
+/** Returns an error with a fix for each missing ConfigMap or key. */
 export function configMapErrors({ cluster, configMaps }: Observed): readonly string[] {
   return namedConfigMaps(cluster).flatMap(({ name, key, issuer }) => {
     const keys = configMaps.get(name);

@@ -1,7 +1,7 @@
 /**
- * Whether claims and generated Secrets go with the KVCluster, as `retention.whenDeleted` says: an
- * owner reference makes them go, none lets them stay. The same action sets their labels and
- * annotations, among them those that exclude them from pruning.
+ * Applies `retention.whenDeleted`: claims and generated Secrets get an owner reference only if they
+ * should be deleted with the KVCluster. The same action sets their labels and annotations,
+ * including those that exclude them from pruning.
  */
 
 import type { KVCluster, Retention } from "../../api/types.ts";
@@ -14,8 +14,8 @@ import { isBeingDeleted } from "../facts/store-views.ts";
 import { neededSecrets } from "../secrets/secrets.ts";
 
 /**
- * What is true of the claims and Secrets there are: `Retain` only once none has to be disowned. The
- * deletion of a KVCluster waits for it (charts/kvcluster-operator/templates/retention-policy.yaml).
+ * Returns the retention in effect: `Retain` only once no claim or Secret still has to be disowned.
+ * Deleting a KVCluster waits for this (charts/kvcluster-operator/templates/retention-policy.yaml).
  */
 export function appliedRetention(observed: Observed): Retention {
   const { cluster, claims } = observed;
@@ -30,7 +30,7 @@ export function appliedRetention(observed: Observed): Retention {
     : cluster.spec.storage.retention.whenDeleted;
 }
 
-/** Whether the parent owns a shard's claims, or the shard may still act on a spec that says so. */
+/** Reports whether the parent owns a shard's claims, or might because the shard's spec is stale. */
 function mayOwnClaims(parent: KVCluster, { cluster, claims }: ObservedShard): boolean {
   const wasRetained = parent.status?.whenDeleted === "Retain";
   // The claim of an unfinished restore is always owned.
@@ -90,9 +90,9 @@ function generatedSecrets({
   ];
 }
 
-/** An unfinished restore's claim is deleted with the KVCluster, so that the next can start over. */
+/** Whether a claim is deleted with the KVCluster. An unfinished restore's claim always is. */
 function isClaimOwned(cluster: KVCluster, { isForRestore }: ObservedClaim): boolean {
-  // The recreated KVCluster of a restored shard has no ID either.
+  // A restored shard whose KVCluster was recreated also lacks an ID, but its restore is complete.
   const isRestored = isShard(cluster) && cluster.spec.bootstrap.restore === undefined;
   return (
     isOwnedByRetention(cluster) ||
@@ -121,7 +121,7 @@ export function mutatedClaims({ claims, mutations }: Observed): readonly string[
   });
 }
 
-/** A webhook may reject them: it would do so again. */
+/** Whether an object lacks labels or annotations, other than those that a webhook removes. */
 function lacksMetadata(
   { mutations }: Observed,
   kind: "PersistentVolumeClaim" | "Secret",

@@ -8,8 +8,8 @@ import type { Observed, ObservedClaim } from "../../observed.ts";
 import type { StoreViews } from "../facts/store-views.ts";
 
 /**
- * `spec.replicas`, except that no node stops while its pod is all that keeps its data: a member
- * whose volume claim is being deleted is replaced before.
+ * Returns `spec.replicas`, except that no node stops while only its pod keeps its data alive. A
+ * member whose volume claim is being deleted is replaced first.
  */
 export function wantedReplicas(observed: Observed, store: StoreViews): number {
   const { cluster, claims, pods } = observed;
@@ -24,16 +24,16 @@ export function wantedReplicas(observed: Observed, store: StoreViews): number {
   return isHeld ? firstFree(observed, names) : 0;
 }
 
-/** @param wanted what `wantedReplicas` returns */
+/** Returns the StatefulSet's replicas. @param wanted the result of `wantedReplicas` */
 export function replicasOf(observed: Observed, store: StoreViews, wanted: number): number {
   const { statefulSet } = observed;
-  // Hibernation: every node goes, the members and their data stay.
+  // Hibernation stops every node, but keeps the members and their data.
   if (wanted === 0) return 0;
   if (store.leaderView !== null) return Math.max(wanted, firstFree(observed, namesIn(store)));
   const names = [...namesIn(store), ...rememberedIn(observed)];
   const floor = Math.max(wanted, firstFree(observed, names));
   const live = statefulSet?.replicas ?? 0;
-  // Bootstrap waits for every pod. An unschedulable one must go when the spec is corrected.
+  // Bootstrap waits for every pod, so an unschedulable one must be dropped if the spec shrinks.
   if (store.clusterId === null)
     return Math.max(floor, firstFreeClaim(observed.claims.filter(mayHoldData)));
   // Any claim may belong to a member that the status doesn't list: from a deleted KVCluster, or
@@ -54,7 +54,7 @@ function namesIn({ leaderView, views }: StoreViews): readonly string[] {
   return reported.flatMap(({ members }) => members.map(({ name }) => name));
 }
 
-/** Nodes that the store's members needed when they were last known. */
+/** Returns the number of pods that the members recorded in the status need. */
 export function rememberedNodes(observed: Observed): number {
   return firstFree(observed, rememberedIn(observed));
 }

@@ -10,15 +10,15 @@ import type { KubeObject } from "../../kube-object.ts";
 import { CLASS_ANNOTATION } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
 
-/** The first immutable field that differs, in words; null: none. */
+/** Describes the first immutable field that differs, or returns null if none does. */
 export function immutableDifference(intent: KubeObject, live: KubeObject): string | null {
   return differsFrom(withoutMetadata(intent), withoutMetadata(live));
 }
 
 /**
- * Labels and annotations of the claim templates are no reason to make a StatefulSet again, as after
- * each upgrade that changes them: a claim gets them as soon as it exists (ownership.ts).
- * The exception is `classAnnotation`, which reveals that a storage class was removed from the spec.
+ * Strips the claim templates' labels and annotations, so that an upgrade that changes them doesn't
+ * recreate the StatefulSet: claims get them by a patch (ownership.ts). The exception is the
+ * requested-class annotation, which reveals that a storage class was removed from the spec.
  */
 function withoutMetadata(object: KubeObject): KubeObject {
   const identity = identityOf(object);
@@ -35,14 +35,14 @@ function withoutMetadata(object: KubeObject): KubeObject {
   return { ...identity, spec: { ...spec, volumeClaimTemplates } };
 }
 
-/** A wanted child; a StatefulSet that can stay keeps the immutable fields that it has. */
+/** Returns a desired child. A StatefulSet that needn't be recreated keeps its immutable fields. */
 export function keepIdentity({ children }: Observed, object: KubeObject): KubeObject {
   const live = children.get(childKey(object));
   if (live === undefined || object.kind !== "StatefulSet") return object;
   return immutableDifference(object, live) === null ? withIdentityOf(live, object) : object;
 }
 
-/** The intent as far as the live object can be changed to it. */
+/** Returns the desired StatefulSet with the live one's immutable fields, so it can be applied. */
 export function withIdentityOf(live: KubeObject, intent: KubeObject): KubeObject {
   return {
     ...intent,

@@ -1,7 +1,7 @@
 /**
- * The size of new volumes. `spec.storage.size` can be corrected: a growth that its storage class
- * rejected, or that was a typing error, is taken back. Volumes that have grown never shrink, and a
- * new one must hold what they hold.
+ * Chooses the size of new volumes. An increase of `spec.storage.size` can be reverted if the
+ * storage class rejected it or it was a typo. Volumes that have grown never shrink, and a new one
+ * must be as large as they are.
  */
 import type { KVCluster } from "../../api/types.ts";
 import type { Observed, ObservedClaim } from "../../observed.ts";
@@ -13,8 +13,8 @@ function isLess(a: string, b: string): boolean {
 }
 
 /**
- * What a claim asked for and has. Providers round up, so its volume may have more; a growth that
- * has not happened is only asked for.
+ * Returns the smaller of a claim's request and its capacity. Providers may round the capacity up,
+ * and a pending expansion raises only the request.
  */
 function grantedTo({ requested, capacity }: ObservedClaim): string {
   return capacity !== null && isLess(capacity, requested) ? capacity : requested;
@@ -31,7 +31,7 @@ function findLarger({ cluster, claims }: Observed): ObservedClaim | null {
   return largest;
 }
 
-/** The KVCluster with a size that new volumes can have. */
+/** Returns the KVCluster with its storage size raised to that of the largest existing volume. */
 export function withVolumeSize(observed: Observed): KVCluster {
   const { cluster } = observed;
   const larger = findLarger(observed);
@@ -40,7 +40,7 @@ export function withVolumeSize(observed: Observed): KVCluster {
   return { ...cluster, spec: { ...cluster.spec, storage } };
 }
 
-/** What is wrong with the size of the spec, with the remedy. */
+/** Returns an error with a fix if `spec.storage.size` is smaller than an existing volume. */
 export function sizeErrors(observed: Observed): readonly string[] {
   const larger = findLarger(observed);
   if (larger === null) return [];

@@ -49,7 +49,7 @@ const REJECTS_ALL: ReadonlySet<string> = new Set<Alarm["code"]>(["DISK_FULL", "A
 
 const ALARM_REASONS: Readonly<Partial<Record<Alarm["code"], Problem["reason"]>>> = {
   DISK_FULL: "DiskFull",
-  // It is deliberate, so the cluster stays Available, and the operator keeps maintaining it.
+  // A demotion is deliberate, so the cluster stays Available and is still maintained.
   DEMOTED: "Demoted",
 };
 

@@ -12,7 +12,7 @@ function deleteClaims({ world }: Life): void {
   world.remember();
 }
 
-/** The simulated world throws when a majority of the data is lost. */
+/** Reports whether all three claims are intact. The simulation throws if a majority is lost. */
 function isWhole({ world }: Life): boolean {
   const { claims } = world.kubernetes;
   return (
@@ -20,7 +20,7 @@ function isWhole({ world }: Life): boolean {
   );
 }
 
-test("members on deleted claims are replaced one at a time, and the store serves on", () => {
+test("members whose claims were deleted are replaced one at a time while the store keeps serving", () => {
   const life = begin();
   reported(life);
   deleteClaims(life);
@@ -37,7 +37,7 @@ test("members on deleted claims are replaced one at a time, and the store serves
   assert.match(first, /demo-0: volume claim data-demo-0 was deleted, and its data exists only as/);
 });
 
-test("scaling to zero waits until no volume would go with its pod", () => {
+test("scaling to zero waits until stopping the pods would delete no volume", () => {
   const life = begin();
   deleteClaims(life);
   life.world.editSpec({ replicas: 0 });
@@ -70,7 +70,7 @@ test("a scale-down keeps the members whose data outlives their pods", () => {
   );
 });
 
-test("a single node can't be replaced: it is kept, and the message says what to do", () => {
+test("a single node with a deleted claim is kept running, and the message says what to do", () => {
   const life = begin({ replicas: 1 });
   deleteClaims(life);
   for (const replicas of [1, 0]) {
@@ -86,7 +86,7 @@ test("a single node can't be replaced: it is kept, and the message says what to 
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
 });
 
-test("once more nodes are wanted, a single node waits for them and asks for nothing", () => {
+test("after a scale-up, a single node with a deleted claim waits for the new nodes without advice", () => {
   const life = begin({ replicas: 1 });
   deleteClaims(life);
   life.world.kubernetes.podsMax = 1;
@@ -96,7 +96,7 @@ test("once more nodes are wanted, a single node waits for them and asks for noth
   assert.doesNotMatch(JSON.stringify(life.world.cluster.status), /Set spec.replicas/);
 });
 
-test("a pod that crashes stays while it is all that keeps the data of a member", () => {
+test("a crashing pod isn't deleted while it alone keeps a member's deleted claim alive", () => {
   const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;
   const atRisk = { isDeleting: true };
   const nodes = { 0: "unreachable", 1: "unreachable", 2: "unreachable" } as const;
@@ -113,7 +113,7 @@ test("a pod that crashes stays while it is all that keeps the data of a member",
   ]);
 });
 
-test("clients notice nothing: a leader hands over, and a node leaves the Service first", () => {
+test("before a member is replaced, it transfers leadership and leaves the Service", () => {
   const claimChanges = { 2: { isDeleting: true } };
   assert.deepEqual(respond(replaceMember, { claimChanges }), ["drainNode demo-2"]);
   assert.deepEqual(respond(replaceMember, { claimChanges, leader: 2 }), [

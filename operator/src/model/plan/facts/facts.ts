@@ -42,7 +42,7 @@ import { storeViewsOf } from "./store-views.ts";
 export interface Quorum {
   readonly voters: number;
   readonly healthy: number;
-  /** A majority of `voters`. */
+  /** The number of voters that make a majority. */
   readonly needed: number;
 }
 
@@ -53,22 +53,22 @@ export interface Facts {
    * includes the extra member of a move to another storage class.
    */
   readonly spec: KVClusterSpec;
-  /** ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   readonly now: number;
   /** False if the plan is made before the nodes are queried. */
   readonly hasQueriedNodes: boolean;
-  /** Recorded, or found on the nodes; null: there is no store yet. */
+  /** The cluster ID from the status or from the nodes. Null if there is no store yet. */
   readonly clusterId: string | null;
   /** ID of the cluster whose retained claims a recreated KVCluster found, until it has an ID. */
   readonly inheritedId: string | null;
   /** The IDs that nodes report, if they differ and the status has none. */
   readonly conflictingIds: readonly string[];
-  /** The leader's own response; null when none is known for sure. */
+  /** The cluster status that the leader reported. Null if no leader is known for sure. */
   readonly leaderView: ClusterStatus | null;
-  /** By ordinal. The leader's response, else what the status remembers of it. */
+  /** The members by ordinal, as the leader reports them or else as the status records them. */
   readonly members: readonly MemberFact[];
   readonly quorum: Quorum;
-  /** Ordinals with a pod or a claim, ascending. */
+  /** The instances that have a pod or a claim, by ascending ordinal. */
   readonly instances: readonly Instance[];
   readonly statefulSet: ObservedStatefulSet | null;
   readonly rejectedPods: readonly RejectedPod[];
@@ -83,7 +83,7 @@ export interface Facts {
   readonly whenDeleted: Retention;
   readonly storageMove: StorageMoveStatus | null;
   readonly tls: TlsStatus;
-  /** Left out: keys aren't rotated. */
+  /** The state of encryption key rotation. Undefined if keys aren't rotated. */
   readonly encryption: EncryptionStatus | undefined;
   readonly restore: RestoreState | null;
   readonly restorePod: ObservedRestorePod | null;
@@ -95,7 +95,7 @@ export interface Facts {
   readonly recovery: Recovery | null;
   /** Why `spec.paused` is in effect. Null: it isn't. */
   readonly whyPaused: string | null;
-  /** Null unless it is the parent of a sharded store. */
+  /** The facts about the shards. Null unless the cluster is the parent of a sharded store. */
   readonly sharding: ShardingFacts | null;
 }
 
@@ -108,7 +108,7 @@ export function factsOf(observed: Observed): Facts {
   const store = storeViewsOf(observed);
   const instances = instancesOf(observed, store);
   const members = membersOf(cluster, store, instances);
-  // A quorum can return after a request was accepted, for example while the KVCluster is paused.
+  // The quorum can return after a KVRestore was accepted, such as while the cluster is paused.
   const isServing = (statefulSet?.replicas ?? 0) > 0 && hasRespondingQuorum(members);
   const recovery = isServing ? null : recoveryOf(observed);
   const storageMove = storageMoveOf(observed, members);
@@ -160,7 +160,7 @@ function hasRespondingQuorum(members: readonly MemberFact[]): boolean {
   return voters.filter(({ takesPart }) => takesPart).length >= quorumOf(voters.length);
 }
 
-/** Whether the voters that stay are a healthy majority of themselves without this member. */
+/** Reports whether the remaining voters would have a healthy majority without this member. */
 export function isSafeWithout({ members }: Facts, removed: MemberFact): boolean {
   const rest = countQuorum(members.filter(({ nodeId }) => nodeId !== removed.nodeId));
   return rest.voters > 0 && rest.healthy >= rest.needed;
@@ -199,7 +199,7 @@ export function leaderOf({ members }: Facts): MemberFact | null {
   return members.find(({ isLeader }) => isLeader) ?? null;
 }
 
-/** `2 of 3 voters are healthy, 2 are needed` */
+/** Describes a quorum, such as `2 of 3 voters are healthy, 2 are needed`. */
 export function describeQuorum({ voters, healthy, needed }: Quorum): string {
   return `${healthy} of ${voters} voters are healthy, ${needed} are needed`;
 }

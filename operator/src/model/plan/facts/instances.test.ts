@@ -16,7 +16,7 @@ function described(reason: string): string {
   return describeInstance(instance);
 }
 
-test("why a node is not ready reads the same in each pass, whatever its numbers", () => {
+test("the reason why a node isn't ready omits numbers, so that it's the same in every reconcile", () => {
   assert.equal(
     described("this learner is 4711 entries behind"),
     described("this learner is 12 entries behind"),

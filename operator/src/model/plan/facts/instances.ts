@@ -77,7 +77,7 @@ const LASTING_PROBLEMS: ReadonlySet<string> = new Set([
   "RunContainerError",
 ]);
 
-/** Whether its image, configuration or binary fails, so that it would fail anywhere. */
+/** Reports whether a pod's image, configuration or binary is broken, so it would fail anywhere. */
 export function isFailing({ problem, phase, isReady }: ObservedPod): boolean {
   if (isReady) return false;
   // A problem starts with its reason; a message may follow.

@@ -25,8 +25,9 @@ function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
 }
 
 /**
- * A member's claim was bound once, so an unbound one is new, or the cache is behind. The cache gets
- * time to catch up. The claim's age can't measure that time: it may have waited long for its pod.
+ * Reports whether a member has lost its volume. Its claim was bound once, so an unbound claim is
+ * either new or stale in the cache, which gets a grace period. The claim's age can't measure that
+ * period, because the claim may have waited long for its pod.
  */
 function hasNoVolume({ cluster, now, rejectedPods, instances }: Facts, name: string): boolean {
   const isOld = (since: number): boolean => now - since > DEGRADED_AFTER_MS;
@@ -52,8 +53,8 @@ function mayFormQuorum(facts: Facts, voters: readonly Member[]): boolean {
 }
 
 /**
- * Without a leader, the member list comes from the status and may be out of date: leaders promote
- * learners on their own. These are the sets of voters that the nodes may be using instead.
+ * Returns the other sets of voters that the nodes may be using. Without a leader, the member list
+ * comes from the status and may be stale, because leaders promote learners on their own.
  */
 function otherVoterSets(facts: Facts): readonly (readonly Member[])[] {
   const reported = facts.instances.flatMap(({ state, node }) => {

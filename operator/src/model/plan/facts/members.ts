@@ -11,22 +11,22 @@ export interface MemberFact {
   readonly nodeId: number;
   readonly isVoter: boolean;
   readonly isLeader: boolean;
-  /** Null: no pod of this cluster can have its name. */
+  /** The ordinal of the member's pod. Null if its name fits no pod of this cluster. */
   readonly ordinal: number | null;
   readonly instance: Instance | null;
-  /** As the store has them; null when only the status remembers this member. */
+  /** The member's addresses as the store reports them. Null if it's known only from the status. */
   readonly addresses: { readonly peer: string; readonly client: string } | null;
-  /** Log entries that it is behind the leader. Null without a leader. */
+  /** How many log entries the member is behind the leader. Null without a leader. */
   readonly lag: number | null;
-  /** The node in its pod has another ID or none, so no node is this member any more. */
+  /** Whether the member has no node, because the one in its pod has another ID or none. */
   readonly isOrphaned: boolean;
-  /** The leader has heard from it within the last election timeout. */
+  /** Whether the leader has heard from the member within the last election timeout. */
   readonly isHeard: boolean;
-  /** It responds as this member and takes part in votes, whether or not it is ready. */
+  /** Whether the node responds as this member and takes part in votes, even if it isn't ready. */
   readonly takesPart: boolean;
   /**
-   * It takes part, the leader hears it, its pod isn't being deleted, and it is ready. A node that
-   * the operator has taken out of the Service isn't ready, but votes like the others.
+   * Whether the member participates, reaches the leader, and has a ready pod that isn't being
+   * deleted. A node that the operator has drained isn't ready, but votes like the others.
    */
   readonly isHealthy: boolean;
   readonly isCaughtUp: boolean;
@@ -126,7 +126,7 @@ interface HealthSources {
   readonly instance: Instance | null;
   readonly isHealthy: boolean;
   readonly lag: number | null;
-  /** A leader has reported the members. */
+  /** Whether a leader has reported the members. */
   readonly isKnown: boolean;
 }
 

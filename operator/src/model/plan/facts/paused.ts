@@ -1,8 +1,8 @@
-/** When the operator only reports on a KVCluster. */
+/** Decides when a KVCluster is paused, so that the operator only reports its status. */
 import { isEdited } from "../../desired/shard.ts";
 import type { Observed } from "../../observed.ts";
 
-/** Why the operator must change nothing of a cluster. Returns null if it may. */
+/** Returns why the operator must not change a cluster, or null if it may. */
 export function whyPaused({ cluster, parent }: Observed): string | null {
   const { shardOf, paused } = cluster.spec;
   if (shardOf === undefined) return paused ? "spec.paused is true" : null;

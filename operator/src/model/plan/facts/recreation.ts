@@ -36,7 +36,7 @@ export function withInheritedStatus(observed: Observed): Observed {
   const { recoveredFrom: _f, replacements: _s, replacing: _r, storageMove: _m, ...rest } = status;
   if (savedId === undefined) return cluster.status === undefined ? observed : withStatus(rest);
   if ((storeViewsOf(observed).clusterId ?? savedId) === savedId) return withStatus(status);
-  // It was the earlier store that no longer needed the older keys.
+  // Drop the inherited encryption status too, because it describes the earlier store's keys.
   const { encryption: _e, ...ofPods } = rest;
   return withStatus(ofPods);
 }

@@ -26,13 +26,13 @@ import { hasFormerClass } from "./storage-move.ts";
 export interface Loss {
   readonly why: string;
   /**
-   * The state of its data. `unreachable`: it may return with its machine. `atRisk`: it is intact,
-   * but its claim is being deleted, so it lasts only as long as the pod.
+   * The state of the member's data. `unreachable`: it may return with its machine. `atRisk`: it's
+   * intact, but its claim is being deleted, so it lasts only as long as the pod.
    */
   readonly data: "gone" | "unreachable" | "atRisk";
 }
 
-/** Null when the member doesn't need a replacement, now or later. */
+/** Returns why a member needs a replacement, now or later, or null if it doesn't. */
 export function lossOf(facts: Facts, member: MemberFact): Loss | null {
   const { instance, ordinal, isOrphaned, isHeard } = member;
   if (instance === null || ordinal === null || !isWanted(facts, ordinal)) return null;
@@ -49,7 +49,7 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
   }
   const risk = whyDataIsAtRisk(instance);
   if (risk !== null) return { why: risk, data: "atRisk" };
-  // A member that the leader hears isn't lost. Perhaps only the operator can't reach it.
+  // A member in contact with the leader isn't lost, even if the operator can't reach it.
   const why = isHeard ? null : whyUnreachable(facts, instance);
   return why === null
     ? null
@@ -66,7 +66,7 @@ export function hasOversizedClaim({ statefulSet, now }: Facts, { claim }: Instan
   return isLarger && now - claim.createdAt > STUCK_AFTER_MS;
 }
 
-/** A class that provisions nothing keeps the pod from starting and reporting that it is blank. */
+/** Whether a claim is pending on a former storage class, which keeps its pod from starting. */
 function hasUnboundFormerClaim({ cluster }: Facts, { claim }: Instance): boolean {
   return (
     claim?.phase === "Pending" &&
@@ -108,7 +108,7 @@ export function whyUnreachable({ now }: Facts, { pod, claim, state }: Instance):
 export function missingOf(facts: Facts, member: MemberFact): MissingStatus | null {
   const { cluster, now, spec } = facts;
   const before = cluster.status?.members?.find(({ nodeId }) => nodeId === member.nodeId)?.missing;
-  // Only with a quorum is a leader ready.
+  // Count missing time only while the leader is healthy, which implies a quorum.
   if (leaderOf(facts)?.isHealthy !== true) return before ?? null;
   if (lossOf(facts, member) === null) return null;
   const seenAt = formatTime(now);
@@ -156,8 +156,8 @@ export function replacingOf(facts: Facts): readonly string[] {
 }
 
 /**
- * Voters that have to stay when another one restarts or is given up: a majority of the store.
- * Members that were replaced count before they are back; nodes that have never been members don't.
+ * Returns how many voters must stay up when another is restarted or removed: a majority. Replaced
+ * members count even before they're back, but nodes that have never been members don't.
  */
 export function othersNeeded(facts: Facts): number {
   const size = facts.quorum.voters + replacingOf(facts).length;
@@ -167,8 +167,8 @@ export function othersNeeded(facts: Facts): number {
 function newlyReplaced(facts: Facts): readonly string[] {
   const { cluster, leaderView, members } = facts;
   if (leaderView === null) return [];
-  // The reason was written before the removal, and the spec may have been scaled down since.
-  // Scaling to 0 removes no member.
+  // The reason Replacing was written before the removal, so it holds even if the spec was scaled
+  // down since. Scaling to 0 removes no member.
   const isReplacing =
     cluster.spec.replicas === 0 ||
     conditionOf(cluster.status, "Progressing")?.reason === "Replacing";

@@ -36,7 +36,7 @@ export function isTemplateCurrent({
   );
 }
 
-/** Null if no move is wanted or under way. */
+/** Returns the state of the move to another storage class, or null if there is none. */
 export function storageMoveOf(
   observed: Observed,
   members: readonly MemberFact[],
@@ -49,7 +49,7 @@ export function storageMoveOf(
   );
   const remaining = misplaced.map(({ name }) => name);
   if (replicas === 0) {
-    // The move continues when the cluster wakes up.
+    // The storage move resumes when the cluster wakes from hibernation.
     return before === undefined && remaining.length === 0 ? null : { ...before, remaining };
   }
   const isRegular = ({ ordinal }: MemberFact): boolean => ordinal !== null && ordinal < replicas;
@@ -64,8 +64,8 @@ export function storageMoveOf(
 }
 
 /**
- * The status has to announce the move first. From then on, the operator checks that no other owner
- * has a claim with the extra member's name.
+ * Reports whether a storage move can start. The status has to announce it first, so that the
+ * operator checks that no other owner has a claim with the extra member's name.
  */
 function canStart(observed: Observed, members: readonly MemberFact[]): boolean {
   const { spec, status } = observed.cluster;

@@ -4,7 +4,7 @@ import { observe } from "../../../../testing/model/scene.ts";
 import type { Observed } from "../../observed.ts";
 import { storeViewsOf } from "./store-views.ts";
 
-/** The node's term, and what it believes to be. */
+/** Returns the observation with one node's reported term and role changed. */
 function believing(
   observed: Observed,
   { pod, term, isLeader }: { pod: string; term: number; isLeader: boolean },
@@ -17,12 +17,12 @@ function believing(
   return { ...observed, nodes };
 }
 
-test("the leader's own response counts", () => {
+test("the leader's view is taken from the leader's own response", () => {
   assert.equal(storeViewsOf(observe({ leader: 1 })).leaderView?.node.name, "demo-1");
   assert.equal(storeViewsOf(observe({ leader: null })).leaderView, null);
 });
 
-test("a leader of an older term is not believed, neither with nor without its successor", () => {
+test("a leader of an older term is ignored, whether or not its successor is known", () => {
   const deposed = believing(observe({ leader: 0 }), { pod: "demo-1", term: 4, isLeader: false });
   assert.equal(storeViewsOf(deposed).leaderView, null);
   const both = believing(observe({ leader: 0 }), { pod: "demo-1", term: 4, isLeader: true });
@@ -34,7 +34,7 @@ test("responses of another cluster's nodes do not count", () => {
   assert.equal(storeViewsOf(observed).leaderView, null);
 });
 
-test("an id is not adopted from data that go with a cluster that was deleted", () => {
+test("a cluster ID isn't adopted from volumes that are being deleted with an earlier cluster", () => {
   for (const deleted of [{ isDeleting: true }, { hasDeletedOwner: true }]) {
     const claimChanges = { 0: deleted, 1: deleted, 2: deleted };
     assert.equal(storeViewsOf(observe({ status: {}, claimChanges })).clusterId, null);
@@ -44,7 +44,7 @@ test("an id is not adopted from data that go with a cluster that was deleted", (
   }
 });
 
-test("an id that is not recorded is adopted when all nodes report the same one", () => {
+test("if the status has no cluster ID, the one that all nodes report is adopted", () => {
   assert.equal(storeViewsOf(observe({ status: {} })).clusterId, "a".repeat(32));
   const two = storeViewsOf(observe({ status: {}, clusterIds: { 0: "b".repeat(32) } }));
   assert.equal(two.clusterId, null);

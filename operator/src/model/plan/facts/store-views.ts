@@ -18,7 +18,7 @@ export interface StoreViews {
   readonly conflict: readonly string[];
   /** The responses of this cluster's nodes. */
   readonly views: readonly ClusterStatus[];
-  /** The leader's own response; null when none is known for sure. */
+  /** The cluster status that the leader reported. Null if no leader is known for sure. */
   readonly leaderView: ClusterStatus | null;
   /** The response with the highest commit index. */
   readonly newestView: ClusterStatus | null;
@@ -34,12 +34,12 @@ export function mayUseVolumes({ cluster, claims, statefulSet }: Observed): boole
   if (!needsNewVolumes(cluster)) return true;
   const { follow, promote } = archiveRestoreOf(cluster) ?? {};
   if (follow && promote === undefined) return false;
-  // Its own restore has finished, but the ID was lost with the pod or with a shard's KVCluster.
+  // The cluster's own restore finished, but the ID was lost with the pod or a shard's KVCluster.
   const own = claims.find((one) => one.isForRestore && !isBeingDeleted(one));
   return own !== undefined && (statefulSet !== null || own.savedStatus !== undefined);
 }
 
-/** Nodes whose claims stay. The ID of data that is being deleted must not be recorded. */
+/** Returns the nodes whose claims aren't being deleted. Only their cluster ID may be recorded. */
 function lastingOf(observed: Observed): readonly NodeView[] {
   if (!mayUseVolumes(observed)) return [];
   const { nodes, pods, claims } = observed;
@@ -48,7 +48,7 @@ function lastingOf(observed: Observed): readonly NodeView[] {
   return nodes.filter(({ pod }) => !names.has(pod));
 }
 
-/** Once a backup is restored the store exists, before any of its nodes runs. */
+/** Returns the cluster ID from a finished restore, which exists before any node runs. */
 function restoredId({ restorePod }: Observed): string | null {
   return restorePod?.outcome.type === "restored" ? restorePod.outcome.clusterId : null;
 }

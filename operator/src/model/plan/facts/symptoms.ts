@@ -14,15 +14,15 @@ export interface Grace {
   readonly ms: number;
 }
 
-/** A majority of the voters runs, and the operator knows no leader. Elections take seconds. */
+/** The grace period for a running majority without a known leader. Elections take seconds. */
 export const leaderless: Grace = { symptom: "NoLeader", ms: STUCK_AFTER_MS };
 
-/** The node in a pod is ready, and the pod isn't. */
+/** Names the symptom that a node is ready but its pod isn't. */
 export function podNotReady(pod: string): string {
   return `PodNotReady/${pod}`;
 }
 
-/** A volume claim has no volume yet. */
+/** Names the symptom that a volume claim has no volume yet. */
 export function claimUnbound(claim: string): string {
   return `ClaimUnbound/${claim}`;
 }
@@ -30,11 +30,11 @@ export function claimUnbound(claim: string): string {
 export interface History {
   /** The status that the KVCluster has now. */
   readonly live: KVClusterStatus | undefined;
-  /** ms since the epoch. */
+  /** The current time, in ms since the epoch. */
   readonly now: number;
 }
 
-/** A time in the future was written by a wrong clock, and would extend the grace period. */
+/** Returns when a symptom was first seen. Ignores future times, which a wrong clock wrote. */
 function firstSeen({ live, now }: History, symptom: string): number {
   const recorded = live?.symptoms?.find(({ name }) => name === symptom);
   return Math.min(now, parseTime(recorded?.since ?? "") ?? now);

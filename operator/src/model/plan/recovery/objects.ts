@@ -14,7 +14,7 @@ interface WantedPod {
   readonly object: KubeObject;
 }
 
-/** @param recovery null: none is running, so only what an earlier one left is handled */
+/** Plans a recovery's objects. @param recovery null if none runs: only leftovers are handled */
 export function planRecovery(
   observed: Observed,
   inputs: DesiredInputs,
@@ -24,7 +24,7 @@ export function planRecovery(
   const { inspections, salvage } = recovery;
   const { skipArchive } = recovery.request.spec.salvage;
   const wanted = inspections.map((job) => ({ ...job, object: buildInspectionPod(inputs, job) }));
-  // The last inspection pod is deleted first, so that the quota of one pod is enough.
+  // Wait until the inspection pods are deleted, so that a quota of one pod is enough.
   if (salvage?.target != null && inspections.length === 0) {
     wanted.push({ ...salvage, object: buildSalvagePod(inputs, { ...salvage, skipArchive }) });
   }
@@ -35,7 +35,7 @@ export function planRecovery(
   ];
 }
 
-/** A pod on a machine that is gone stays Terminating, and keeps its volume attached. */
+/** Force-deletes pods on lost machines, which stay Terminating and keep their volumes attached. */
 function forceStop({ pods, recoveryPods, now }: Observed): readonly KubeAction[] {
   return [...pods, ...recoveryPods]
     .filter(({ deletingUntil }) => deletingUntil !== null && now > deletingUntil)
@@ -74,7 +74,7 @@ function planPods({ recoveryPods }: Observed, wanted: readonly WantedPod[]): rea
   return [...deletions, ...missing.map(({ object }) => create(object))];
 }
 
-/** Null if the pod stays. */
+/** Returns why a recovery pod should be deleted, or null if it's still needed. */
 function whyObsolete(pod: ObservedRecoveryPod, wanted: readonly WantedPod[]): string | null {
   const match = wanted.find(
     ({ object, subject }) => object.metadata.name === pod.name && subject === pod.subject,

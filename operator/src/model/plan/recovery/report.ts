@@ -23,7 +23,7 @@ export function recoveryEvents({ cluster, recovery, clusterId }: Facts): readonl
     const note = `KVRestore ${recovery.request.metadata.name} is recovering cluster ${clusterId}`;
     return wasRecovering ? [] : [event("Recovering", note)];
   }
-  // The commit empties the list of members, and a canceled recovery doesn't.
+  // Only a committed recovery clears the member list in the status. A canceled one doesn't.
   if (!wasRecovering || cluster.status?.members !== undefined) return [];
   return [event("Recovered", `cluster ${cluster.status?.recoveredFrom} is now ${clusterId}`)];
 }

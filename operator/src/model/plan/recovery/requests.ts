@@ -24,7 +24,7 @@ interface Verdict {
   readonly phase: KVRestoreStatus["phase"];
   readonly reason: (typeof restoreReasons)[number];
   readonly message: string;
-  /** It can't continue until somebody acts. */
+  /** Whether the request can't continue until a person intervenes. */
   readonly isBlocked?: boolean;
   readonly details?: Pick<KVRestoreStatus, "volumes" | "source" | "newest" | "clusterId" | "keys">;
 }
@@ -56,8 +56,8 @@ function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Ver
   if (recovery?.request === request) return reportProgress(recovery);
   const wanted = request.spec.salvage.clusterId;
   if (wanted === cluster.status?.recoveredFrom) return reportStart(facts, request);
-  // The request is from an earlier KVCluster, restored or applied along with this one. If it waited
-  // for the ID, it would run as soon as the first node reports it, before the others have started.
+  // Reject a KVRestore left from an earlier KVCluster, or applied along with this one. If it waited
+  // for the cluster ID, it would run when the first node reports it, before the others start.
   if (cluster.status?.clusterId === undefined) {
     const message = "the KVCluster had no status.clusterId yet; nothing was changed";
     return { phase: "Failed", reason: "ClusterIdMismatch", message };
@@ -101,7 +101,7 @@ function admit(facts: Facts, request: KVRestore): Verdict {
   return { phase: "Running", reason: "Stopping", message: "stopping the nodes" };
 }
 
-/** A silent node may be overloaded, or reject the operator's token after its Secret changed. */
+/** Whether a pod is ready but its node doesn't respond, as under overload or with a bad token. */
 function isReadyButUnreachable({ instance }: MemberFact): boolean {
   return (
     (instance?.state === "unreachable" || instance?.state === "silent") &&
@@ -115,7 +115,7 @@ function pendingMs({ status }: KVRestore, now: number): number {
   return now - (parseTime(since ?? "") ?? now);
 }
 
-/** A running pod can hold the only copy of a deleted volume claim or Secret. */
+/** Lists the risks of stopping pods, which may hold the only copy of a deleted claim or Secret. */
 function risksOfStopping(facts: Facts, { spec }: KVRestore): readonly string[] {
   const atRisk = facts.instances
     .filter(({ name }) => !spec.salvage.skipMembers.includes(name))
@@ -143,7 +143,7 @@ function reportProgress({ stage, message, isBlocked, volumes, salvage }: Recover
   return { phase, reason: stage, message, isBlocked, details };
 }
 
-/** After the commit. The other nodes join as in any scale-up, so the request doesn't wait. */
+/** Reports progress after the commit. The request doesn't wait for the other nodes to join. */
 function reportStart(facts: Facts, { status }: KVRestore): Verdict {
   const { leaderView, clusterId, members } = facts;
   const { volumes, source, newest, keys } = status ?? {};
@@ -154,7 +154,7 @@ function reportStart(facts: Facts, { status }: KVRestore): Verdict {
     ...(clusterId === null ? {} : { clusterId }),
     ...(keys === undefined ? {} : { keys }),
   };
-  // Only a leader adds members. If there is none now, that is another outage.
+  // Several members prove that a leader existed, so a missing leader is then a new outage.
   if (leaderView === null && members.length <= 1) {
     return { phase: "Running", reason: "Starting", ...describeStart(facts), details };
   }

@@ -17,8 +17,8 @@ import { startErrors } from "../secrets/secrets.ts";
 import type { RestoreState } from "./restore-state.ts";
 
 /**
- * null: no backup is to be restored, or there is a store.
- * @param clusterId of the store; null while there is none
+ * Returns the restore's state, or null if no backup is wanted or the store already exists.
+ * @param clusterId the store's ID, or null while there is no store
  */
 export function restoreStateOf(observed: Observed, clusterId: string | null): RestoreState | null {
   const { cluster, statefulSet, claims, restorePod } = observed;
@@ -27,7 +27,7 @@ export function restoreStateOf(observed: Observed, clusterId: string | null): Re
   if (archive !== null) return archiveStateOf(observed, archive);
   if (statefulSet !== null) return null;
   if (cluster.spec.bootstrap.restore === undefined) {
-    // A standby's pod never ends by itself, and it has the first node's volume.
+    // A standby's pod never exits by itself and holds the first node's volume, so delete it.
     const why = "the spec no longer asks for a restore: deleting its pod";
     return restorePod === null ? null : { type: "running", why, work: {} };
   }
@@ -73,7 +73,7 @@ export function planRestore(
   const { cluster, claims, restorePod, planPod = null, now } = observed;
   const { bootstrap, replicas } = cluster.spec;
   if (state?.work !== undefined) return planArchiveObjects(observed, inputs, state.work);
-  // As long as a pod exists, its claims can't be deleted. Its result must be recorded before.
+  // Delete the restore pods once their result is recorded, as they block deleting their claims.
   if (cluster.status?.clusterId !== undefined) {
     return [planPod, restorePod].flatMap((pod) => syncPod(pod, null, now));
   }

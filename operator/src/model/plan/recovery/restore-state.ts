@@ -10,16 +10,16 @@ export interface RestoreState {
    */
   readonly type: "running" | "standby" | "waiting" | "failed" | "blocked";
   readonly why: string;
-  /** Only for an archive. */
+  /** The pods that the restore needs. Set only for a restore from an archive. */
   readonly work?: ArchiveWork;
 }
 
-/** The pods that should exist. */
+/** The pods that should exist for a restore from an archive. */
 export interface ArchiveWork {
   readonly isPlanning?: boolean;
   readonly isFollowing?: boolean;
-  /** The plan to restore with. */
+  /** The restore plan, which fixes the timeline and the point to restore. */
   readonly plan?: string;
-  /** The claim may have the result of an outdated plan, and has to be deleted. */
+  /** Whether the claim must be deleted, because it may hold the result of an outdated plan. */
   readonly isDiscarding?: boolean;
 }

@@ -29,11 +29,11 @@ export interface RecoveryJob {
 }
 
 export interface Salvage extends RecoveryJob {
-  /** Of the claim that it writes to. */
+  /** The volume generation of the claim that the salvage writes to. */
   readonly generation: number;
-  /** Null until that claim exists. */
+  /** The claim that the salvage writes to. Null until it exists. */
   readonly target: ObservedClaim | null;
-  /** Null until the pod has succeeded. */
+  /** The result of the salvage. Null until its pod has succeeded. */
   readonly result: Extract<RecoveryOutcome, { readonly type: "restored" }> | null;
 }
 
@@ -41,16 +41,16 @@ export interface Recovery {
   readonly request: KVRestore;
   readonly stage: "Stopping" | "Inspecting" | "NoSurvivor" | "Salvaging" | "Committing";
   readonly message: string;
-  /** It can't continue until somebody acts. */
+  /** Whether the recovery can't continue until a person intervenes. */
   readonly isBlocked: boolean;
-  /** The volumes that have been read. */
+  /** The reports on the members' volumes that were inspected so far. */
   readonly volumes: readonly VolumeReport[];
   /** Inspections that the request's status doesn't record yet. */
   readonly inspections: readonly RecoveryJob[];
   readonly salvage: Salvage | null;
 }
 
-/** Null unless a KVRestore has been accepted and isn't committed yet. */
+/** Returns the running recovery: an accepted KVRestore that isn't committed yet. Otherwise null. */
 export function recoveryOf(observed: Observed): Recovery | null {
   const { cluster, statefulSet, pods } = observed;
   const request = observed.restores.find(
@@ -110,8 +110,8 @@ function inspect(observed: Observed, request: KVRestore): Recovery {
 }
 
 /**
- * A volume that a scale-down retained can be arbitrarily old, so it is no survivor. Beside a
- * member's volume it is still compared, because the status may lack a member that has just joined.
+ * Reports whether any volume is a member's. One that a scale-down retained may be arbitrarily old.
+ * It's still compared with a member's, because the status may lack a member that just joined.
  */
 function hasMember({ cluster }: Observed, volumes: readonly VolumeReport[]): boolean {
   const members = (cluster.status?.members ?? []).map(({ name }) => name);
@@ -125,7 +125,7 @@ function describeNoSurvivor({ cluster }: Observed, retained: readonly VolumeRepo
   return `${message}. The volumes of ${names} have older data, but they are no longer members`;
 }
 
-/** The most up-to-date log first, as in an election (Raft §5.4.1). */
+/** Sorts volumes with the most up-to-date log first, as in an election (Raft §5.4.1). */
 function byLastEntry(a: VolumeReport, b: VolumeReport): number {
   return (b.lastTerm ?? 0) - (a.lastTerm ?? 0) || (b.lastIndex ?? 0) - (a.lastIndex ?? 0);
 }
@@ -154,14 +154,14 @@ function toReport(
     : { ...volume, state: "Foreign", message: `it has data of cluster ${clusterId}` };
 }
 
-/** Each source gets a claim of its own: an earlier attempt may have filled another. */
+/** Returns the state of a salvage. Each source gets its own claim, so that attempts never mix. */
 function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport): Salvage {
   const { cluster, inactiveClaims = [] } = observed;
   const data = `${source.subject}/${report.lastTerm}/${report.lastIndex}`;
   const target =
     inactiveClaims
       .filter(({ salvage, isDeleting }) => salvage?.subject === data && !isDeleting)
-      // A claim's class can't be changed, and the former one may provision nothing.
+      // Skip a pending claim of a former storage class: it can't be changed and may never bind.
       .find((claim) => claim.phase !== "Pending" || !hasFormerClass(cluster, claim)) ?? null;
   const unused = Math.max(currentGeneration(observed), ...inactiveClaims.map(generationOf)) + 1;
   const generation = target === null ? unused : generationOf(target);

@@ -51,7 +51,7 @@ function withRecovery(status: KVClusterStatus, claims: readonly ObservedClaim[])
     .map(({ salvage }) => salvage?.recovered ?? null)
     .find((ids) => ids !== null && ids.from === status.clusterId);
   if (recovered == null) return status;
-  // These describe the old members.
+  // Drop the status fields that describe the members from before the recovery.
   const { members: _m, leader: _l, replacing: _r, storageMove: _s, ...kept } = status;
   return { ...kept, clusterId: recovered.to, recoveredFrom: recovered.from };
 }

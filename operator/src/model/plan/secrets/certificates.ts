@@ -17,7 +17,7 @@ import { durationMs, formatTime } from "../../time.ts";
 import type { KubeAction } from "../action.ts";
 import { type Lifetime, planRenewal, type RenewalWants } from "./renewal.ts";
 
-/** What the operator issues for a cluster. */
+/** Returns the names and the lifetime of the certificates that a cluster needs. */
 export function renewalWants(cluster: KVCluster, now: number): RenewalWants {
   return {
     now,
@@ -61,7 +61,7 @@ function lifetimeText({ notBefore, notAfter }: Lifetime): string {
   return `from ${formatTime(notBefore)} until ${formatTime(notAfter)} only`;
 }
 
-/** Why cert-manager issues nothing, with the remedy. */
+/** Returns why cert-manager doesn't issue the certificate, and how to fix that. */
 export function certManagerErrors({
   cluster,
   capabilities,

@@ -23,7 +23,7 @@ const first: ObservedKeyRing = { active: "k1", keys: ["k1"], isWrapped: false, c
 interface Given {
   readonly spec?: KVClusterSpec["encryption"];
   readonly ring?: Partial<ObservedKeyRing>;
-  /** null: the leader didn't report it. Left out: all nodes need the active key only. */
+  /** The keys that the leader reports, or null. By default, nodes need only the active key. */
   readonly reported?: ReportedKeys | null;
   readonly status?: KVClusterStatus["encryption"];
   readonly hours?: number;
@@ -70,14 +70,14 @@ function at(hours: number): string {
 
 const since = { activeKey: "k1", activeSince: at(0), olderKeys: [] };
 
-test("a key is replaced when it is old enough, and not before", () => {
+test("an encryption key is rotated when it's old enough, and not before", () => {
   assert.deepEqual(actionsFor({ status: since, hours: 9.9 }), []);
   assert.deepEqual(actionsFor({ status: since, hours: 10 }), ["rotateKey"]);
   assert.deepEqual(actionsFor({ spec: {}, status: since, hours: 10 }), [], "not asked for");
   assert.deepEqual(actionsFor({ hours: 10 }), ["rotateKey"], "the first key came with its Secret");
 });
 
-test("no key is replaced or deleted while anything isn't known, or a rotation goes on", () => {
+test("no key is rotated or deleted while key usage is unknown or a rotation is running", () => {
   const ring = { active: "k2", keys: ["k1", "k2"] };
   const olderKeys = [{ id: "k1", unneededSince: at(0) }];
   const status = { activeKey: "k2", activeSince: at(0), olderKeys };
@@ -96,7 +96,7 @@ test("no key is replaced or deleted while anything isn't known, or a rotation go
   }
 });
 
-test("a rotation runs to its end, whatever is forgotten in between", () => {
+test("a key rotation completes even if the operator is killed before it writes the status", () => {
   let ring = first;
   let sealingKey = "k1";
   let status: KVClusterStatus["encryption"];
@@ -126,7 +126,7 @@ test("a rotation runs to its end, whatever is forgotten in between", () => {
   assert.equal(ring.keys.length, 1);
 });
 
-test("without deleteOldKeysAfter, old keys stay, and the next rotation comes all the same", () => {
+test("without deleteOldKeysAfter, old keys are kept and rotations continue", () => {
   const ring = { active: "k2", keys: ["k1", "k2"] };
   const status = { activeKey: "k2", activeSince: at(0), olderKeys: [{ id: "k1" }] };
   const spec = { rotateEvery: "10h" };

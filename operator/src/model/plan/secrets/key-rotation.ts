@@ -1,8 +1,8 @@
 /**
- * When the operator replaces and deletes encryption keys of the key ring that it has generated. The
- * nodes use a new key once all of them have it, encrypt all values again, and report which keys
- * they still need (docs/adr/0007-key-rotation.md). A deleted key can't be made again: nothing here
- * may delete one on a guess.
+ * Decides when the operator rotates and deletes the keys of a key ring that it generated. The nodes
+ * use a new key once all of them have it, re-encrypt all values, and report which keys they still
+ * need (docs/adr/0007-key-rotation.md). A deleted key can't be recreated, so a key must never be
+ * deleted on a guess.
  */
 import type { EncryptionStatus } from "../../api/types.ts";
 import { keyRingSecretName } from "../../desired/pod/volumes.ts";
@@ -29,7 +29,7 @@ function reportedKeysOf(observed: Observed): ReportedKeys | null {
   return leader?.type === "responded" ? (leader.keys ?? null) : null;
 }
 
-/** Whether all nodes have said that they don't need a key. */
+/** Reports whether all nodes have confirmed that they no longer need a key. */
 function isUnneeded(reported: ReportedKeys | null, ring: ObservedKeyRing, id: string): boolean {
   return (
     reported !== null &&
@@ -39,7 +39,7 @@ function isUnneeded(reported: ReportedKeys | null, ring: ObservedKeyRing, id: st
   );
 }
 
-/** What status remembers. Left out without rotation. */
+/** Returns the next `status.encryption`, or undefined if keys aren't rotated. */
 export function encryptionStatusOf(observed: Observed): EncryptionStatus | undefined {
   const { cluster, now } = observed;
   if (cluster.spec.encryption.rotateEvery === undefined) return undefined;
@@ -57,7 +57,7 @@ export function encryptionStatusOf(observed: Observed): EncryptionStatus | undef
   return { activeKey: ring.active, activeSince: activeSinceOf(observed, ring), olderKeys };
 }
 
-/** The only key of a key ring is as old as its Secret. Others may be younger. */
+/** Returns when the active key became active. A ring's only key dates from its Secret. */
 function activeSinceOf({ cluster, now }: Observed, ring: ObservedKeyRing): string {
   const before = cluster.status?.encryption;
   if (before?.activeKey === ring.active) return before.activeSince;
@@ -70,7 +70,7 @@ function isDue(since: string | undefined, duration: string | undefined, now: num
   return begin !== null && duration !== undefined && now - begin >= durationMs(duration);
 }
 
-/** One change at a time, and none while a rotation is under way. */
+/** Plans at most one change of the key ring, and none while a rotation is running. */
 export function planKeyRotation(observed: Observed): readonly KubeAction[] {
   const { cluster, now } = observed;
   const { rotateEvery, deleteOldKeysAfter } = cluster.spec.encryption;
@@ -91,7 +91,7 @@ export function planKeyRotation(observed: Observed): readonly KubeAction[] {
   return isBelowLimit && isOld ? [{ type: "rotateKey", ...change }] : [];
 }
 
-/** Why the operator must not change a key ring; null: it may. */
+/** Returns why the operator must not change a key ring, or null if it may. */
 function whyUnmanaged({ cluster }: Observed, ring: ObservedKeyRing): string | null {
   const secret = `Secret ${keyRingSecretName(cluster)}`;
   const remedy = "rotate them manually, and remove spec.encryption.rotateEvery";
@@ -99,7 +99,7 @@ function whyUnmanaged({ cluster }: Observed, ring: ObservedKeyRing): string | nu
     return `${secret} has keys of a key service, which the operator can't rotate: ${remedy}`;
   }
   if (ring.controller === undefined) return null;
-  // Values that are encrypted with the new key would be lost.
+  // If that controller removed a new key, the values encrypted with it would be lost.
   return `${secret} is managed by ${ring.controller}, which would remove new keys: ${remedy}`;
 }
 
@@ -129,7 +129,7 @@ export function keyRingErrors(observed: Observed): readonly string[] {
     return [`${secret} has keys of a key service: set spec.encryption.keyServiceSocket`];
   }
   const leader = storeViewsOf(observed).leaderView?.node.name ?? "";
-  // The leader responds for itself. Of others, it may just not know yet that they need no key.
+  // Trust only the leader's own needs. Its view of other members' needs may be stale.
   const lost = (reportedKeysOf(observed)?.needs ?? [])
     .filter(({ id, neededBy }) => neededBy.includes(leader) && !ring.keys.includes(id))
     .map(({ id }) => id);

@@ -15,7 +15,7 @@ function wanted(now: number, ms = lifetimeMs): RenewalWants {
   return { now, lifetimeMs: ms, names };
 }
 
-/** What the Secrets hold after the operator has done what was planned. */
+/** Returns the Secrets' contents after the planned renewal was executed. */
 function renew(
   state: ObservedCertificates,
   wants: RenewalWants,
@@ -31,7 +31,7 @@ function renew(
   return { ...state, caCerts, certificates: issued.length > 0 ? issued : state.certificates };
 }
 
-test("over forty years, clients that are a year late always trust a valid certificate", () => {
+test("over forty years, clients whose CA bundle is a year old always trust a valid certificate", () => {
   let count = 0;
   const made = (): string => `CA ${++count}`;
   let state = nothing;
@@ -45,7 +45,7 @@ test("over forty years, clients that are a year late always trust a valid certif
     const { certificates, caCerts } = state;
     const [certificate] = certificates;
     assert.ok(certificate !== undefined && certificate.notBefore <= now);
-    // A third is left, but for the days between two passes.
+    // A third of the lifetime must be left, minus the days between two reconciles.
     assert.ok(certificate.notAfter - now > lifetimeMs / 3 - 6 * DAY, new Date(now).toISOString());
     const late = reported.findLast(({ at }) => at <= now - 365 * DAY) ?? reported[0];
     assert.ok(late?.trusted.has(certificate.issuer ?? ""), new Date(now).toISOString());
@@ -58,7 +58,7 @@ test("over forty years, clients that are a year late always trust a valid certif
 });
 
 for (const trial of ["24h", "5m"]) {
-  test(`a longer lifetime than ${trial} leaves no client without a valid certificate`, () => {
+  test(`raising the certificate lifetime from ${trial} leaves no client without a valid certificate`, () => {
     let count = 0;
     const made = (): string => `CA ${++count}`;
     const trialMs = durationMs(trial);
@@ -71,7 +71,7 @@ for (const trial of ["24h", "5m"]) {
       reported.push(state);
       const [certificate] = state.certificates;
       assert.ok((certificate?.notAfter ?? 0) - now > trialMs / 5, `expires at step ${step}`);
-      // As late as a certificate of the trial was valid.
+      // Simulate a client whose CA bundle is one of the initial, short lifetimes out of date.
       const known = reported[Math.max(0, step - stepsPerTrial)]?.caCerts ?? [];
       assert.ok(
         known.some(({ id }) => id === certificate?.issuer),
@@ -104,7 +104,7 @@ test("a certificate is renewed when it's due, and for no other reason", () => {
   assert.match(shorter?.why ?? "", /shortened/);
 });
 
-test("if the CA's key is lost, its certificate stays until clients know the new one", () => {
+test("if the CA's key is lost, existing certificates are kept until clients know the new CA", () => {
   const [first] = settled.caCerts;
   assert.ok(first !== undefined);
   const lost = { ...settled, caCerts: [{ ...first, hasKey: false }] };
@@ -114,7 +114,7 @@ test("if the CA's key is lost, its certificate stays until clients know the new 
   assert.deepEqual(renewal.kept, lost.caCerts);
 });
 
-test("what a clock that was ahead has made is replaced", () => {
+test("CAs and certificates that were issued while the clock was ahead are replaced", () => {
   for (const days of [90, 40 * 365]) {
     const ahead = renew(settled, wanted(START + days * DAY), () => "of the future");
     const { caCerts, certificates } = renew(ahead, wanted(START + DAY), () => "right");
@@ -125,7 +125,7 @@ test("what a clock that was ahead has made is replaced", () => {
   }
 });
 
-test("certificates of minutes are possible, and reach the nodes in time", () => {
+test("certificates with a lifetime of minutes are renewed early enough to reach the nodes", () => {
   const minute = 60_000;
   const first = planRenewal(nothing, { now: START, lifetimeMs: durationMs("5m"), names });
   const lifetime = { notBefore: START - minute / 2, notAfter: START + 5 * minute };

@@ -7,18 +7,18 @@
 import type { ObservedCa, ObservedCertificate, ObservedCertificates } from "../../observed.ts";
 
 export interface Lifetime {
-  /** ms since the epoch. */
+  /** The start of the validity period, in ms since the epoch. */
   readonly notBefore: number;
   readonly notAfter: number;
 }
 
-/** A CA lives as long as so many certificates. */
+/** A CA's lifetime as a multiple of the certificate lifetime. */
 const CERTIFICATES_PER_CA = 40;
 const RENEWED_AFTER = 2 / 3;
 const SIGNS_FOR = 5 / 6;
-/** Until every node uses a new certificate: kubelets update pods every 60 to 90 s. */
+/** Maximum time until all nodes use a new certificate. Kubelets sync every 60 to 90 s. */
 const DELIVERY_MS_MAX = 180_000;
-/** For clocks that are behind, or have the time of another zone. */
+/** Maximum backdating of a certificate, for clocks that are behind or in the wrong time zone. */
 const BACKDATED_MS_MAX = 86_400_000;
 const BACKDATED_PART = 1 / 10;
 
@@ -29,7 +29,7 @@ function lifetimeFrom(now: number, ms: number): Lifetime {
   };
 }
 
-/** Their order is that of their beginnings, so it begins after the one before. */
+/** Returns a new CA's lifetime. CAs are ordered by start time, so it starts after the newest. */
 function successorOf(newest: Lifetime | undefined, { now, lifetimeMs }: RenewalWants): Lifetime {
   const { notBefore, notAfter } = lifetimeFrom(now, lifetimeMs * CERTIFICATES_PER_CA);
   return { notBefore: Math.max(notBefore, (newest?.notBefore ?? 0) + 1_000), notAfter };
@@ -45,13 +45,13 @@ function isDue(lifetime: Lifetime, now: number): boolean {
 
 /** The CA and the certificates that have to be issued now. */
 export interface Renewal {
-  /** Those that stay published, newest first. */
+  /** The existing CAs that stay published, newest first. */
   readonly kept: readonly ObservedCa[];
-  /** A CA to make. */
+  /** The lifetime of the CA to create, or null if none is needed. */
   readonly ca: Lifetime | null;
-  /** Who signs the certificates; null: the new CA. */
+  /** The CA that signs the certificates, or null for the newly created one. */
   readonly signer: ObservedCa | null;
-  /** Certificates to issue. */
+  /** The names of the certificates to issue. */
   readonly names: readonly string[];
   readonly lifetime: Lifetime;
   readonly why: string;
@@ -59,13 +59,13 @@ export interface Renewal {
 
 export interface RenewalWants {
   readonly now: number;
-  /** Of certificates, ms. */
+  /** The lifetime of certificates, in ms. */
   readonly lifetimeMs: number;
-  /** Certificates that there should be. */
+  /** The names of the certificates that should exist. */
   readonly names: readonly string[];
 }
 
-/** Null: nothing has to be renewed. */
+/** Returns the CA and certificates to issue now, or null if nothing is due. */
 export function planRenewal(
   { caCerts, certificates }: ObservedCertificates,
   wants: RenewalWants,
@@ -74,7 +74,7 @@ export function planRenewal(
   const kept = caCerts
     .filter(({ notAfter }) => notAfter > now)
     .toSorted((a, b) => b.notBefore - a.notBefore);
-  // One of the future was made by a clock that was wrong.
+  // Skip a CA that isn't valid yet, because it was created while the clock was wrong.
   const signers = kept.filter(({ hasKey, notBefore }) => hasKey && notBefore <= now);
   const [newest] = signers;
   const isLast = newest === undefined || isDue(newest, now);
@@ -109,6 +109,6 @@ function findError(
   if (lacks.length > 0) return `it lacks ${lacks.join(", ")}`;
   if (notBefore > now) return "it isn't valid yet";
   if (isDue(certificate, now)) return "it is due";
-  // The backdated part is less than this.
+  // The factor 1.5 allows for backdating, which adds less than half of the lifetime.
   return notAfter - notBefore > 1.5 * lifetimeMs ? "its lifetime was shortened" : null;
 }

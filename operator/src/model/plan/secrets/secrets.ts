@@ -19,9 +19,9 @@ type Contents = CreateSecretAction["contents"];
 export interface NeededSecret {
   readonly name: string;
   readonly key: string;
-  /** null: of the user or cert-manager. The operator never makes, changes or owns it. */
+  /** What the operator generates. Null if the user or cert-manager provides the Secret. */
   readonly contents: Contents | null;
-  /** The field of the spec that names it, if it is the user's own. */
+  /** The field of the spec that names the Secret, if the user provides it. */
   readonly namedBy?: string;
 }
 
@@ -51,7 +51,7 @@ function foreignCertificates(cluster: KVCluster): readonly NeededSecret[] {
   return [isUsers ? { ...secret, namedBy: "spec.tls.secretName" } : secret];
 }
 
-/** What the pod that restores a backup mounts; not needed once the store exists. */
+/** Returns the Secrets that a backup's restore pod mounts. None once the store exists. */
 function downloadSecrets({ spec, status }: KVCluster): readonly NeededSecret[] {
   const reference = spec.bootstrap.restore?.http?.authorization?.secretKeyRef;
   if (reference === undefined || status?.clusterId !== undefined) return [];
@@ -59,8 +59,8 @@ function downloadSecrets({ spec, status }: KVCluster): readonly NeededSecret[] {
 }
 
 /**
- * Nodes may have begun to store values. The cluster's ID says so later, and a cache later still: a
- * Secret that is deleted right after the start must not be made again.
+ * Reports whether nodes may have stored values. The cluster ID appears in the status only later,
+ * and a Secret that is deleted right after the start must not be regenerated.
  */
 function holdsData({ cluster, claims }: Observed): boolean {
   return (
@@ -72,10 +72,9 @@ function holdsData({ cluster, claims }: Observed): boolean {
 }
 
 /**
- * Whether a Secret of ours must not be made again because the one that is gone is still in use. A
- * node that started with another peer secret could not reach the others. A new key ring would look
- * as if all were well until the nodes restart, and the way back, a restore of the Secret, would be
- * taken; a backup needs the one that it was made with.
+ * Reports whether a missing Secret must not be regenerated, because its contents are still in use.
+ * A node with a new peer secret couldn't reach the others. A new key ring would hide the loss until
+ * the nodes restart, and get in the way of restoring the Secret. A backup also needs its own ring.
  */
 function isIrreplaceable(observed: Observed, contents: Contents | null): boolean {
   if (contents === "keyRing") return beginsWithFile(observed.cluster) || holdsData(observed);
@@ -86,7 +85,7 @@ function isUnmanaged({ unmanaged }: Observed, name: string): boolean {
   return unmanaged.has(`Secret/${name}`);
 }
 
-/** An archive brings its own keys, so its store can have a new key ring. */
+/** Whether the store starts from a backup file, which, unlike an archive, needs its key ring. */
 function beginsWithFile({ spec: { bootstrap } }: KVCluster): boolean {
   return bootstrap.restore !== undefined && bootstrap.restore.archive === undefined;
 }
@@ -106,12 +105,12 @@ export function planSecrets(observed: Observed): readonly KubeAction[] {
   });
 }
 
-/** As `secretErrors`, and those that the operator has still to make. */
+/** Returns why a pod can't start now: `secretErrors`, and Secrets that aren't created yet. */
 export function startErrors(observed: Observed): readonly string[] {
   const toMake = planSecrets(observed).flatMap((action) =>
     action.type === "createSecret" ? [`Secret ${action.name} is being created`] : [],
   );
-  // A claim of others is in the way of a new node, not of one that restarts.
+  // Ignore conflicting claims here: they block only a new node, not one that restarts.
   const unmanaged = new Set([...observed.unmanaged].filter((key) => key.startsWith("Secret/")));
   return [
     ...secretErrors(observed),
@@ -121,7 +120,7 @@ export function startErrors(observed: Observed): readonly string[] {
   ];
 }
 
-/** Nodes that run keep the files of a Secret that is gone. */
+/** Describes a lost Secret and how to restore it. Running nodes still have its files. */
 function lossOf({ name, key, contents }: NeededSecret, cluster: KVCluster): string {
   if (contents === "peerSecret") {
     return (
@@ -138,7 +137,7 @@ function lossOf({ name, key, contents }: NeededSecret, cluster: KVCluster): stri
   );
 }
 
-/** What keeps pods from starting, with the remedy. Never what is in a Secret. */
+/** Returns the Secret problems that keep pods from starting, with fixes. Never quotes contents. */
 export function secretErrors(observed: Observed): readonly string[] {
   const { cluster, secrets } = observed;
   const errors = neededSecrets(cluster).flatMap(({ name, key, contents, namedBy }) => {

@@ -30,7 +30,7 @@ test("a password is revoked as the spec says, even while its Secret can't be wri
   }
 });
 
-test("the Secrets of new and removed users are updated, and a stranger's is reported", () => {
+test("the Secrets of new and removed users are updated, and an unrelated Secret is reported", () => {
   const inputs = inputsWith({ auth: { users: [{ name: "app" }] } });
   assert.deepEqual(planPasswords(settled(inputs)), update);
   assert.deepEqual(planPasswords(settled(inputsWith({}, { users }))), update);
@@ -39,7 +39,7 @@ test("the Secrets of new and removed users are updated, and a stranger's is repo
   assert.match(userErrors(taken).join(), /-user-app doesn't belong/);
 });
 
-test("a policy matches its users only at the issuer of users", () => {
+test("a policy for users matches only tokens from the built-in user issuer", () => {
   const policies = [{ name: "p", users: ["app"], grants: [{ prefix: "a/", verbs: ["read"] }] }];
   const file = policyFile(inputsWith({ auth: { policies } }, { users }));
   assert.deepEqual(file.users, users);
@@ -49,7 +49,7 @@ test("a policy matches its users only at the issuer of users", () => {
   );
 });
 
-test("a pod is marked twice for each change of the users, also after the last one", () => {
+test("each change of the users annotates a pod twice, even the removal of the last user", () => {
   let pod = { name: "store-0", deletingUntil: null } as ObservedPod;
   const marksWith = (published: typeof users): readonly boolean[] =>
     [0, 1, SECOND_MARK_MS, 9 * SECOND_MARK_MS].map((now) => {

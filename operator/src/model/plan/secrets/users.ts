@@ -12,15 +12,15 @@ import type { Observed, ObservedPassword } from "../../observed.ts";
 import { namesOf } from "../../store.ts";
 import type { KubeAction } from "../action.ts";
 
-/** Minimum time between the two marks on a pod. */
+/** Minimum time between the two annotation changes that refresh a pod's policies file. */
 export const SECOND_MARK_MS = 10_000;
 
 /**
- * Returns what a user's Secret needs, or null. The operator may not delete Secrets. It clears that
- * of a removed user, so that adding the name again doesn't revive a password that has leaked.
+ * Returns the change that a user's Secret needs, or null. The operator may not delete Secrets, so
+ * it clears a removed user's. Adding the name again then doesn't revive a leaked password.
  *
- * @param user undefined: it isn't in the spec
- * @param live undefined: there is no Secret
+ * @param user undefined if the user isn't in the spec
+ * @param live undefined if there is no Secret
  */
 export function passwordChange(
   user: UserSpec | undefined,
@@ -32,7 +32,7 @@ export function passwordChange(
   return live.hashes.length > 1 && !user.keepPreviousPassword ? "dropPrevious" : null;
 }
 
-/** Run these before the policies file is applied: only that file still names removed users. */
+/** Plans password updates. They must precede the policies file, which alone names removed users. */
 export function planPasswords(observed: Observed): readonly KubeAction[] {
   const { users } = observed.cluster.spec.auth;
   const due = users.filter((user) => passwordChange(user, observed.passwords?.get(user.name)));
@@ -90,7 +90,7 @@ function publishedFile({ cluster, children }: Observed): string {
   return String(valueAt(live, "data", "policies.yaml") ?? "{}");
 }
 
-/** A file that was edited by hand may have anything. It's about to be replaced. */
+/** Returns the valid user names in a policies file, which a manual edit may have broken. */
 function usersIn(file: string): readonly string[] {
   try {
     const users = valueAt(JSON.parse(file), "users");

@@ -1,6 +1,6 @@
 /**
- * Creates, updates and deletes the KVClusters of the further shards. A changed spec reaches a shard
- * once all shards before it have settled with that spec, so a bad one stops at the first.
+ * Creates, updates and deletes the KVClusters of the shards other than 0. A new spec reaches a
+ * shard only after all earlier shards have settled with it, so a bad one stops at the first.
  */
 import type { KVCluster, KVClusterSpec } from "../../api/types.ts";
 import { restoreSpecOf } from "../../desired/archive/location.ts";
@@ -18,9 +18,9 @@ import { isJoined, isSettled, type ShardFact, type ShardingFacts } from "./facts
 export interface Parent {
   readonly facts: Facts;
   readonly sharding: ShardingFacts;
-  /** What shard 0 runs. */
+  /** The image that shard 0 runs. */
   readonly image: string;
-  /** Shard 0 runs as the spec says. */
+  /** Whether shard 0 matches its spec. */
   readonly isSettled: boolean;
 }
 
@@ -32,7 +32,7 @@ export function planShardChildren(parent: Parent): readonly KubeAction[] {
   const actions: KubeAction[] = [];
   let hasTurn = parent.isSettled;
   for (const shard of parent.sharding.shards) {
-    // A hibernated store confirms no map, so the removal has to wait.
+    // A hibernated store can't confirm its shard map, so a shard's removal has to wait.
     const isStopping = parent.facts.cluster.spec.replicas === 0 && shard.cluster !== null;
     const isRemoved = shard.state === "Removing" && !isStopping;
     const planned = isRemoved ? planRemoval(parent, shard) : planSpec(parent, shard, hasTurn);
@@ -45,7 +45,7 @@ export function planShardChildren(parent: Parent): readonly KubeAction[] {
 function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly KubeAction[] {
   const { cluster: live, name, conflict } = shard;
   if (conflict !== null || live?.metadata.deletionTimestamp !== undefined) return [];
-  // Without the map, a shard that looks new may be one that the store has.
+  // Wait for the shard map. Without it, a shard that looks new may already be in the store.
   const isDue = (hasTurn && parent.sharding.map !== null) || isFollower(parent, shard);
   const mayStart = isDue && isAnnounced(parent, shard);
   if (live === null && !isJoined(shard) && !mayStart) return [];
@@ -60,22 +60,22 @@ function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly 
   return [{ type: "writeShard", object, uid: live?.metadata.uid ?? null }];
 }
 
-/** The shards of a standby exist before shard 0 has a map. */
+/** Whether a shard belongs to a standby, whose shards exist before shard 0 has a map. */
 function isFollower({ facts, sharding }: Parent, { number }: ShardFact): boolean {
   return facts.restore?.work?.isFollowing === true && sharding.unrestored.includes(number);
 }
 
-/** While the status has the former shard of its number, a new one would be removed, too. */
+/** Whether the status lists a shard as Starting. Until then, a new one could be removed again. */
 function isAnnounced({ facts }: Parent, { number }: ShardFact): boolean {
   const { shards = [] } = facts.cluster.status?.sharding ?? {};
   return shards.some((one) => one.number === number && one.state === "Starting");
 }
 
-/** A shard that is stopped or stuck doesn't wait for its turn: the new spec may be its cure. */
+/** Whether a shard is stopped or stuck. It then gets a new spec at once, which may fix it. */
 function needsCorrection(live: KVCluster | null, given: KVClusterSpec | null): boolean {
   const available = conditionOf(live?.status, "Available");
   if (given?.replicas === 0 || available?.reason === "Recovering") return true;
-  // One lost machine stalls all shards, and they must not all get an untested spec.
+  // A missing member doesn't count: one lost machine would give every shard an untested spec.
   const task = conditionOf(live?.status, "Progressing")?.reason;
   const onlyLacksMember =
     available?.status === "True" && (task === "WaitingForNodes" || task === "Replacing");
@@ -88,12 +88,12 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
   const { number, cluster: live } = shard;
   const restartedAt = restartedAtOf(facts);
   const restore = restoreSpecOf(cluster);
-  // Until shard 0 is restored, another plan may still include this shard.
+  // Until shard 0 is restored, a different restore plan may still include this shard.
   const isUndecided =
     cluster.status?.clusterId === undefined && live?.spec.bootstrap.restore?.archive !== undefined;
   const isUnrestored = isUndecided || sharding.unrestored.includes(number);
   const fromBackup = restore !== undefined && isUnrestored ? { restore } : {};
-  // The field is immutable once the shard has an ID.
+  // `spec.bootstrap` is immutable once the shard has a cluster ID.
   const bootstrap = live?.status?.clusterId === undefined ? fromBackup : live.spec.bootstrap;
   const shardOf = {
     name,
@@ -106,7 +106,7 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
   return shardSpec(cluster, { shardOf, bootstrap, image });
 }
 
-/** The KVCluster goes first, so that nothing creates the other objects again. */
+/** Deletes a shard's objects, its KVCluster first, so that nothing recreates the others. */
 function planRemoval({ facts, sharding }: Parent, shard: ShardFact): readonly KubeAction[] {
   const { cluster, now } = facts;
   const isDue = hasLasted({ live: cluster.status, now }, removalGrace(shard));
@@ -121,7 +121,7 @@ function planRemoval({ facts, sharding }: Parent, shard: ShardFact): readonly Ku
   const sets = shard.children.filter((object) => object.kind === "StatefulSet");
   if (sets.length > 0) return remove(sets);
   if (shard.pods.length > 0) {
-    // A pod on a machine that is gone stays Terminating.
+    // Force-delete pods on lost machines, which would otherwise stay Terminating.
     return shard.pods
       .filter(({ deletingUntil }) => deletingUntil === null || now > deletingUntil)
       .map(({ name: pod, uid, deletingUntil }) => {

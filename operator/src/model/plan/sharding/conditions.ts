@@ -14,7 +14,7 @@ function about({ number, name }: Pick<ShardFact, "number" | "name">, message: st
   return `shard ${number} (${name}): ${message}`;
 }
 
-/** Returns null if the shard hasn't reported on its current spec. */
+/** Returns a shard's condition, or null if its status doesn't reflect its current spec yet. */
 function reportOf({ cluster }: ShardFact, type: Condition["type"]): Condition | null {
   const condition = conditionOf(cluster?.status, type);
   return condition?.observedGeneration === cluster?.metadata.generation ? condition : null;
@@ -53,7 +53,7 @@ export function findShardProblems(sharding: ShardingFacts): readonly Problem[] {
     if (shard.state === "Removing") return [];
     const [stalled, degraded] = [reportOf(shard, "Stalled"), reportOf(shard, "Degraded")];
     if (stalled?.status === "True") {
-      // A correction needs a moment to reach the shard.
+      // Delay Stalled, because a corrected spec needs a moment to reach the shard.
       return { reason, message: about(shard, stalled.message), stallsAfterMs: DEGRADED_AFTER_MS };
     }
     if (degraded?.status === "True") return { reason, message: about(shard, degraded.message) };
@@ -84,7 +84,7 @@ function findMapProblems({ map, reported }: ShardingFacts): readonly Problem[] {
   return lasting(`NoMove/${map.version}`, message);
 }
 
-/** What the further shards are doing. Returns null if all are as specified. */
+/** Describes the progress of the shards other than 0, or returns null if all match their spec. */
 export function findShardProgress(sharding: ShardingFacts, replicas: number): Progress | null {
   const { shards, map } = sharding;
   if (replicas === 0) {
@@ -116,7 +116,7 @@ function describeWork(shard: ShardFact): string {
 function describeChange({ map, wanted }: ShardingFacts, shard: ShardFact): string | null {
   switch (shard.state) {
     case "Starting":
-      // Only the map tells another cluster's claims from those that this store has retained.
+      // Only the shard map distinguishes another cluster's claims from this store's retained ones.
       return map === null && shard.conflict !== null ? null : describeWork(shard);
     case "Filling":
       return "receiving its share of the keys";

@@ -17,26 +17,26 @@ import { conditionOf } from "../status/condition.ts";
 export interface ShardFact extends ObservedShard {
   readonly name: string;
   readonly state: ShardStatus["state"];
-  /** Why the objects with its name must be left alone. They are then omitted. */
+  /** Why the objects with the shard's name must be left alone. They're then omitted here. */
   readonly conflict: string | null;
 }
 
 export interface ShardingFacts {
   /** Number of shards that the spec asks for. */
   readonly wanted: number;
-  /** What the leader of shard 0 has reported. It may be outdated. */
+  /** The shard map that the leader of shard 0 reported, which may be stale. */
   readonly reported: ShardsResponse | null;
-  /** The same, if it is proven to be current. */
+  /** The reported shard map, if it's proven to be current. */
   readonly map: ShardsResponse | null;
-  /** All but shard 0, by ascending number. */
+  /** All shards except shard 0, by ascending number. */
   readonly shards: readonly ShardFact[];
-  /** A shard may read the backup only once: a second time would bring back old data. */
+  /** The shards that have yet to restore the backup. A second restore would bring back old data. */
   readonly unrestored: readonly number[];
 }
 
 const STATES = { filling: "Filling", active: "Active", draining: "Draining" } as const;
 const NUMBERS = Array.from({ length: SHARDS_MAX - 1 }, (_, at) => at + 1);
-/** A rejoin of shard 0 skips a million versions (node/src/shards/recovery.ts). */
+/** Detects a rejoin of shard 0, which skips a million versions (node/src/shards/recovery.ts). */
 const REJOIN_VERSIONS_MIN = 500_000;
 const NOTHING = { cluster: null, children: [], pods: [], claims: [] } as const;
 
@@ -52,7 +52,7 @@ export function isSettled(shard: KVCluster | null): boolean {
   return conditionOf(shard.status, "Progressing")?.reason === "AsSpecified" && !isEdited(shard);
 }
 
-/** Returns null unless the cluster is the parent of a sharded store. */
+/** Returns the facts about the shards, or null unless the cluster is a sharded store's parent. */
 export function shardingOf(observed: Observed, { leaderView }: StoreViews): ShardingFacts | null {
   const { cluster, nodes } = observed;
   if (!hasSharding(cluster)) return null;
@@ -100,7 +100,7 @@ function unrestoredBefore(observed: Observed): readonly number[] {
 
 interface Maps {
   readonly map: ShardsResponse | null;
-  /** That of a recovered shard 0, which can't confirm any before it has rejoined. */
+  /** The unconfirmed map of a recovered shard 0, which can't confirm one until it has rejoined. */
   readonly salvaged: ShardsResponse | null;
 }
 
@@ -113,7 +113,7 @@ function factOf(observed: Observed, { map, salvaged }: Maps, number: number): Sh
     metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
   const found = {
     ...seen,
-    // Orphans count too: the shard may leave before it has adopted them.
+    // Include ownerless objects, because the shard may be removed before it has adopted them.
     children: seen.children.filter((one) => isOwned(one) || !one.metadata.ownerReferences?.length),
     claims: seen.claims.filter(({ isSuperseded }) => isSuperseded !== true),
   };
@@ -130,13 +130,13 @@ function factOf(observed: Observed, { map, salvaged }: Maps, number: number): Sh
   if (joined !== null) return { ...fact, state: joined };
   const remains = [found.cluster ?? [], found.children, found.pods, found.claims].flat();
   const hasRemains = conflict === null && (isOurs || (hasLeft && remains.length > 0));
-  // A removal is never taken back, because some of the shard's volumes may be gone.
+  // A shard's removal is never canceled, because some of its volumes may already be gone.
   const isRemoved = hasLeft || (!isWanted && map !== null);
   if (hasRemains && isRemoved) return { ...fact, state: "Removing" };
   return hasRemains || isWanted ? { ...fact, state: "Starting" } : null;
 }
 
-/** Returns null if the shard isn't part of the store. */
+/** Returns a shard's state in the store, or null if it isn't part of the store. */
 function joinedState(
   map: ShardsResponse | null,
   number: number,
@@ -147,7 +147,7 @@ function joinedState(
   return phase === undefined ? null : STATES[phase];
 }
 
-/** @param isKnown this store has, or has had, a shard of that number */
+/** Returns a shard's name conflict, if any. @param isKnown whether the store ever had the shard */
 function findConflict(
   parent: KVCluster,
   { cluster, children, claims }: ObservedShard,

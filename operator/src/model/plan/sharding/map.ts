@@ -18,7 +18,7 @@ export function planMap(parent: Parent): MapAction | null {
   return planRejoin(parent) ?? planConfiguration(parent);
 }
 
-/** Returns null unless the cluster has a leader. */
+/** Returns a shard's address for the shard map, or null unless it has a leader. */
 function addressOf(cluster: KVCluster | null): ShardAddress | null {
   const { clusterId, leader, members = [] } = cluster?.status ?? {};
   if (cluster === null || clusterId === undefined || leader === undefined) return null;
@@ -32,14 +32,14 @@ function addressOf(cluster: KVCluster | null): ShardAddress | null {
 /** A recovery gives a shard a new cluster ID. It rejoins once all shards have a leader. */
 function planRejoin({ facts, sharding }: Parent): MapAction | null {
   const { reported, map, shards: others } = sharding;
-  // Without the map, the status may have missed a join. The store ignores shards that it lacks.
+  // Without the map, the status may have missed a join, so offer all. Unknown ones are ignored.
   const candidates = others.filter(
     (shard, at) => shard.number === at + 1 && (map === null || isJoined(shard)),
   );
   const clusters = [facts.cluster, ...candidates.map(({ cluster }) => cluster)];
   const hasForgottenShards = map === null && reported?.confirmed === true;
   const recovered = clusters.flatMap((cluster, number) => {
-    // Unlike `recoveredFrom`, the generation is still known to a KVCluster that was recreated.
+    // Use the volume generation, which unlike `recoveredFrom` survives a recreated KVCluster.
     const { volumeGeneration = 1, clusterId } = cluster?.status ?? {};
     const known = reported?.shards[number]?.clusterId ?? clusterId;
     return volumeGeneration > 1 && (known !== clusterId || hasForgottenShards) ? number : [];
@@ -58,7 +58,7 @@ function planRejoin({ facts, sharding }: Parent): MapAction | null {
   };
 }
 
-/** Its pods aren't ready before it has joined, so this goes by its members. */
+/** Whether a new shard's members are healthy. Its pods aren't ready until it has joined. */
 function isHealthy({ state, cluster, pods }: ShardFact): boolean {
   if (state !== "Starting" || cluster === null) return false;
   const { members = [], observedGeneration } = cluster.status ?? {};
@@ -76,14 +76,14 @@ function isStuck({ conflict, cluster }: ShardFact): boolean {
 
 function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | null {
   const { map, wanted } = sharding;
-  // The first map needs every member of shard 0, with the setting that its roll brings.
+  // The first shard map must wait until every member of shard 0 has restarted with sharding on.
   if (map === null || (map.shards.length === 1 && !isSettled)) return null;
   const current = requestOf(map);
   const shards = map.shards.slice(1, wanted).map(toAddress);
   const added = sharding.shards.filter((shard) => shard.number < wanted && !isJoined(shard));
-  // Shards that join together get even shares, and no range moves twice.
+  // Add new shards together, so that they get even shares and no range moves twice.
   const areComplete = added.every((shard) => isHealthy(shard) || isStuck(shard));
-  // A new shard has the latest spec, which must have worked for shard 0.
+  // A new shard has the latest spec, so add it only after that spec has worked for shard 0.
   for (const shard of areComplete && isSettled ? added : []) {
     const isNext = shard.number === shards.length + 1 && isHealthy(shard);
     const address = isNext ? addressOf(shard.cluster) : null;
@@ -105,7 +105,7 @@ function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | 
   return { type: "configureShards", request, why };
 }
 
-/** The request that would change nothing. */
+/** Returns the sharding request that would leave the current map unchanged. */
 function requestOf(map: ShardsResponse): ShardingRequest {
   const { pendingPrefixes, prefixes, balance, retainMs } = map;
   const staying = map.shards.slice(1).filter(({ phase }) => phase !== "draining");

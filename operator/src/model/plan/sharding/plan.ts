@@ -8,9 +8,9 @@ import { planMap } from "./map.ts";
 
 export interface ShardsPlan {
   readonly actions: readonly KubeAction[];
-  /** At most one. It runs only if no step of shard 0 acts. */
+  /** At most one request to change the shard map. It runs only if no step of shard 0 acts. */
   readonly requests: readonly StoreAction[];
-  /** Null: all further shards are as specified. */
+  /** The progress of the other shards, or null if all match their spec. */
   readonly progress: Finding<ProgressingReason> | null;
 }
 

@@ -27,7 +27,7 @@ function clientsIn({ status }: Plan): readonly string[] | undefined {
   return status.sharding?.dryRun?.clients.map(({ subject }) => subject);
 }
 
-test("a dry run lists each client of any node once, and warns once", () => {
+test("a sharding dry run lists each client once across all nodes, and warns once", () => {
   const warns = ({ statusEvents }: Plan): boolean =>
     statusEvents.some(({ reason }) => reason === "CrossPartitionRequests");
   const first = dryRun([["cart"], ["cart"], ["mail"]]);
@@ -39,7 +39,7 @@ test("a dry run lists each client of any node once, and warns once", () => {
   assert.equal(clientsIn(dryRun([many], first))?.length, DRY_RUN_CLIENTS_MAX);
 });
 
-test("a dry run remembers clients for a week, or until the prefixes change", () => {
+test("a sharding dry run remembers clients for a week, or until the prefixes change", () => {
   const first = dryRun([["cart"]]);
   assert.deepEqual(clientsIn(dryRun([], first, { now: NOW + DRY_RUN_WINDOW_MS - 1 })), ["cart"]);
   assert.deepEqual(clientsIn(dryRun([], first, { now: NOW + DRY_RUN_WINDOW_MS })), []);

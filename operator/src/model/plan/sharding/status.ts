@@ -1,4 +1,4 @@
-/** The parent's `status.sharding`. */
+/** Builds `status.sharding` for the parent of a sharded store. */
 import type { ShardsResponse } from "@kvcluster/protocol";
 import { DRY_RUN_CLIENTS_MAX } from "../../api/sharding-schema.ts";
 import type { ShardingStatus, ShardStatus } from "../../api/types.ts";
@@ -12,14 +12,14 @@ import { isJoined, type ShardFact, type ShardingFacts } from "./facts.ts";
 const MEBIBYTE = 1024 * 1024;
 const MINUTE_MS = 60_000;
 
-/** Whether requests for a shard's keys succeed. They needn't enter through its own pods. */
+/** Reports whether requests for a shard's keys succeed, through the pods of any shard. */
 export function isAvailable({ reported }: ShardingFacts, shard: ShardFact): boolean {
   const own = conditionOf(shard.cluster?.status, "Available");
   if (!isJoined(shard) || own?.reason === "WritesRejected") return false;
   return reported?.shards[shard.number]?.available ?? own?.status === "True";
 }
 
-/** Returns null once `spec.sharding` is removed and no shard is left. */
+/** Returns `status.sharding`, or null once `spec.sharding` is removed and no shard is left. */
 export function shardingStatusOf(facts: Facts, sharding: ShardingFacts): ShardingStatus | null {
   const { metadata, spec, status } = facts.cluster;
   const { map, reported, wanted, unrestored } = sharding;
@@ -64,7 +64,7 @@ function detailsOf(
   const placement = leaderNode == null ? {} : { leaderNode };
   const entry = map?.shards[number];
   if (map === null || entry?.available !== true) return placement;
-  // Two digits, so that the status doesn't change with every write.
+  // Round the size to two digits, so that the status doesn't change with every write.
   const size = `${Number(Math.ceil(entry.bytes / MEBIBYTE).toPrecision(2))}Mi`;
   return { ...placement, size, ranges: map.ranges.filter(({ shard }) => shard === number).length };
 }
@@ -76,7 +76,7 @@ function moveOf(move: NonNullable<ShardsResponse["move"]>): NonNullable<Sharding
   return { from, to, phase, percent, summary };
 }
 
-/** A node forgets its clients when it restarts, so the status remembers them. */
+/** Returns the dry run's status. It accumulates clients, because nodes forget them at a restart. */
 function dryRunOf(
   { cluster, instances, now }: Facts,
   map: ShardsResponse,
@@ -94,7 +94,7 @@ function dryRunOf(
   const seen = [...(before && isComparable(before) ? before.clients : []), ...reported]
     .map(({ subject, issuer, partitions, lastSeen }) => {
       const atMs = Math.floor((parseTime(lastSeen) ?? now) / MINUTE_MS) * MINUTE_MS;
-      // The API server replaces half a surrogate pair, which would look like another client.
+      // The API server replaces a lone surrogate, which would make the name look like a new client.
       const names = { subject: subject.toWellFormed(), issuer: issuer.toWellFormed() };
       return { ...names, partitions: partitions.slice(0, 512).toWellFormed(), atMs };
     })

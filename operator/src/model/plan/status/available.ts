@@ -1,4 +1,4 @@
-/** Can clients of the Service read and write? The operator only reports this condition. */
+/** The condition Available: whether clients can read and write. The operator only reports it. */
 
 import { selectorLabels } from "../../names.ts";
 import { isShard } from "../../store.ts";

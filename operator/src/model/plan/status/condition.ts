@@ -7,11 +7,11 @@ import type { DegradedReason } from "./reasons.ts";
 export interface Finding<Reason extends string> {
   readonly status: Condition["status"];
   readonly reason: Reason;
-  /** For people. Stable while nothing changes: no ages, no counters. */
+  /** The human-readable message. It has no ages or counters, so that it stays stable. */
   readonly message: string;
 }
 
-/** The time changes only with `status`, not with the reason or the message. */
+/** Builds a condition. Its time changes only with `status`, not with the reason or the message. */
 export function toCondition(
   type: Condition["type"],
   finding: Finding<string>,
@@ -42,8 +42,8 @@ export interface Problem {
   /** The problem is reported only after this grace period. Omitted: at once. */
   readonly grace?: Grace;
   /**
-   * Once reported for so long, the problem makes a cluster that isn't Ready Stalled. Omitted:
-   * never, because the operator or Kubernetes will solve it, or it doesn't hold up the spec.
+   * How long the problem may be reported before a cluster that isn't Ready becomes Stalled. Omitted
+   * if the operator or Kubernetes will solve it, or if it doesn't block the spec.
    */
   readonly stallsAfterMs?: number;
 }

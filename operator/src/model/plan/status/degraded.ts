@@ -1,4 +1,4 @@
-/** The condition Degraded: all problems, even if the store serves. The worst gives the reason. */
+/** The condition Degraded, which lists all problems. The most severe one gives the reason. */
 import { storeOf } from "../../store.ts";
 import { findDemotionProblems, findStandbyProblems } from "../archive/status.ts";
 import type { ChildrenPlan } from "../children/children.ts";
@@ -92,7 +92,7 @@ function findForeign({ instances, conflictingIds, clusterId }: Facts): readonly 
   return [{ reason: "ForeignData", message, stallsAfterMs: stallsAfterMs.rejected }];
 }
 
-/** A downgrade went too far. The data is intact, so the member must not be replaced. */
+/** Finds members that were downgraded too far. Their data is intact, so they aren't replaced. */
 function findIncompatible(facts: Facts): readonly Problem[] {
   return facts.instances
     .filter(({ state }) => state === "incompatible")
@@ -103,7 +103,7 @@ function findIncompatible(facts: Facts): readonly Problem[] {
     }));
 }
 
-/** A mistaken `kubectl delete pvc`: nothing is lost yet, and deleting a pod would lose it. */
+/** Finds claims that were deleted by mistake. Their data survives only until the pod is deleted. */
 function findDeletedClaims(facts: Facts): readonly Problem[] {
   return facts.instances.flatMap((instance): readonly Problem[] => {
     const why =
@@ -114,7 +114,7 @@ function findDeletedClaims(facts: Facts): readonly Problem[] {
   });
 }
 
-/** Members that will be replaced, or would be if they were allowed to. */
+/** Finds members that will be replaced, or would be if replacements were allowed. */
 function findSickMembers(facts: Facts): readonly Problem[] {
   if (facts.leaderView === null) return [];
   return facts.members.flatMap((member): readonly Problem[] => {
@@ -126,7 +126,7 @@ function findSickMembers(facts: Facts): readonly Problem[] {
   });
 }
 
-/** Only the StatefulSet's Events show why these pods don't exist, and Events can be dropped. */
+/** Finds pods that can't be created. Only Events show the reason, and those can be dropped. */
 function findRejected({ rejectedPods, now }: Facts): readonly Problem[] {
   return rejectedPods
     .filter(({ since }) => now - since > DEGRADED_AFTER_MS)
@@ -140,7 +140,7 @@ function findRejected({ rejectedPods, now }: Facts): readonly Problem[] {
     }));
 }
 
-/** Events of blocked steps that are reasons here, too. */
+/** The Event reasons of blocked steps that are also reasons of the condition Degraded. */
 const BLOCKED = ["RestoreFailed", "ReplacementBlocked", "RollFailing"] as const;
 
 function findBlocked({ pending }: StepsOutcome): readonly Problem[] {
@@ -179,7 +179,7 @@ function findPodProblem(facts: Facts, instance: Instance): Problem | null {
     const text = `${message}${why}, although the Service sends clients to it`;
     return { reason: "MemberUnhealthy", message: text, grace, ...stall };
   }
-  // A restart takes less time. One that the leader hears is catching up, however long that takes.
+  // Allow time for a restart. A node in contact with the leader is catching up, so it isn't down.
   const isLasting = facts.now - pod.readySince > DEGRADED_AFTER_MS;
   const isSilent = state === "unreachable" || state === "starting";
   const isDown = isLasting && (member?.isVoter === true ? !member.isHealthy : isSilent);

@@ -39,7 +39,7 @@ export function statusEventsOf(
   ];
 }
 
-/** Once for each change of the spec. */
+/** Returns the Events that are recorded once for each change of the spec. */
 function specEvents({ cluster }: Facts): readonly EventIntent[] {
   const { replicas } = cluster.spec;
   if (cluster.status?.observedGeneration === cluster.metadata.generation) return [];
@@ -49,7 +49,7 @@ function specEvents({ cluster }: Facts): readonly EventIntent[] {
   return [event("EvenReplicas", `${note}: use an odd number of replicas`)];
 }
 
-/** When the store's id is recorded. */
+/** Returns the Events about a restore, in the reconcile that records the cluster ID. */
 function restoreEvents({ restorePod }: Facts, before: KVClusterStatus): readonly EventIntent[] {
   const outcome = restorePod?.outcome;
   if (outcome?.type !== "restored" || before.clusterId !== undefined) return [];
@@ -85,7 +85,7 @@ function countVoters(members: readonly MemberStatus[]): number {
 }
 
 interface MemberContext {
-  /** Entries that it is behind. Null if the leader didn't report that. */
+  /** How many entries the member is behind the leader. Null if the leader didn't report it. */
   readonly lag: number | null;
   readonly voters: number;
   readonly known: readonly MemberStatus[];
@@ -105,7 +105,7 @@ function memberEvents(member: MemberStatus, news: MemberContext): readonly Event
     return before.role === "learner" && role !== "learner" ? [promoted] : [];
   }
   if (role === "learner") return [admitted];
-  // Founding members were never learners. Later ones were, if only between two passes.
+  // Founding members start as voters. Later ones were learners, even if no reconcile saw that.
   if (news.known.length === 0) return [event("MemberAdmitted", `${who} is a voter`)];
   return [event("MemberAdmitted", `${who} was added as a learner`), promoted];
 }
@@ -180,7 +180,7 @@ function progressEvents(before: KVClusterStatus, status: KVClusterStatus): reado
   return SCALES.has(was) ? [event("ScalingDone", message)] : [];
 }
 
-/** Once for each reason, until it is no longer blocked. */
+/** Returns an Event for each newly blocked step, once per reason until it's unblocked. */
 function blockedEvents(before: KVClusterStatus, { pending }: StepsOutcome): readonly EventIntent[] {
   const reported = new Set(before.blocked);
   return pending.flatMap((result) => {
@@ -190,7 +190,7 @@ function blockedEvents(before: KVClusterStatus, { pending }: StepsOutcome): read
   });
 }
 
-/** When the active encryption key changes, and when others are deleted. */
+/** Returns Events for a change of the active encryption key, and for deleted keys. */
 function keyEvents(
   { encryption: before }: KVClusterStatus,
   { encryption: now }: KVClusterStatus,
@@ -206,7 +206,7 @@ function keyEvents(
   ];
 }
 
-/** When a move to another storage class starts or ends. */
+/** Returns an Event when a move to another storage class starts or ends. */
 function moveEvents(
   { storageMove: before }: KVClusterStatus,
   { storageMove: now }: KVClusterStatus,
@@ -218,7 +218,7 @@ function moveEvents(
   return isDone ? [event("MoveDone", "no member is left to move to another storage class")] : [];
 }
 
-/** When a mutating webhook changes something new. */
+/** Returns an Event when a mutating webhook makes a new change. */
 function mutationEvents(
   { mutated: reported = [] }: KVClusterStatus,
   { mutated = [] }: KVClusterStatus,

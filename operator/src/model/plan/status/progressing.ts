@@ -17,7 +17,7 @@ export function findProgressing(facts: Facts, sources: DegradedSources): Progres
   return { ...progress, message: `${progress.message}; ${describeMutated(children.mutated)}` };
 }
 
-/** A webhook's changes are intended, so they are reported but aren't an error. */
+/** Describes fields that a webhook changed. Such changes are intended, so they aren't an error. */
 export function describeMutated(mutated: readonly string[]): string {
   return `changed by a mutating webhook: ${mutated.join(", ")}`;
 }
@@ -47,7 +47,7 @@ function findProgress(facts: Facts, { available, outcome, children }: DegradedSo
   return findAwaited(facts);
 }
 
-/** Reports all results of one type. The first gives the reason. */
+/** Summarizes the pending step results of one type. The first one gives the reason. */
 function findPending(
   status: Progress["status"],
   pending: StepsOutcome["pending"],
@@ -67,14 +67,14 @@ function findHibernation({ instances }: Facts): Progress {
   return { status: "True", reason, message: `waiting for ${names} to stop` };
 }
 
-/** No step has work left, but some nodes may still be starting. */
+/** Reports what the cluster waits for when no step has work left, such as starting nodes. */
 function findAwaited(facts: Facts): Progress {
   const { members, cluster, spec, statefulSet, updateRevision } = facts;
   const away = members.filter(
     ({ isHealthy, instance }) => !isHealthy || instance?.pod?.isReady !== true,
   );
   if (away.length === 0 && statefulSet !== null && updateRevision === null) {
-    // Which pods are outdated is known afterwards.
+    // Until Kubernetes observes the update, it's unknown which pods are outdated.
     const message = "waiting for Kubernetes to observe the updated StatefulSet";
     return { status: "True", reason: "Repairing", message };
   }
@@ -90,5 +90,5 @@ function findAwaited(facts: Facts): Progress {
   return { status: "True", reason, message: `waiting: ${names.join("; ")}` };
 }
 
-/** What is under way until the nodes it has started are ready. */
+/** Progressing reasons that stay in effect until the nodes that they started are ready. */
 const CONTINUING: readonly ProgressingReason[] = ["Rolling", "Replacing", "ScalingUp"];

@@ -9,7 +9,7 @@ const page = readFileSync(
   "utf8",
 );
 
-/** Cells of the table under a heading, without its two header rows. */
+/** Returns the cells of the table under a heading, without its two header rows. */
 function rowsUnder(heading: string): readonly (readonly string[])[] {
   const section = page.split(/^## /m).find((text) => text.startsWith(`${heading}\n`)) ?? "";
   const rows = section.split("\n").filter((line) => line.startsWith("|"));
@@ -20,21 +20,21 @@ function nameIn(cell: string | undefined): string {
   return (cell ?? "").replaceAll("`", "");
 }
 
-test("each reason of a condition is explained, and no other", () => {
+test("the docs explain exactly the condition reasons that exist", () => {
   for (const [type, reasons] of Object.entries(conditionReasons)) {
     const documented = rowsUnder(type).map(([, , reason]) => nameIn(reason));
     assert.deepEqual([...documented].sort(), [...reasons].sort(), type);
   }
 });
 
-test("each reason of an Event is explained with its type, and no other", () => {
+test("the docs explain exactly the Event reasons that exist, each with its type", () => {
   const documented = rowsUnder("Events").map(([, type, reason]) => [nameIn(reason), type]);
   const entries = Object.entries(eventReasons);
   assert.deepEqual(Object.fromEntries(documented), Object.fromEntries(entries));
   assert.equal(documented.length, entries.length);
 });
 
-test("the page lists the steps in their order", () => {
+test("the conditions page lists the planner's steps in order of priority", () => {
   const listed = [...page.matchAll(/^\d+\. `([a-z-]+)`:/gm)].map(([, name]) => name);
   assert.deepEqual(
     listed,

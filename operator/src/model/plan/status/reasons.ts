@@ -1,6 +1,6 @@
 /**
- * Every reason of a condition and of an Event. `docs/operations/conditions.md` explains each one; a
- * test holds the two together.
+ * Every reason of a condition and of an Event. `docs/operations/conditions.md` explains each one,
+ * and a test checks that the page is complete.
  */
 export const conditionReasons = {
   Available: [
@@ -70,7 +70,7 @@ export const conditionReasons = {
     "ObjectFailing",
     "ShardDegraded",
     "ReshardingBlocked",
-    // The reconciler's, for an action that failed for good.
+    // The reconciler sets this reason when an action fails permanently.
     "ActionFailed",
   ],
   Archiving: [
@@ -102,7 +102,7 @@ export type ArchivingReason = (typeof conditionReasons.Archiving)[number];
 export type RestorableReason = (typeof conditionReasons.Restorable)[number];
 export type DegradedReason = (typeof conditionReasons.Degraded)[number];
 
-/** Reasons of Events. `type` is fixed with the reason. */
+/** The reasons of Events, each with its Event type. */
 export const eventReasons = {
   Restoring: "Normal",
   Restored: "Normal",

@@ -19,23 +19,23 @@ export interface Obstacle {
   readonly reason: StalledReason;
   readonly message: string;
   readonly stallsAfterMs: number;
-  /** Identifies the actions that the operator is taking. Other actions are progress. */
+  /** Identifies the operator's current actions. A change of actions counts as progress. */
   readonly attempt?: string;
 }
 
 export interface Stall {
   readonly finding: Finding<StalledReason>;
-  /** To be recorded in the status. */
+  /** The current symptoms, which are recorded in the status. */
   readonly symptoms: readonly string[];
 }
 
 interface StallHistory extends History {
   readonly live: KVClusterStatus;
-  /** Of the spec. */
+  /** The generation of the spec. */
   readonly generation: number;
 }
 
-/** @param obstacles most severe first */
+/** Computes the condition Stalled. @param obstacles most severe first */
 export function findStalled(obstacles: readonly Obstacle[], history: StallHistory): Stall {
   const { live, generation } = history;
   const symptomOf = ({ reason, stallsAfterMs: ms, attempt }: Obstacle): string =>
@@ -56,8 +56,8 @@ export function findStalled(obstacles: readonly Obstacle[], history: StallHistor
 }
 
 /**
- * The obstacles of a cluster that isn't Ready.
- * @param problems those that Degraded reports
+ * Returns the problems that keep a cluster from becoming Ready.
+ * @param problems the problems that the condition Degraded reports
  */
 export function findObstacles(
   problems: readonly Problem[],
@@ -76,8 +76,8 @@ export function findObstacles(
 }
 
 /**
- * An action is progress only while it is new. One that keeps failing with a transient error, or
- * succeeds without an effect, also keeps every later step from running.
+ * Reports a repeated action as an obstacle. An action that keeps failing with a transient error, or
+ * succeeds without an effect, isn't progress and keeps every later step from running.
  */
 function toRepetition({ reason, message, actions }: NonNullable<StepsOutcome["act"]>): Obstacle {
   const ms = stallsAfterMs.repeated;

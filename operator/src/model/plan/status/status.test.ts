@@ -1,4 +1,4 @@
-/** Each reason of each condition, and what brings it about. */
+/** Tests each reason of each status condition with a scenario that causes it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeSpec, planStatefulSetOnly } from "../../../../testing/model/plan.ts";
@@ -131,16 +131,16 @@ const degraded: Readonly<Record<string, Scene>> = {
   VolumeFailing: { claimChanges: { 1: { phase: "Lost" } } },
 };
 
-/** tests/simulation/operator/recovery.test.ts covers it. */
+/** This reason is tested in tests/simulation/operator/recovery.test.ts. */
 const RECOVERING = "Recovering";
-/** The tests of shards and of archives have their causes. */
+/** These reasons are covered by the tests of shards and of archives. */
 const ofFeatures = {
   available: ["ShardUnavailable", "Standby"],
   progressing: ["Resharding", "UpdatingShards", "Standby"],
   degraded: ["ShardDegraded", "ReshardingBlocked", "StandbyBehind", "Replaced", "Demoted"],
 };
 
-test("each reason of Available has its cause", () => {
+test("each reason of the condition Available is reported in its scenario", () => {
   assert.deepEqual(
     [...Object.keys(available), ...ofFeatures.available, RECOVERING].sort(),
     [...conditionReasons.Available].sort(),
@@ -150,7 +150,7 @@ test("each reason of Available has its cause", () => {
   }
 });
 
-test("each reason of Progressing has its cause", () => {
+test("each reason of the condition Progressing is reported in its scenario", () => {
   assert.deepEqual(
     [...Object.keys(progressing), ...ofFeatures.progressing, RECOVERING].sort(),
     [...conditionReasons.Progressing].sort(),
@@ -160,8 +160,8 @@ test("each reason of Progressing has its cause", () => {
   }
 });
 
-test("each reason of Degraded has its cause", () => {
-  // The first two need children, and the last is the reconciler's.
+test("each reason of the condition Degraded is reported in its scenario", () => {
+  // Tested elsewhere: the first two reasons need child objects, and the reconciler sets the last.
   const elsewhere = ["Misconfigured", "ObjectFailing", "ActionFailed"];
   const known = [...Object.keys(degraded), ...elsewhere, ...ofFeatures.degraded, RECOVERING];
   assert.deepEqual(known.sort(), [...conditionReasons.Degraded].sort());
@@ -175,7 +175,7 @@ test("each reason of Degraded has its cause", () => {
   );
 });
 
-test("Ready is True once the store serves as specified, and when people hold changes back", () => {
+test("Ready is True when the store serves as specified, or when the user has paused changes", () => {
   const ready = (scene: Scene): unknown => {
     const [, , , { type, status, reason } = {}] = conditionsOf(scene);
     return [type, status, reason];
@@ -196,7 +196,7 @@ test("Ready is True once the store serves as specified, and when people hold cha
   }
 });
 
-test("a replacement counts although the cluster was sent to sleep right after it", () => {
+test("a member replacement is counted even if the cluster is hibernated right after it", () => {
   const status = { clusterId: CLUSTER_ID, members };
   const scene = { spec: { replicas: 0 }, pods: 3, status, voters: [0, 1] };
   const planned = planner(observe(scene), defaults);
@@ -209,7 +209,7 @@ test("Ready waits until Kubernetes has seen a changed pod template", () => {
   assert.deepEqual([ready?.status, ready?.reason], ["False", "Repairing"]);
 });
 
-test("a lost quorum is reported with the numbers, the members that are away, and a command", () => {
+test("a lost quorum is reported with the voter counts, the unavailable members and a command", () => {
   assert.equal(
     conditionsOf(lost)[0]?.message,
     "0 of 3 voters respond, 2 are needed; demo-0 does not respond; demo-1 does not respond; " +
@@ -218,7 +218,7 @@ test("a lost quorum is reported with the numbers, the members that are away, and
   );
 });
 
-test("the status says whether waiting can bring a quorum back", () => {
+test("the status reports whether a lost quorum can return without an intervention", () => {
   const verdict = (changes: Scene): readonly string[] => {
     const [available, progressing, , , stalled] = conditionsOf({ ...blankMajority, ...changes });
     return [
@@ -273,7 +273,7 @@ test("an unbound claim counts as lost a minute after it is seen, however old it 
   assert.deepEqual(reasons, ["QuorumLost", "QuorumLost", "RecoveryRequired"]);
 });
 
-test("a grace period survives the operator, and a clock that was ahead doesn't extend it", () => {
+test("a grace period survives an operator restart, and a clock that was ahead doesn't extend it", () => {
   const scene = { podChanges: { 2: notReady } };
   const statusAt = (now: number, status: KVClusterStatus): KVClusterStatus =>
     planner({ ...observe({ ...scene, status }), now }, defaults).status;
@@ -327,7 +327,7 @@ test("a node that restarts does not make the cluster Degraded", () => {
   assert.equal(condition?.reason, "AsExpected");
 });
 
-test("members keep their last known version, and unreachable ones are called so", () => {
+test("members keep their last known version, and unreachable members are reported as such", () => {
   const known = members.map((member) => ({ ...member, version: "0.9.0" }));
   const status = { clusterId: CLUSTER_ID, members: known };
   const planned = planner(observe({ status, nodes: { 2: "unreachable" } }), defaults).status;
@@ -341,7 +341,7 @@ test("members keep their last known version, and unreachable ones are called so"
   );
 });
 
-test("the version is reported once all nodes have the same", () => {
+test("the cluster's version is reported once all nodes run the same version", () => {
   const status = { clusterId: CLUSTER_ID, currentVersion: "0.9.0" };
   const observed = observe({ status });
   assert.equal(planner(observed, defaults).status.currentVersion, "1.0.0");
@@ -351,7 +351,7 @@ test("the version is reported once all nodes have the same", () => {
   assert.equal(planner({ ...observed, nodes }, defaults).status.currentVersion, "0.9.0");
 });
 
-test("what is wrong is reported once as an Event, too", () => {
+test("a problem in the status is also reported once as an Event", () => {
   for (const reason of ["ForeignData", "MemberCorrupt", "MemberIncompatible", "PodFailing"]) {
     const scene = degraded[reason] ?? {};
     const first = planner(observe(scene), defaults);

@@ -25,7 +25,7 @@ export interface StatusSources {
   readonly outcome: StepsOutcome;
   readonly children: ChildrenPlan;
   readonly image: string;
-  /** What the further shards are doing. Null or omitted: nothing. */
+  /** The progress of the shards other than shard 0. Null or omitted if they are idle. */
   readonly shardProgress?: Finding<ProgressingReason> | null;
 }
 
@@ -77,7 +77,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
   };
 }
 
-/** `withCurrentGeneration` has brought these fields up to date. */
+/** Copies the status fields about past recoveries, which `withCurrentGeneration` has updated. */
 function lineageOf({ recoveredFrom, volumeGeneration }: KVClusterStatus): KVClusterStatus {
   return {
     ...(recoveredFrom === undefined ? {} : { recoveredFrom }),
@@ -157,7 +157,9 @@ function toMemberStatus({ cluster }: Facts, member: MemberFact): MemberStatus {
   };
 }
 
-/** A quorum that was lost and is back has nodes that are still starting: the count begins again. */
+/**
+ * Records how long a member has been missing. A lost quorum resets the time, so nodes can start.
+ */
 function toMissing(
   facts: Facts,
   member: MemberFact,
@@ -168,7 +170,7 @@ function toMissing(
   return missing === null ? {} : { missing };
 }
 
-/** The version that all nodes have; in between, the one that they had before. */
+/** Returns the version that all nodes run, or the previous version while they differ. */
 function versionOf({ cluster, instances }: Facts): string | null {
   const versions = instances.flatMap(({ node, pod }) =>
     pod !== null && node?.type === "responded" && node.version !== null ? [node.version] : [],
@@ -177,7 +179,7 @@ function versionOf({ cluster, instances }: Facts): string | null {
   return isOne ? (versions[0] ?? null) : (cluster.status?.currentVersion ?? null);
 }
 
-/** Includes deliberate pauses: a pipeline must not wait for a person. */
+/** Progressing reasons that count as Ready. Pauses do too, so that a pipeline doesn't wait. */
 const settled: ReadonlySet<string> = new Set<ProgressingReason>([
   "AsSpecified",
   "Hibernated",

@@ -6,7 +6,7 @@ import type { NodeView, Observed } from "../../observed.ts";
 import { factsOf } from "../facts/facts.ts";
 import { addresses } from "./addresses.ts";
 
-/** As after a move from another namespace: members 1 and 2 have addresses of before. */
+/** Gives members 1 and 2 outdated addresses, as after a move from another namespace. */
 function moved(observed: Observed): Observed {
   const nodes = observed.nodes.map((node): NodeView => {
     if (node.type !== "responded" || node.status === null) return node;
@@ -20,7 +20,7 @@ function moved(observed: Observed): Observed {
   return { ...observed, nodes };
 }
 
-test("members at other addresses are moved, one a pass", () => {
+test("outdated member addresses are updated, one member per pass", () => {
   const result = addresses(factsOf(moved(observe({}))));
   assert.ok(result?.type === "act");
   assert.deepEqual(result.actions, [{ type: "updateAddresses", member: "demo-1", nodeId: 11 }]);
@@ -31,7 +31,7 @@ test("members at other addresses are moved, one a pass", () => {
   );
 });
 
-test("nothing is moved without a leader, or where everything is right", () => {
+test("member addresses aren't updated without a leader, or if they are already correct", () => {
   assert.equal(addresses(factsOf(moved(observe({ leader: null })))), null);
   assert.equal(respond(addresses, {}), null);
 });

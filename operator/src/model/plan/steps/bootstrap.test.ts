@@ -6,11 +6,11 @@ import { bootstrap } from "./bootstrap.ts";
 
 const blank = { 0: "blank", 1: "blank", 2: "blank" } as const;
 
-test("a cluster of blank nodes is made at ordinal 0", () => {
+test("a cluster of blank nodes is bootstrapped at ordinal 0", () => {
   assert.deepEqual(respond(bootstrap, { status: {}, nodes: blank }), ["bootstrap demo-0"]);
 });
 
-test("one node that does not say that it is blank forbids the bootstrap, and is named", () => {
+test("a node that doesn't report being blank prevents the bootstrap, and is named", () => {
   for (const one of ["unreachable", "starting", "corrupt", "removed"] as const) {
     const reported = respond(bootstrap, { status: {}, nodes: { ...blank, 1: one } });
     assert.match(String(reported), /^wait Bootstrapping: waiting: .*demo-1/, one);
@@ -19,7 +19,7 @@ test("one node that does not say that it is blank forbids the bootstrap, and is 
   assert.equal(absent, "wait Bootstrapping: waiting: pod demo-2 does not exist yet");
 });
 
-test("a store that exists is never made again, whether recorded, found or remembered", () => {
+test("an existing store is never bootstrapped again, whichever evidence of it the operator has", () => {
   assert.equal(respond(bootstrap, { nodes: blank, status: { clusterId: CLUSTER_ID } }), null);
   assert.equal(respond(bootstrap, { nodes: { 0: "blank", 1: "blank" }, status: {} }), null);
   const members = [{ name: "demo-0", nodeId: 1, role: "voter", health: "unknown" }] as const;

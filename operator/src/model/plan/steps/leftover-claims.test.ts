@@ -6,19 +6,19 @@ import { leftoverClaims } from "./scale-down.ts";
 
 const shrunk = { pods: 3, claims: 5 };
 
-test("claims above the StatefulSet's replicas go when their member is gone", () => {
+test("claims above the StatefulSet's replicas are deleted once their member is removed", () => {
   assert.deepEqual(respond(leftoverClaims, shrunk), [
     "deleteClaim data-demo-3",
     "deleteClaim data-demo-4",
   ]);
 });
 
-test("a member's claim stays, also when it has no pod", () => {
+test("a member's claim is kept even if the member has no pod", () => {
   const scene = { ...shrunk, voters: [0, 1, 2, 4] };
   assert.equal(respond(leftoverClaims, scene), null);
 });
 
-test("they stay when they are to be retained, without a leader, or in hibernation", () => {
+test("leftover claims are kept if the spec retains them, without a leader, or in hibernation", () => {
   const { storage } = makeSpec();
   const retention = { ...storage.retention, whenScaled: "Retain" } as const;
   const retained = { spec: { storage: { ...storage, retention } } };
@@ -27,7 +27,7 @@ test("they stay when they are to be retained, without a leader, or in hibernatio
   assert.equal(respond(leftoverClaims, { spec: { replicas: 0 }, ...shrunk }), null);
 });
 
-test("they stay until the StatefulSet has shrunk, and are deleted once", () => {
+test("leftover claims are kept until the StatefulSet has shrunk, and are deleted only once", () => {
   assert.equal(respond(leftoverClaims, { ...shrunk, statefulSet: { replicas: 5 } }), null);
   const claimChanges = { 3: { isDeleting: true } };
   assert.deepEqual(respond(leftoverClaims, { ...shrunk, claimChanges }), [
@@ -35,7 +35,7 @@ test("they stay until the StatefulSet has shrunk, and are deleted once", () => {
   ]);
 });
 
-test("the scale-down is not over while a pod stops or a claim goes", () => {
+test("a scale-down isn't finished while a pod is stopping or a claim is being deleted", () => {
   const stopping = { spec: { replicas: 3 }, pods: 4, voters: [0, 1, 2] };
   const scene = { ...stopping, statefulSet: { replicas: 3 } };
   const waitsForPod = "wait ScalingDown: waiting for demo-3 to be deleted";

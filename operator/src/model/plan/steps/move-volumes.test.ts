@@ -1,4 +1,4 @@
-/** tests/simulation/operator/storage-class.test.ts covers whole moves. */
+/** Tests the step that changes storage classes. storage-class.test.ts simulates whole moves. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeCluster, makeSpec } from "../../../../testing/model/plan.ts";
@@ -7,7 +7,7 @@ import { respond } from "../../../../testing/model/steps.ts";
 import { requestedClassOf } from "../../desired/stateful-set.ts";
 import { moveVolumes } from "./move-volumes.ts";
 
-/** The extra member's pod crashes on a bound claim of the former class. */
+/** Builds a scene in which the extra member's pod crashes on a claim of the old storage class. */
 function extraClaimOf(clusterId: string): Scene {
   const storage = { ...makeSpec().storage, storageClassName: "fast" };
   const slow = { storageClassName: "slow", requestedClass: "slow" };
@@ -23,7 +23,7 @@ function extraClaimOf(clusterId: string): Scene {
   };
 }
 
-test("a move recreates the cluster's own unused claim, but keeps an earlier cluster's", () => {
+test("a storage class change recreates the cluster's unused claim, but keeps an earlier cluster's", () => {
   assert.deepEqual(respond(moveVolumes, extraClaimOf(CLUSTER_ID)), [
     "deleteClaim data-demo-3",
     "deletePod demo-3",

@@ -124,8 +124,8 @@ function moveNext(facts: Facts, task: string): StepResult {
 }
 
 /**
- * A rolling update goes first: it shows whether new pods work, at no cost in data. A member that is
- * down would stop that update, so it moves as soon as another one runs the new revision.
+ * Reports whether a member's move waits for a rolling update, which tests new pods without risking
+ * data. A member that is down would block the update, so it moves once another one is updated.
  */
 function isAwaitingUpdate(facts: Facts, next: MemberFact): boolean {
   if (facts.updateRevision === null) return true;
@@ -136,8 +136,8 @@ function isAwaitingUpdate(facts: Facts, next: MemberFact): boolean {
 }
 
 /**
- * Lower goes first. After another change of the class, the extra member has to prove the new one
- * before others move. A member that is down goes early, because a new volume may be its cure.
+ * Ranks members for the move, lowest first. After a second class change, the extra member tests the
+ * new class first. A member that is down moves early, because a new volume may fix it.
  */
 function moveOrderOf({ members, storageMove }: Facts, member: MemberFact): number {
   const hasMoved = ({ name, isVoter, isHealthy }: MemberFact): boolean =>
@@ -145,12 +145,12 @@ function moveOrderOf({ members, storageMove }: Facts, member: MemberFact): numbe
   if (!member.isVoter) return 0;
   if (!member.isHealthy && members.some(hasMoved)) return 1;
   if (member.name === storageMove?.extraMember) return 2;
-  // It is being drained.
+  // A member whose pod isn't ready is already being drained.
   if (member.instance?.pod?.isReady !== true) return 3;
   return member.isLeader ? 5 : 4;
 }
 
-/** Why a pod that should join hasn't started for a long time. Null if it has, or still may. */
+/** Explains why a joining pod is long overdue. Returns null if it has started, or still may. */
 function whyNotProvisioned(facts: Facts, name: string): string | null {
   const { now, members, instances, rejectedPods } = facts;
   if (members.some((member) => member.name === name)) return null;
@@ -172,7 +172,7 @@ function whyNotProvisioned(facts: Facts, name: string): string | null {
   return `${unbound}${describeInstance(instance)}`;
 }
 
-/** Why the cluster can't rely on this member yet. Null if it can. */
+/** Explains why the cluster can't rely on a member yet. Returns null if it can. */
 function whyAwaited({ members, instances }: Facts, name: string): string | null {
   const member = members.find((one) => one.name === name);
   const instance = instances.find((one) => one.name === name);

@@ -5,7 +5,7 @@ import type { Facts } from "../facts/facts.ts";
 import type { Instance } from "../facts/instances.ts";
 import type { MemberFact } from "../facts/members.ts";
 
-/** A pod that is being deleted already is deleted once more only when its grace has run out. */
+/** Deletes a pod. A terminating pod is deleted again only after its grace period has ended. */
 export function deletePod({ now }: Facts, { pod }: Instance, why: string): readonly Action[] {
   if (pod === null) return [];
   const isOverdue = pod.deletingUntil !== null && now > pod.deletingUntil;
@@ -29,7 +29,7 @@ export function restartPod(
   return [{ type: "evictPod", pod: instance.pod.name, uid: instance.pod.uid, why }];
 }
 
-/** As the disruption controller counts: pods that are wanted and not ready use the budget up. */
+/** Reports whether the disruption budget allows an eviction. Pods that aren't ready use it up. */
 function isEvictionAllowed({ quorum, spec, statefulSet, instances }: Facts): boolean {
   const allowed = evictionsMax(quorum.voters, spec.replicas);
   if (typeof allowed === "string") return true;

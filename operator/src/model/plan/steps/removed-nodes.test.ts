@@ -6,21 +6,21 @@ import { removedNodes } from "./replace-member.ts";
 
 const both = ["deleteClaim data-demo-2", "deletePod demo-2"];
 
-test("a node that is no member any more loses its claim, then its pod", () => {
+test("a node that is no longer a member has its claim deleted, then its pod", () => {
   const scene = { voters: [0, 1] };
   assert.deepEqual(respond(removedNodes, { ...scene, nodes: { 2: "removed" } }), both);
   assert.deepEqual(respond(removedNodes, { ...scene, nodes: { 2: "corrupt" } }), both);
-  // It was down when it was removed, and was never reported.
+  // The node was down when it was removed, so it never learned of its removal.
   assert.deepEqual(respond(removedNodes, { ...scene, ids: { 2: 7 } }), both);
 });
 
-test("a member keeps its claim, whatever its node says", () => {
+test("a member keeps its claim, whatever its node reports", () => {
   for (const one of ["removed", "corrupt", "unreachable"] as const) {
     assert.equal(respond(removedNodes, { nodes: { 2: one } }), null, one);
   }
 });
 
-test("nothing is discarded without the leader's list, or above spec.replicas", () => {
+test("no node is wiped without the leader's member list, or above spec.replicas", () => {
   const nodes = { 2: "removed" } as const;
   assert.equal(respond(removedNodes, { voters: [0, 1], nodes, leader: null }), null);
   assert.equal(
@@ -29,7 +29,7 @@ test("nothing is discarded without the leader's list, or above spec.replicas", (
   );
 });
 
-test("a pod that hangs in Terminating is forced away, with the claim that holds it", () => {
+test("a removed node's pod that hangs in Terminating is force-deleted, along with its claim", () => {
   const nodes = { 2: "unreachable" } as const;
   const podChanges = { 2: { isReady: false, deletingUntil: NOW - 1 } };
   const forced = ["deleteClaim data-demo-2", "deletePod demo-2 by force"];
@@ -38,7 +38,7 @@ test("a pod that hangs in Terminating is forced away, with the claim that holds 
   assert.equal(respond(removedNodes, { voters: [0, 1], nodes, podChanges: inGrace }), null);
 });
 
-test("a blank node is not discarded, nor one whose claim waits for its first node", () => {
+test("a node isn't wiped if it is blank or its claim isn't bound yet", () => {
   assert.equal(respond(removedNodes, { voters: [0, 1], nodes: { 2: "blank" } }), null);
   const podChanges = { 2: { isReady: false, isKubeletSilent: true } } as const;
   const scene = { voters: [0, 1], nodes: { 2: "unreachable" }, podChanges } as const;
@@ -49,7 +49,7 @@ test("a blank node is not discarded, nor one whose claim waits for its first nod
   assert.deepEqual(respond(removedNodes, scene), both);
 });
 
-test("a new pod that can't be scheduled keeps its volume: another one wouldn't help", () => {
+test("a new pod that can't be scheduled keeps its volume, since a new volume wouldn't help", () => {
   const podChanges = { 3: { phase: "Pending", nodeName: null, problem: "no cpu" } } as const;
   const scene = { spec: { replicas: 4 }, voters: [0, 1, 2], podChanges } as const;
   assert.equal(respond(removedNodes, { ...scene, nodes: { 3: "unreachable" } }), null);
@@ -69,7 +69,7 @@ test("an unbound claim that is too large is recreated once the size is corrected
   assert.equal(respond(removedNodes, { ...scene, claimChanges: prepared }), null);
 });
 
-test("what is going already is not deleted again", () => {
+test("a pod or claim that is already being deleted isn't deleted again", () => {
   const scene = { voters: [0, 1], nodes: { 2: "removed" } } as const;
   const claimChanges = { 2: { isDeleting: true } };
   assert.deepEqual(respond(removedNodes, { ...scene, claimChanges }), ["deletePod demo-2"]);
@@ -77,7 +77,7 @@ test("what is going already is not deleted again", () => {
   assert.equal(respond(removedNodes, { ...scene, claimChanges, podChanges }), null);
 });
 
-test("a claim whose deletion was begun takes its pod along, so that no member stands on it", () => {
+test("a pod whose claim is being deleted is deleted too, so that no member joins on that claim", () => {
   const claimChanges = { 2: { isDeleting: true } };
   const scene = { voters: [0, 1], nodes: { 2: "blank" }, claimChanges } as const;
   assert.deepEqual(respond(removedNodes, scene), ["deletePod demo-2"]);

@@ -12,7 +12,7 @@ const away = { 2: "unreachable" } as const;
 const silent = { isReady: false, isKubeletSilent: true } as const;
 const gone = { 2: { isReady: false, deletingUntil: NOW - 1, readySince: LONG_AGO } };
 
-/** The status of a store whose members have been seen missing for so long. */
+/** Returns the status of a store whose members have been missing for the given time. */
 function missingFor(seconds: number, seenAt = NOW, members = 5): KVClusterStatus {
   return {
     clusterId: CLUSTER_ID,
@@ -41,7 +41,7 @@ test("a learner without a node is removed at once, despite the repair limits", (
   assert.equal(respond(orphanedLearners, scene), null);
 });
 
-test("a voter is never taken for a learner without a node", () => {
+test("a voter is never removed as an orphaned learner", () => {
   assert.equal(respond(orphanedLearners, { nodes: { 2: "blank" } }), null);
 });
 
@@ -76,14 +76,14 @@ test("a voter is not replaced for what a new volume can't fix, however long it l
   }
 });
 
-test("a voter whose container or image fails is not replaced: its data may be whole", () => {
+test("a voter whose container or image fails isn't replaced, since its data may be intact", () => {
   for (const problem of ["CrashLoopBackOff", "ImagePullBackOff: kv:9", "CreateContainerError"]) {
     const podChanges = { 2: { problem, isReady: false } };
     assert.equal(respond(replaceMember, { nodes: away, podChanges }), null, problem);
   }
 });
 
-test("a node whose data is too new for its version keeps its data, however long it lasts", () => {
+test("a node whose data is too new for its version is never wiped, however long that lasts", () => {
   for (const ordinal of [0, 1, 2]) {
     const scene = { nodes: { [ordinal]: "incompatible" }, leader: ordinal === 0 ? 1 : 0 } as const;
     assert.equal(respond(replaceMember, scene), null);
@@ -102,7 +102,7 @@ test("a node that responds, or that its kubelet calls ready, is not replaced", (
   assert.equal(respond(replaceMember, { nodes: { 2: "starting" } }), null);
 });
 
-test("it waits until the operator has seen it missing for long enough, and says until when", () => {
+test("a replacement waits until the member has been missing long enough, and reports until when", () => {
   const scene = { nodes: { 2: "blank" } } as const;
   const until = (ms: number): string =>
     "wait Replacing: demo-2 (node 12): its volume was lost; it will be replaced unless it " +
@@ -113,7 +113,7 @@ test("it waits until the operator has seen it missing for long enough, and says 
   assert.equal(respond(replaceMember, { ...scene, status: missingFor(59, NOW - 1000) })?.length, 1);
 });
 
-test("neither a clock that jumps nor an operator that was away makes an absence longer", () => {
+test("neither a clock jump nor operator downtime adds to the time that a member counts as missing", () => {
   const repair = { ...makeSpec().repair, replaceAfterSeconds: 600 };
   const scene = { spec: { repair }, nodes: { 2: "blank" } } as const;
   for (const seenAt of [NOW - 3_600_000, NOW + 3_600_000]) {
@@ -122,7 +122,7 @@ test("neither a clock that jumps nor an operator that was away makes an absence 
   }
 });
 
-test("it waits for a healthy majority of the others, with the numbers", () => {
+test("a replacement waits for a healthy majority of the other voters, and reports the counts", () => {
   const reported = respond(replaceMember, { status, nodes: { 1: "starting", 2: "blank" } });
   assert.match(String(reported), /^blocked .*without it 1 of 2 voters are healthy, 2 are needed/);
 });
@@ -133,7 +133,7 @@ test("the last voter is never removed", () => {
   assert.equal(respond(replaceMember, { spec: { replicas: 1 }, nodes: { 0: "blank" } }), null);
 });
 
-test("one at a time: a learner that is catching up has to become a voter first", () => {
+test("the next replacement waits until the previous replacement's learner has become a voter", () => {
   const five = {
     spec: { replicas: 5 },
     status,
@@ -160,7 +160,7 @@ test("pods that aren't members yet don't hold up a replacement", () => {
   }
 });
 
-test("a copy that may still exist is given up only while the others are a majority of all", () => {
+test("a voter whose data may still exist is replaced only if the others are a majority of all", () => {
   const known = { ...status, replacing: ["demo-3", "demo-4"] };
   const scene = { spec: { replicas: 5 }, status: known, voters: [0, 1, 2] } as const;
   const podChanges = { 2: silent };
@@ -175,7 +175,7 @@ test("a copy that may still exist is given up only while the others are a majori
   );
 });
 
-test("so many a day and no more, and it says when it goes on", () => {
+test("replacements stop at the daily limit, and the status reports when they resume", () => {
   const times = [NOW - 86_300_000, NOW - 7_200_000, NOW - 3_600_000].map(formatTime);
   const held = { ...status, replacements: times };
   const scene = { nodes: { 2: "blank" } } as const;
@@ -186,7 +186,7 @@ test("so many a day and no more, and it says when it goes on", () => {
   assert.equal(respond(replaceMember, { ...scene, status: old })?.length, 1);
 });
 
-test("a voter that the status has and the leader has not counts as replaced", () => {
+test("a voter that the status lists but the leader doesn't counts toward the replacement limit", () => {
   const member = { name: "demo-2", nodeId: 9, role: "voter", health: "healthy" } as const;
   const replacements = [NOW - 10_000, NOW - 20_000].map(formatTime);
   const members = [member, ...(status.members ?? [])];
@@ -195,7 +195,7 @@ test("a voter that the status has and the leader has not counts as replaced", ()
   assert.match(String(reported), /3 replaced in the last 24 h/);
 });
 
-test("switched off, it says so and does nothing", () => {
+test("with repair disabled, a lost member is reported but not replaced", () => {
   const repair = { ...makeSpec().repair, enabled: false };
   const reported = respond(replaceMember, { spec: { repair }, nodes: { 2: "blank" } });
   assert.match(String(reported), /^blocked .*spec.repair.enabled is false/);
@@ -206,6 +206,6 @@ test("a pod that restarts is no candidate for a replacement", () => {
   assert.equal(respond(replaceMember, { nodes: away, podChanges }), null);
 });
 
-test("a member that the leader hears is not lost, whoever else cannot reach it", () => {
+test("a member in contact with the leader isn't replaced, even if the operator can't reach it", () => {
   assert.equal(respond(replaceMember, { nodes: away, heard: [2], podChanges: gone }), null);
 });

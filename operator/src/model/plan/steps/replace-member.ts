@@ -61,7 +61,7 @@ interface LostMember {
   readonly why: string;
 }
 
-/** Learners first: without them no majority changes. Then those whose data is gone anyway. */
+/** Sorts lost members: learners first, as they affect no majority, then voters without data. */
 function byCost(a: LostMember, b: LostMember): number {
   return (
     Number(a.member.isVoter) - Number(b.member.isVoter) ||

@@ -1,6 +1,7 @@
 /**
- * Which outdated member restarts next, and what it has to wait for. The new revision may be the
- * cure, so impaired members go first and don't wait for each other. No restart may cost a quorum.
+ * Decides which outdated member restarts next, and what it waits for. The new revision may fix
+ * impaired members, so they restart first and don't wait for each other. No restart may cost a
+ * quorum.
  */
 import { isEndpoint, isNodeReady } from "../facts/availability.ts";
 import type { Facts } from "../facts/facts.ts";
@@ -13,12 +14,12 @@ import {
   STUCK_AFTER_MS,
 } from "../limits.ts";
 
-/** The member counts toward a quorum and serves, even if its pod isn't ready. */
+/** Reports whether a member counts toward a quorum and serves, even if its pod isn't ready. */
 function isSound({ isCaughtUp, instance }: MemberFact): boolean {
   return isCaughtUp && isNodeReady(instance);
 }
 
-/** Sound, or the operator can't reach it while the leader reports that it is caught up. */
+/** Reports whether a member is working, or is unreachable but caught up according to the leader. */
 function isReliable(member: MemberFact): boolean {
   const { instance, isHeard, lag } = member;
   if (instance?.state !== "unreachable") return isSound(member);
@@ -34,7 +35,7 @@ function isUnreadyFor({ now }: Facts, instance: Instance | null, ms: number): bo
   return instance?.pod != null && !instance.pod.isReady && now - instance.pod.readySince > ms;
 }
 
-/** Its pod gets no clients, and that isn't just the aftermath of an election. */
+/** Reports whether a member's pod gets no clients, for a reason other than a recent election. */
 export function isOutOfService(facts: Facts, { instance }: MemberFact): boolean {
   return (
     (instance?.pod != null && isFailing(instance.pod)) ||
@@ -42,17 +43,17 @@ export function isOutOfService(facts: Facts, { instance }: MemberFact): boolean 
   );
 }
 
-/** By its own report, or else by its readiness probe. */
+/** Reports whether a node serves, according to its own report or else its readiness probe. */
 function serves(instance: Instance | null): boolean {
   return instance?.node?.type === "responded" ? isNodeReady(instance) : isEndpoint(instance);
 }
 
-/** Such a member isn't part of any working quorum. */
+/** Reports whether a member knows no leader, and so isn't part of a working quorum. */
 function knowsNoLeader({ instance }: MemberFact): boolean {
   return instance?.node?.type === "responded" && instance.node.status?.leader === null;
 }
 
-/** The less a member contributes, the lower its rank. */
+/** Ranks a member for restarts. The less it contributes to the cluster, the lower its rank. */
 function rankOf(facts: Facts, member: MemberFact): number {
   if (facts.leaderView === null) {
     if (knowsNoLeader(member) && facts.instances.some(serves)) return 0;
@@ -65,7 +66,7 @@ function rankOf(facts: Facts, member: MemberFact): number {
   return isEndpoint(member.instance) ? 5 : 3;
 }
 
-/** Impaired members first, then followers by descending ordinal, and a working leader last. */
+/** Sorts members for restart: impaired ones, followers by descending ordinal, then the leader. */
 export function inRestartOrder(facts: Facts, members: readonly MemberFact[]): MemberFact[] {
   return members.toSorted(
     (a, b) => rankOf(facts, a) - rankOf(facts, b) || (b.ordinal ?? 0) - (a.ordinal ?? 0),
@@ -87,7 +88,7 @@ export function findAwaited(
   if (isSound(next) && !isUseless) return unsteady[0] ?? null;
   const reliable = others.filter((member) => member.isVoter && isReliable(member)).length;
   const keepsQuorum = !next.isVoter || reliable >= facts.quorum.needed;
-  // While no client is served, the spare voter of a large cluster is worth less than a cure.
+  // During a total outage, a restart that may fix it doesn't wait for a voter that is long down.
   const isOutage = isUseless && !facts.instances.some(isEndpoint);
   const isExcused = (member: MemberFact): boolean => {
     if (isSound(member)) return isUseless || outdated.includes(member);
@@ -97,20 +98,20 @@ export function findAwaited(
   return unsteady.find((member) => !isExcused(member)) ?? null;
 }
 
-/** A learner has no vote, and the old revision of the leader may be what holds it back. */
+/** Detects a lagging learner. It has no vote, and the outdated leader may be what slows it down. */
 function isSlowLearner(facts: Facts, { isVoter, takesPart, instance }: MemberFact): boolean {
   return !isVoter && takesPart && isUnreadyFor(facts, instance, ROLL_READY_WITHIN_MS);
 }
 
-/** It has been down for longer than a restart takes. */
+/** Reports whether a member has been down for longer than a restart takes. */
 function isLongGone(facts: Facts, { instance }: MemberFact): boolean {
   return isUnreadyFor(facts, instance, STUCK_AFTER_MS);
 }
 
 /**
- * Like `findAwaited`, when the operator has known no leader for a long time. Either the store works
- * and the operator can't reach it: then readiness is the only evidence of a quorum. Or the voters
- * can't elect a leader: then there is no quorum to lose.
+ * Returns the member that a restart waits for when the operator has known no leader for a long
+ * time. Either the store works but is unreachable, and readiness is the only evidence of a quorum,
+ * or the voters can't elect a leader, and there is no quorum to lose.
  */
 export function findAwaitedWithoutLeader(
   facts: Facts,
@@ -127,7 +128,7 @@ export function findAwaitedWithoutLeader(
       (member.takesPart || isLongGone(facts, member));
     return voters.find((member) => !isBack(member)) ?? null;
   }
-  // The new revision may be what hides a pod from the operator.
+  // The new revision may be the reason why the operator can't reach a pod.
   const hidden = others.find(
     (member) => !outdated.includes(member) && member.instance?.state === "unreachable",
   );

@@ -1,4 +1,4 @@
-// A backup is restored once, before there is a store, and never over data.
+// Tests that a backup is restored once, before a store exists, and never over existing data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { defaults } from "../../../../testing/model/plan.ts";
@@ -28,7 +28,7 @@ function planFor(scene: Scene): Plan {
   return plan(observe(scene), defaults);
 }
 
-/** Made objects of the kinds that decide about data, and deletions. */
+/** Lists the planned bootstraps, pod deletions, and applies of claims, pods and StatefulSets. */
 function actionsFor(scene: Scene): readonly string[] {
   return planFor(scene).actions.flatMap((action) => {
     if (action.type === "deletePod") return [`delete ${action.pod}`];
@@ -71,7 +71,7 @@ test("the backup is restored into the first volume before there are nodes", () =
   assert.deepEqual(reasonsFor(first), ["NotBootstrapped", "Restoring", "AsExpected"]);
 });
 
-test("the nodes start once the backup is restored, and the pod goes once that is recorded", () => {
+test("nodes start once the backup is restored, and the restore pod is deleted once that's recorded", () => {
   const done = { ...ownClaim, restorePod: podWith(restored) };
   assert.deepEqual(actionsFor(done), ["StatefulSet demo"]);
   const { status, statusEvents } = planFor(done);
@@ -82,7 +82,7 @@ test("the nodes start once the backup is restored, and the pod goes once that is
   assert.deepEqual(actionsFor(recorded), ["StatefulSet demo", "delete demo-restore"]);
 });
 
-test("a store that existed is never restored again, whatever is lost", () => {
+test("the backup is never restored again once a store has existed, whatever is lost", () => {
   const status = { clusterId: CLUSTER_ID };
   assert.deepEqual(actionsFor({ ...first, status }), ["StatefulSet demo"]);
   const blank = { 0: "blank", 1: "blank", 2: "blank" } as const;
@@ -94,7 +94,7 @@ test("a store that existed is never restored again, whatever is lost", () => {
   assert.deepEqual(reasonsFor(unrecorded).slice(1), ["RestoreFailed", "RestoreFailed"]);
 });
 
-test("volume claims of an earlier cluster are left alone, and the user decides", () => {
+test("a restore doesn't touch an earlier cluster's volume claims, and waits for the user", () => {
   const scene = { ...first, claims: 2 };
   assert.deepEqual(actionsFor(scene), []);
   const { status, statusEvents } = planFor(scene);
@@ -121,13 +121,13 @@ test("a rejected backup is reported, and tried again when the spec changes", () 
   assert.deepEqual(actionsFor({ ...failed, spec: corrected }), ["delete demo-restore"]);
 });
 
-test("an evicted pod is made again", () => {
+test("an evicted restore pod is recreated", () => {
   const restorePod = podWith({ type: "disrupted" });
   assert.deepEqual(actionsFor({ ...ownClaim, restorePod }), ["delete demo-restore"]);
   assert.deepEqual(actionsFor({ ...ownClaim, restorePod: { ...restorePod, isLeaving: true } }), []);
 });
 
-test("a claim whose restore has not ended goes with the KVCluster", () => {
+test("the claim of an unfinished restore is deleted with the KVCluster", () => {
   const owned = (scene: Scene): unknown =>
     planFor(scene).actions.find(({ type }) => type === "setOwned");
   const expected = { type: "setOwned", kind: "PersistentVolumeClaim", name: "data-demo-0" };
@@ -138,7 +138,7 @@ test("a claim whose restore has not ended goes with the KVCluster", () => {
   assert.deepEqual(owned({ ...ownClaim, claimChanges, status }), { ...expected, isOwned: false });
 });
 
-test("a missing Secret for the download is named", () => {
+test("a missing Secret for downloading the backup is reported by name", () => {
   const authorization = { secretKeyRef: { name: "access", key: "token" } };
   const http = { url: "https://backups.example/a", authorization };
   const spec = { bootstrap: { restore: { http, timeoutSeconds: 600 } } };
@@ -147,7 +147,7 @@ test("a missing Secret for the download is named", () => {
   assert.equal(conditionOf(status, "Degraded")?.message, message);
 });
 
-test("the key ring of a backup is never made again", () => {
+test("the operator never generates a new key ring in place of the one that a backup needs", () => {
   const scene = { ...first, secretChanges: { "demo-keyring": null } };
   assert.deepEqual(actionsFor(scene), []);
   assert.ok(planFor(scene).actions.every(({ type }) => type !== "createSecret"));

@@ -11,9 +11,9 @@ import { event, type StepResult } from "./step.ts";
 
 export interface Retirement {
   readonly reason: ProgressingReason;
-  /** Why it is removed. Every message starts with this. */
+  /** The reason for removing the member. Every message starts with it. */
   readonly task: string;
-  /** Its node will join again as a new member. */
+  /** Whether the member's node will join again as a new member. */
   readonly isReplacement: boolean;
 }
 
@@ -71,7 +71,7 @@ function drain({ name, takesPart }: MemberFact, { reason, task }: Retirement): S
   };
 }
 
-/** A caught-up voter that stays; null: there is none. Up-to-date pods first, then low ordinals. */
+/** Picks a caught-up voter that will stay, or null. Prefers updated pods, then low ordinals. */
 export function transferTarget(facts: Facts): MemberFact | null {
   const able = ableVoters(facts).filter(
     ({ ordinal }) => ordinal !== null && isWanted(facts, ordinal),
@@ -79,7 +79,7 @@ export function transferTarget(facts: Facts): MemberFact | null {
   return able.find((member) => !isOld(facts, member)) ?? able[0] ?? null;
 }
 
-/** The same, or one that a scale-down will remove: the leader itself is to come back. */
+/** Picks a temporary leader. A voter that a scale-down will remove is the last resort. */
 function substituteLeader(facts: Facts): MemberFact | null {
   return transferTarget(facts) ?? ableVoters(facts)[0] ?? null;
 }

@@ -11,7 +11,7 @@ import { runSteps } from "./steps.ts";
 const old = { revision: "old" };
 const allOld = { 0: old, 1: old, 2: old };
 
-test("followers are restarted one at a time, by falling ordinal, the leader last", () => {
+test("followers are restarted one at a time, by descending ordinal, and the leader last", () => {
   const scene = { leader: 2 };
   const roll = (podChanges: NonNullable<Scene["podChanges"]>): unknown =>
     respond(rollingUpdate, { ...scene, podChanges });
@@ -21,7 +21,7 @@ test("followers are restarted one at a time, by falling ordinal, the leader last
   assert.equal(roll({}), null);
 });
 
-test("a node whose key was deleted is restarted, or its certificate would run out", () => {
+test("a node whose TLS key Secret was deleted is restarted, so that its certificate won't expire", () => {
   const formerKeys = { from: 1_000, until: 2_000 };
   const valid = { notBefore: 0, notAfter: Number.MAX_SAFE_INTEGER, issuer: null, lacks: [] };
   const members = Array.from({ length: 9 }, (_, n) => ({ name: `demo-${n}`, ...valid }));
@@ -31,7 +31,7 @@ test("a node whose key was deleted is restarted, or its certificate would run ou
   const step = restarts({ createdAt: 1_000 });
   assert.match(JSON.stringify(step), /1 of 3 pods have a key from a deleted Secret; rest/);
   assert.equal(restarts({ createdAt: 2_000 }), null);
-  // It wouldn't trust the others after a restart, nor they it.
+  // After a restart, this older pod and the other nodes wouldn't trust each other.
   assert.equal(restarts({ createdAt: 999 }), null);
 });
 
@@ -45,7 +45,7 @@ test("leadership goes to a voter that is updated and caught up", () => {
   );
 });
 
-test("a leader that can't hand over is restarted anyway", () => {
+test("a leader that can't transfer its leadership is restarted anyway", () => {
   const podChanges = { 0: old };
   const alarms = { 0: "AUDIT_LOG_BLOCKED" } as const;
   assert.deepEqual(respond(rollingUpdate, { podChanges, alarms }), ["evictPod demo-0"]);
@@ -57,7 +57,7 @@ test("a leader that can't hand over is restarted anyway", () => {
   assert.deepEqual(after(301_000), ["evictPod demo-0"]);
 });
 
-test("a step that the leader would reject doesn't starve the roll", () => {
+test("a step that the leader would reject doesn't starve the rolling update", () => {
   const scene = {
     spec: { replicas: 4 },
     voters: [0, 1, 2],
@@ -69,12 +69,12 @@ test("a step that the leader would reject doesn't starve the roll", () => {
   assert.equal(runSteps(factsIn({ ...scene, alarms })).act?.reason, "Rolling");
 });
 
-test("a single node is restarted without a hand-over", () => {
+test("a single node is restarted without a leadership transfer", () => {
   const scene = { spec: { replicas: 1 }, podChanges: { 0: old } };
   assert.deepEqual(respond(rollingUpdate, scene), ["evictPod demo-0"]);
 });
 
-test("what no budget can allow is deleted: it is 0, or nodes that are no members use it", () => {
+test("a pod is deleted instead of evicted if the disruption budget is 0 or used up by non-members", () => {
   const two = { spec: { replicas: 2 }, podChanges: { 1: old } } as const;
   const { replicas } = two.spec;
   assert.deepEqual(respond(rollingUpdate, { ...two, statefulSet: { replicas: replicas + 1 } }), [
@@ -87,7 +87,7 @@ test("what no budget can allow is deleted: it is 0, or nodes that are no members
   assert.deepEqual(respond(rollingUpdate, whole), ["evictPod demo-1"]);
 });
 
-test("nothing restarts while another member is away, lags, is not ready or is going", () => {
+test("no pod restarts while another member is down, lagging, not ready or terminating", () => {
   const others = [
     { nodes: { 1: "unreachable" }, podChanges: allOld },
     { lag: { 1: 101 }, podChanges: allOld },
@@ -99,7 +99,7 @@ test("nothing restarts while another member is away, lags, is not ready or is go
   ] as const;
   for (const scene of others) {
     const reported = respond(rollingUpdate, scene);
-    // A member that is impaired anyway comes first, and only it.
+    // Only a member that is already impaired may restart.
     if (Array.isArray(reported)) assert.match(reported.join(), /^(delete|evict)Pod demo-1$/);
     else
       assert.match(
@@ -109,7 +109,7 @@ test("nothing restarts while another member is away, lags, is not ready or is go
   }
 });
 
-test("members that lag don't wait for each other, as long as a quorum is caught up", () => {
+test("lagging members restart without waiting for each other, as long as a quorum is caught up", () => {
   const scene = { lag: { 1: 5_000, 2: 5_000 }, podChanges: allOld };
   assert.deepEqual(respond(rollingUpdate, { ...scene, spec: { replicas: 5 } }), [
     "evictPod demo-2",
@@ -117,7 +117,7 @@ test("members that lag don't wait for each other, as long as a quorum is caught 
   assert.match(String(respond(rollingUpdate, scene)), /waiting: demo-1 is up to/);
 });
 
-test("a learner that doesn't catch up holds up the roll for five minutes only", () => {
+test("a learner that doesn't catch up delays a rolling update by only five minutes", () => {
   const roll = (readySince: number): unknown =>
     respond(rollingUpdate, {
       ...{ spec: { replicas: 4 }, learners: [3], lag: { 3: 5_000 } },
@@ -127,12 +127,12 @@ test("a learner that doesn't catch up holds up the roll for five minutes only", 
   assert.deepEqual(roll(NOW - 300_001), ["deletePod demo-2"]);
 });
 
-test("two members that are away stop the roll", () => {
+test("two unavailable members stop a rolling update", () => {
   const nodes = { 1: "unreachable", 2: "unreachable" } as const;
   assert.match(String(respond(rollingUpdate, { nodes, podChanges: allOld })), /^wait/);
 });
 
-test("an updated pod that does not become ready stops the roll and is named, with why", () => {
+test("an updated pod that doesn't become ready stops the rolling update, and the cause is reported", () => {
   const since = NOW - 300_001;
   const broken = { isReady: false, readySince: since, problem: "CrashLoopBackOff" };
   const scene = { nodes: { 2: "unreachable" }, podChanges: { 0: old, 1: old, 2: broken } } as const;
@@ -147,7 +147,7 @@ test("an updated pod that does not become ready stops the roll and is named, wit
   assert.match(String(respond(rollingUpdate, { ...scene, podChanges })), /^wait Rolling/);
 });
 
-test("without a Secret that a restarted pod would need, not even the first one restarts", () => {
+test("no pod restarts while a Secret that it needs to start is missing", () => {
   for (const name of ["demo-keyring", "demo-auth", "demo-peer"]) {
     for (const change of [null, { keys: [] }, { error: "it is too short" }]) {
       const secretChanges = { [name]: change };
@@ -184,7 +184,7 @@ test("no voter restarts when the others wouldn't be a majority of the store", ()
   assert.match(String(respond(rollingUpdate, three)), /when there are 3 other voters, and .* 2$/);
 });
 
-test("a paused roll waits and says so", () => {
+test("a paused rolling update restarts nothing and is reported as paused", () => {
   const spec = { updatePolicy: { pause: true } };
   const reported = respond(rollingUpdate, { spec, podChanges: allOld });
   assert.match(
@@ -193,7 +193,7 @@ test("a paused roll waits and says so", () => {
   );
 });
 
-test("without a leader, or before the controller knows the revision, nothing restarts", () => {
+test("no pod restarts without a leader, or before the StatefulSet reports its new revision", () => {
   assert.match(
     String(respond(rollingUpdate, { leader: null, podChanges: allOld })),
     /for a leader/,
@@ -202,7 +202,7 @@ test("without a leader, or before the controller knows the revision, nothing res
   assert.equal(respond(rollingUpdate, { statefulSet, podChanges: allOld }), null);
 });
 
-test("a pod whose claim is being deleted is not restarted: its data would go", () => {
+test("a pod whose claim is being deleted isn't restarted, since its data would be lost", () => {
   const claimChanges = { 1: { isDeleting: true } };
   const reported = respond(rollingUpdate, { podChanges: { 1: old }, claimChanges });
   assert.match(String(reported), /^wait Rolling: .*volume claim data-demo-1 was deleted/);

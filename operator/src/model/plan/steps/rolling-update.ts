@@ -73,16 +73,18 @@ function awaitedBy(
     : findAwaited(facts, next, outdated);
 }
 
-/** Above `replicas` the StatefulSet removes it anyway. */
+/** Reports whether a pod will stay. The StatefulSet removes those above `replicas` anyway. */
 function isToStay({ replicas }: Facts, { pod, ordinal }: Instance): boolean {
   return ordinal < replicas && pod?.deletingUntil === null;
 }
 
-/** With too few others, a new revision that doesn't start would take the store down. */
+/**
+ * Explains why too few other voters remain to risk restarting a member. Null if there are enough.
+ */
 function whyIndispensable(facts: Facts, member: MemberFact): string | null {
   const { name, isVoter, isHeard, instance } = member;
   const { quorum, spec } = facts;
-  // No voter can be added without a leader, and one that contributes nothing can't be missed.
+  // Don't wait for more voters if no leader can add them, or if the member contributes nothing.
   const isIdle = !isHeard && !isNodeReady(instance) && isOutOfService(facts, member);
   if (facts.leaderView === null || isIdle) return null;
   const others = quorum.voters - 1;
@@ -119,14 +121,16 @@ function failure(instance: Instance, task: string): StepResult {
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
-/** Pods that run have what they started with; the first that restarts would be down for good. */
+/** Blocks the update because new pods couldn't start. A restarted pod would stay down. */
 function unstartable({ startErrors }: Facts, task: string): StepResult {
   const why = `a new pod wouldn't start: ${startErrors.join("; ")}`;
   const message = `${task}; the rolling update stopped: ${why}`;
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
-/** If it can't, the restart costs an election, and the other voters are caught up for that. */
+/**
+ * Reports whether the leader can transfer its leadership. If not, its restart costs an election.
+ */
 function canTransferLeadership({ cluster, now }: Facts, { instance }: MemberFact): boolean {
   // A blocked audit log rejects the operator's requests, too.
   if (isAuditBlocked(instance)) return false;

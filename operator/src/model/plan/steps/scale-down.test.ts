@@ -6,7 +6,7 @@ import { OUT_OF_SERVICE_AFTER_MS } from "../limits.ts";
 import { scaleDown } from "./scale-down.ts";
 
 const to3 = { spec: { replicas: 3 }, pods: 5 };
-/** Its pod has not been ready since then. */
+/** Describes a pod that hasn't been ready since the given time. */
 function notReady(readySince: number) {
   return { isReady: false, readySince };
 }
@@ -19,14 +19,14 @@ test("the node of the highest ordinal leaves the Service first, then its member 
   assert.deepEqual(since(NOW - OUT_OF_SERVICE_AFTER_MS), ["removeMember demo-4 14"]);
 });
 
-test("a node that doesn't respond goes once Kubernetes has taken it out of the Service", () => {
+test("an unresponsive node's member is removed once Kubernetes has taken it out of the Service", () => {
   const scene = { ...to3, nodes: { 4: "unreachable" } } as const;
   const reported = respond(scaleDown, { ...scene, podChanges: { 4: { isReady: true } } });
   assert.match(String(reported), /^wait ScalingDown: .*demo-4 can't be drained/);
   assert.deepEqual(respond(scaleDown, scene), ["removeMember demo-4 14"]);
 });
 
-test("a drained node votes, so the next member can go whether or not it responds", () => {
+test("a drained node still votes, so the next member can be removed whether or not it responds", () => {
   const nodes = { 3: "unreachable", 4: "draining" } as const;
   const scene = { ...to3, nodes, podChanges: { 4: notReady(LONG_AGO) } };
   assert.deepEqual(respond(scaleDown, scene), ["removeMember demo-4 14"]);
@@ -34,14 +34,14 @@ test("a drained node votes, so the next member can go whether or not it responds
   assert.deepEqual(respond(scaleDown, without2), ["removeMember demo-3 13"]);
 });
 
-test("a leader hands over to a caught-up voter that stays before it goes", () => {
+test("before it is removed, a leader transfers its leadership to a caught-up voter that stays", () => {
   const scene = { ...to3, leader: 4, lag: { 0: 5000, 1: 101 } };
   assert.deepEqual(respond(scaleDown, scene), ["transferLeadership demo-2"]);
   const reported = respond(scaleDown, { ...scene, lag: { 0: 101, 1: 101, 2: 101 } });
   assert.match(String(reported), /^wait ScalingDown: .*no remaining voter is caught up/);
 });
 
-test("it doesn't go below a healthy majority, with the numbers", () => {
+test("a scale-down that would leave no healthy majority is blocked, and reports the voter counts", () => {
   const nodes = { 0: "unreachable" } as const;
   assert.equal(
     respond(scaleDown, { spec: { replicas: 2 }, pods: 3, leader: 1, nodes }),
@@ -50,12 +50,12 @@ test("it doesn't go below a healthy majority, with the numbers", () => {
   );
 });
 
-test("a dead member goes before a healthy one when that keeps the majority", () => {
+test("a dead member is removed before a healthy one if that keeps the majority", () => {
   const scene = { spec: { replicas: 1 }, pods: 3, nodes: { 1: "unreachable" } } as const;
   assert.deepEqual(respond(scaleDown, scene), ["removeMember demo-1 11"]);
 });
 
-test("nothing is removed without a leader, nor when the cluster is sent to sleep", () => {
+test("no member is removed without a leader, or when the cluster is hibernated", () => {
   assert.match(String(respond(scaleDown, { ...to3, leader: null })), /waiting for a leader/);
   assert.equal(respond(scaleDown, { spec: { replicas: 0 }, pods: 3 }), null);
 });

@@ -30,7 +30,7 @@ export const scaleDown: Step = (facts) => {
   if (leaderView === null) {
     return { type: "wait", reason: "ScalingDown", message: `${task}; waiting for a leader` };
   }
-  // A dead member may have to go before a healthy one can.
+  // A dead member may have to be removed before a healthy one can be.
   const next = surplus.find(
     (member) => isSafeWithout(facts, member) && atRiskWithout(facts, member).length === 0,
   );
@@ -38,7 +38,7 @@ export const scaleDown: Step = (facts) => {
   return retireMember(facts, next, { reason: "ScalingDown", task, isReplacement: false });
 };
 
-/** The voters whose claims are being deleted, if a durable majority needs the removed member. */
+/** Returns the voters with deleted claims that a majority would depend on without `removed`. */
 function atRiskWithout({ members }: Facts, removed: MemberFact): readonly MemberFact[] {
   if (!removed.isVoter || !hasLastingData(removed)) return [];
   const rest = members.filter(({ nodeId }) => nodeId !== removed.nodeId);
@@ -99,7 +99,9 @@ function deletion({ spec }: Facts, leftover: readonly Instance[]): StepResult | 
   };
 }
 
-/** Reported until the cleanup ends: a user who waits for it may scale again or count claims. */
+/**
+ * Reports the scale-down as running until the cleanup ends, since users may wait to scale again.
+ */
 function awaitEnd(leftover: readonly Instance[]): StepResult | null {
   const terminating = leftover.flatMap(({ name, pod, claim }) => {
     if (pod !== null) return [name];

@@ -9,12 +9,12 @@ test("blank nodes at wanted ordinals are admitted one at a time, the lowest firs
   assert.deepEqual(respond(scaleUp, scene), ["addMember demo-3"]);
 });
 
-test("the next node is admitted before the one before is promoted", () => {
+test("the next node is admitted before the previous one is promoted", () => {
   const scene = { learners: [1], voters: [0], nodes: { 2: "blank" } } as const;
   assert.deepEqual(respond(scaleUp, scene), ["addMember demo-2"]);
 });
 
-test("it reports how far behind a learner is, and why a pod is awaited", () => {
+test("a scale-up reports how far behind a learner is, and why it waits for a pod", () => {
   const scene = { spec: { replicas: 5 }, voters: [0, 1, 2], learners: [3], lag: { 3: 1204 } };
   const podChanges = {
     4: { phase: "Pending", nodeName: null, problem: "Unschedulable: no cpu" },
@@ -27,7 +27,7 @@ test("it reports how far behind a learner is, and why a pod is awaited", () => {
   );
 });
 
-test("what it reports a learner under load stays the same from pass to pass", () => {
+test("the reported progress of a learner under load stays the same from pass to pass", () => {
   const reported = new Set(
     [120, 133, 260, 407, 902, 951].map((lag) =>
       respond(scaleUp, { voters: [0, 1], learners: [2], lag: { 2: lag } }),
@@ -36,7 +36,7 @@ test("what it reports a learner under load stays the same from pass to pass", ()
   assert.equal(reported.size, 1);
 });
 
-test("no node is added without a leader, above spec.replicas, or while it terminates", () => {
+test("a node isn't added without a leader, above spec.replicas, or while its pod terminates", () => {
   const nodes = { 2: "blank" } as const;
   assert.match(
     String(respond(scaleUp, { voters: [0, 1], nodes, leader: null })),
@@ -47,7 +47,7 @@ test("no node is added without a leader, above spec.replicas, or while it termin
   assert.match(String(respond(scaleUp, { voters: [0, 1], nodes, podChanges })), /is being deleted/);
 });
 
-test("there is nothing to do when every wanted node is a voter", () => {
+test("a scale-up has nothing to do when every wanted node is a voter", () => {
   assert.equal(respond(scaleUp, {}), null);
 });
 

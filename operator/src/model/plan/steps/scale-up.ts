@@ -42,7 +42,7 @@ export const scaleUp: Step = (facts) => {
   return { type: "wait", reason, message: `${task}; ${awaited.join("; ")}` };
 };
 
-/** A member on a claim that is being deleted would lose its data at the next restart. */
+/** Reports whether a node can join. On a claim that is being deleted, it would lose its data. */
 function isReadyToJoin({ state, pod, claim }: Instance): boolean {
   return state === "blank" && pod?.deletingUntil === null && claim?.isDeleting === false;
 }

@@ -1,10 +1,10 @@
-/** The signature and the result of a step. */
+/** The signature and the result of a planner step. */
 import type { Action, EventIntent } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
 import { type EventReason, eventReasons, type ProgressingReason } from "../status/reasons.ts";
 
 export type StepResult =
-  /** Do this now; the steps after it wait for the next pass. */
+  /** The step acts now. Later steps wait for the next pass. */
   | {
       readonly type: "act";
       readonly reason: ProgressingReason;
@@ -23,7 +23,7 @@ export type StepResult =
       readonly event: EventReason;
     };
 
-/** One step: a pure function of the facts. Null: there is nothing to do for it. */
+/** A planner step: a pure function of the facts. It returns null if it has nothing to do. */
 export type Step = (facts: Facts) => StepResult | null;
 
 export function event(reason: EventReason, note: string): EventIntent {

@@ -35,13 +35,13 @@ export const steps: readonly { readonly name: string; readonly run: Step }[] = [
 
 export interface StepsOutcome {
   readonly act: Extract<StepResult, { readonly type: "act" }> | null;
-  /** What is wanted and cannot be done now, in the order of the steps. */
+  /** The results of the steps that are waiting or blocked, in step order. */
   readonly pending: readonly Exclude<StepResult, { readonly type: "act" }>[];
 }
 
 /**
- * A leader whose audit log is blocked rejects the operator's requests, too. A step that kept trying
- * would starve the rolling update that brings the correction.
+ * Holds back a step whose request the leader would reject because its audit log is blocked.
+ * Retrying would starve the rolling update that fixes the log.
  */
 function unlessRejected(facts: Facts, result: StepResult | null): StepResult | null {
   if (result?.type !== "act" || !isAuditBlocked(leaderOf(facts)?.instance ?? null)) return result;

@@ -7,12 +7,12 @@ import { stuckPods } from "./stuck-pods.ts";
 const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;
 const nodes = { 1: "unreachable", 2: "unreachable" } as const;
 
-test("pods that crash at an old revision are replaced together, with no quorum", () => {
+test("pods that crash at an old revision are replaced together, even without a quorum", () => {
   const scene = { nodes, leader: null, podChanges: { 1: crashing, 2: crashing } };
   assert.deepEqual(respond(stuckPods, scene), ["deletePod demo-1", "deletePod demo-2"]);
 });
 
-test("a pod without a node, or that never starts, is replaced; one that just starts is not", () => {
+test("a pod that is unscheduled or never starts is replaced, but one that is still starting isn't", () => {
   const pending = { revision: "old", isReady: false, phase: "Pending" } as const;
   const unscheduled = { ...pending, nodeName: null, problem: "Unschedulable" };
   assert.deepEqual(respond(stuckPods, { nodes, podChanges: { 2: unscheduled } }), [
@@ -25,7 +25,7 @@ test("a pod without a node, or that never starts, is replaced; one that just sta
   assert.equal(respond(stuckPods, { nodes, podChanges: { 2: young } }), null);
 });
 
-test("a node that runs keeps its vote: it is not stuck, however long it is not ready", () => {
+test("a running voter doesn't count as stuck, however long it isn't ready", () => {
   const running = { revision: "old", isReady: false, phase: "Running" } as const;
   assert.equal(respond(stuckPods, { nodes, podChanges: { 2: running } }), null);
   assert.equal(respond(stuckPods, { leader: null, podChanges: { 2: crashing } }), null);
@@ -36,7 +36,7 @@ test("a node beside a crashing sidecar isn't stuck, even if the operator can't r
   assert.equal(respond(stuckPods, { nodes, podChanges }), null);
 });
 
-test("a container that has never responded is stuck, though it runs", () => {
+test("a running container that has never responded counts as stuck", () => {
   const unreachable = { revision: "old", isReady: false, isStarted: false } as const;
   const scenes: readonly Scene[] = [
     { status: {}, leader: null, nodes: { 0: "unreachable" }, podChanges: { 0: unreachable } },
@@ -52,7 +52,7 @@ test("a container that has never responded is stuck, though it runs", () => {
   assert.equal(respond(stuckPods, { ...scenes[0], podChanges: { 0: young } }), null);
 });
 
-test("pods stay when a member runs no better with the new revision", () => {
+test("stuck pods aren't replaced if a member also fails with the new revision", () => {
   const podChanges = { 1: crashing, 2: { ...crashing, revision: "new" } };
   assert.match(
     String(respond(stuckPods, { nodes, podChanges })),
@@ -60,7 +60,7 @@ test("pods stay when a member runs no better with the new revision", () => {
   );
 });
 
-test("a pod that crashes doesn't wait for a new one that can't be scheduled", () => {
+test("a crashing pod is replaced without waiting for an updated pod that can't be scheduled", () => {
   const pending = {
     isReady: false,
     phase: "Pending",
@@ -71,7 +71,7 @@ test("a pod that crashes doesn't wait for a new one that can't be scheduled", ()
   assert.deepEqual(respond(stuckPods, { nodes, podChanges }), ["deletePod demo-1"]);
 });
 
-test("after a downgrade that went too far the newer image comes back at once", () => {
+test("pods downgraded to a version too old for their data get the newer image back at once", () => {
   const downgraded = { revision: "old", isReady: false, phase: "Running" } as const;
   const scene = { nodes: { 1: "incompatible", 2: "incompatible" }, leader: null } as const;
   assert.deepEqual(respond(stuckPods, { ...scene, podChanges: { 1: downgraded, 2: downgraded } }), [
@@ -80,18 +80,18 @@ test("after a downgrade that went too far the newer image comes back at once", (
   ]);
 });
 
-test("blank nodes of an old revision have nothing to lose", () => {
+test("blank nodes of an old revision are replaced at once, since they have no data", () => {
   const scene = { status: {}, nodes: { 0: "blank", 1: "blank", 2: "blank" } } as const;
   const podChanges = { 1: { revision: "old", isReady: false } };
   assert.deepEqual(respond(stuckPods, { ...scene, podChanges }), ["deletePod demo-1"]);
 });
 
-test("a broken pod of the new revision stays: another one would break as well", () => {
+test("a broken pod of the new revision isn't replaced, since its replacement would break too", () => {
   const podChanges = { 2: { ...crashing, revision: "new" } };
   assert.equal(respond(stuckPods, { nodes, podChanges }), null);
 });
 
-test("a paused roll leaves them", () => {
+test("stuck pods aren't replaced while the rolling update is paused", () => {
   const spec = { updatePolicy: { pause: true } };
   assert.equal(respond(stuckPods, { spec, nodes, podChanges: { 2: crashing } }), null);
 });

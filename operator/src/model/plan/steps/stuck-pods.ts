@@ -45,7 +45,7 @@ function isIdle(facts: Facts, instance: Instance): boolean {
   if (state === "blank" || state === "removed" || state === "incompatible") return true;
   const isLasting = !pod.isReady && facts.now - pod.readySince > STUCK_AFTER_MS;
   const isMember = memberAt(facts, instance) !== null;
-  // With a leader, the rolling update gets to members that have halted.
+  // If there is a leader, the rolling update restarts halted members instead.
   if (state === "starting" || state === "corrupt") {
     return isLasting && (facts.leaderView === null || !isMember);
   }
@@ -66,7 +66,7 @@ function isBeyondHarm(facts: Facts, { pod, state }: Instance): boolean {
   return state === "unreachable" && pod !== null && isFailing(pod) && areUnschedulable;
 }
 
-/** Its pod is all that keeps the data of a member: the volume claim is being deleted. */
+/** Reports whether a member's claim is being deleted, so that only its pod preserves its data. */
 function isLastHold(facts: Facts, instance: Instance): boolean {
   return (
     whyDataIsAtRisk(instance) !== null &&
@@ -76,7 +76,7 @@ function isLastHold(facts: Facts, instance: Instance): boolean {
   );
 }
 
-/** With a quorum, the members are replaced one at a time. */
+/** Reports stuck pods that can't be deleted. With a leader, their members are replaced instead. */
 function keep({ leaderView }: Facts, kept: readonly Instance[]): StepResult | null {
   if (leaderView !== null) return null;
   const pods = kept
@@ -87,7 +87,7 @@ function keep({ leaderView }: Facts, kept: readonly Instance[]): StepResult | nu
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
-/** Whether a member is stuck with the new revision too, which would then break the next one. */
+/** Reports whether a member is also stuck with the new revision, so that updating won't help. */
 function isFailedCure(facts: Facts, instance: Instance): boolean {
   return (
     !isOutdated(facts, instance) &&
