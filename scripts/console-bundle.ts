@@ -12,11 +12,11 @@ const root = join(import.meta.dirname, "..");
 const source = join(root, "console/src");
 
 /** The URL path at which nodes serve the console's files. */
-const PLACE = "/console/files";
+const FILES_PATH = "/console/files";
 
 const ENTRY = "console/src/index.ts";
 
-/** The browsers of the last two years. */
+/** The build targets the browsers of the last two years. */
 const target = ["chrome120", "firefox121", "safari17.4"];
 
 interface FirstLoad {
@@ -49,12 +49,12 @@ function iconName(icon: Uint8Array): string {
 }
 
 function renderPage({ script, style, preloads }: FirstLoad, icon: string): string {
-  const early = preloads.map((name) => `<link rel="modulepreload" href="${PLACE}/${name}">`);
+  const early = preloads.map((name) => `<link rel="modulepreload" href="${FILES_PATH}/${name}">`);
   const links = [
-    `<link rel="icon" href="${PLACE}/${icon}">`,
-    `<link rel="stylesheet" href="${PLACE}/${style}">`,
+    `<link rel="icon" href="${FILES_PATH}/${icon}">`,
+    `<link rel="stylesheet" href="${FILES_PATH}/${style}">`,
     ...early,
-    `<script type="module" src="${PLACE}/${script}"></script>`,
+    `<script type="module" src="${FILES_PATH}/${script}"></script>`,
   ];
   const page = readFileSync(join(source, "page.html"), "utf8");
   return page.replace("<!-- files -->", links.join("\n    "));

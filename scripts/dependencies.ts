@@ -44,8 +44,8 @@ export const allowedLicences: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Packages whose install script isn't needed, since `ignore-scripts` is set. That of rocksdb builds
- * a binary that it ships, and that of protobufjs only warns about version ranges.
+ * Packages whose install script isn't needed, since `ignore-scripts` is set. rocksdb's builds a
+ * binary that the package already ships, and protobufjs's only warns about version ranges.
  */
 const allowedInstallScripts: ReadonlySet<string> = new Set(["protobufjs", "rocksdb"]);
 
@@ -87,7 +87,7 @@ function directNames(): ReadonlySet<string> {
 function problemsOf(name: string, entry: LockEntry): readonly string[] {
   const problems: string[] = [];
   const licence = entry.license ?? "none";
-  // SPDX: all parts of `(A AND B)` apply.
+  // In an SPDX expression such as `(A AND B)`, all licenses apply.
   const parts = licence.replace(/^\((.*)\)$/, "$1").split(" AND ");
   if (!parts.every((part) => allowedLicences.has(part))) problems.push(`licence ${licence}`);
   if (entry.integrity === undefined) problems.push("no integrity");

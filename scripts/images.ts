@@ -1,14 +1,14 @@
 /**
- * `make images`: bundles, prepares a context for each image in a directory of its own and builds it
- * with docker, podman or buildah, or with the lab, which loads it into its nodes, too.
+ * `make images`: bundles the programs, prepares a build context for each image, and builds it with
+ * docker, podman, buildah, or the test lab, which also loads it into its nodes.
  *
- * TOOL      docker, podman, buildah, lab, or none (contexts only); the first that works
- * CONTEXTS  directory that keeps the contexts; else they are gone when the images are built
- * TAG       the version of package.json
- * REGISTRY  `host/project` to push to; without it `localhost`, where nobody else's image can be
- * IMAGES    "node operator"
- * ARCH      "x64 arm64" for both, each with its name at the end of the tag, and under the tag
- *           itself what chooses between them; else this machine's
+ *   TOOL      docker, podman, buildah, lab or none (contexts only). Default: the first that works
+ *   CONTEXTS  directory that keeps the contexts. By default, they're deleted after the build
+ *   TAG       image tag. Default: the version in package.json
+ *   REGISTRY  `host/project` to push to. Default: `localhost`, which has no third party's images
+ *   IMAGES    images to build. Default: "node operator"
+ *   ARCH      "x64 arm64" builds both, tagged with a suffix, and a multi-platform image under the
+ *             plain tag. Default: this machine's architecture
  */
 import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -28,7 +28,7 @@ function fail(why: string): never {
   process.exit(1);
 }
 
-/** A program that is there may still have no daemon to talk to. */
+/** Reports whether a build tool works. It may be installed but have no running daemon. */
 function works(tool: string): boolean {
   return spawnSync(tool, ["info"], { stdio: "ignore", timeout: 30_000 }).status === 0;
 }
@@ -47,7 +47,7 @@ function run(program: string, given: readonly string[]): void {
 function build(tool: string, image: { tag: string; context: string; platform: string }): void {
   const { tag, context, platform } = image;
   const file = join(context, "Containerfile");
-  // With a fixed time, two builds of one commit are the same. Docker has no such flag.
+  // A fixed timestamp makes builds of one commit identical. Docker has no such flag.
   const time = tool === "docker" ? [] : [`--timestamp=${lastCommit("%ct") || 0}`];
   const engineArguments = [
     "build",
@@ -65,7 +65,7 @@ function build(tool: string, image: { tag: string; context: string; platform: st
   run(program, given);
 }
 
-/** Two builds at the same time must not share one. */
+/** Returns the directory for build contexts. Concurrent builds must not share one. */
 function contextDirectory(): string {
   const kept = env["CONTEXTS"];
   if (kept !== undefined && kept !== "") return resolve(kept);
@@ -74,7 +74,7 @@ function contextDirectory(): string {
   return made;
 }
 
-/** Its hash or its time. Empty outside of a clone. */
+/** Returns the last commit's hash or time. Empty outside a Git clone. */
 function lastCommit(format: "%H" | "%ct"): string {
   const { status, stdout } = spawnSync("git", ["log", "-1", `--format=${format}`], { cwd: root });
   return status === 0 ? String(stdout).trim() : "";
@@ -88,14 +88,14 @@ function wordsOf(text: string): readonly string[] {
   return text.split(" ").filter((word) => word !== "");
 }
 
-/** One name for the images of all processors. Docker can only make it in the registry. */
+/** Creates one multi-platform image from several. Docker can only do that in the registry. */
 function joinPlatforms(tool: string, tag: string, images: readonly string[]): void {
   if (tool !== "podman" && tool !== "buildah") return;
   spawnSync(tool, ["manifest", "rm", tag], { stdio: "ignore" });
   run(tool, ["manifest", "create", tag, ...images]);
 }
 
-/** What a person runs next, who has signed in to the registry. */
+/** Returns the commands that publish an image, for a user who is signed in to the registry. */
 function publishCommands(tool: string, tag: string, images: readonly string[]): readonly string[] {
   if (images.length === 1) return [`${tool} push ${tag}`];
   if (tool !== "docker") return [`${tool} manifest push --all ${tag} docker://${tag}`];
@@ -109,7 +109,7 @@ interface Plan {
   readonly architectures: readonly string[];
 }
 
-/** @returns the commands that publish it */
+/** Builds one image. @returns the commands that publish it */
 async function makeImage(image: ImageName, plan: Plan): Promise<readonly string[]> {
   const { tool, contexts, architectures } = plan;
   const name = `${env["REGISTRY"] || "localhost"}/kvcluster/${image}`;

@@ -20,12 +20,12 @@ const modules = join(root, "node_modules");
 const nodeLink = join(modules, ".bin/node");
 const lockFile = join(root, "package-lock.json");
 
-/** A copy of the lock file, compared by content: a fresh checkout with the same lock is current. */
+/** The path of the installed lock file's copy. It's compared by content, not by timestamp. */
 const stampOf = (scope) => join(modules, `.installed-${scope}.json`);
 const isInstalled = (scope) =>
   existsSync(stampOf(scope)) && readFileSync(lockFile).equals(readFileSync(stampOf(scope)));
 
-/** What only runs on Kubernetes, and what checks the code. */
+/** The workspaces that `make run` doesn't need: the operator and the tests. */
 const runsWithout = new Set(["operator", "tests"]);
 
 function flagsToRun() {
@@ -51,7 +51,7 @@ function showProgress() {
 }
 
 async function installPackages(scope) {
-  // If npm is interrupted, what an earlier run installed is no longer complete.
+  // Remove the stamps first, because an interrupted npm leaves an incomplete installation.
   for (const stale of ["all", "run"]) rmSync(stampOf(stale), { force: true });
   const flags = ["--loglevel=error", "--no-progress", ...(scope === "run" ? flagsToRun() : [])];
   await run("npm", ["ci", ...flags]).finally(showProgress());
@@ -76,7 +76,7 @@ function link(node) {
 }
 
 async function install(scope) {
-  // Chosen on every run, because the machine's Node may have been upgraded or removed.
+  // Choose the Node on every run, because the machine's may have been upgraded or removed.
   const node = await chooseNode();
   const hasPackages = isInstalled("all") || isInstalled(scope);
   if (hasPackages && isLinked(node)) return;

@@ -1,4 +1,4 @@
-/** The installer in a temporary project, with fakes of npm, micromamba and the Nodes they fetch. */
+/** Tests the installer in a temporary project, with fakes of npm, micromamba and Node. */
 import assert from "node:assert/strict";
 import { execFileSync, spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
@@ -30,7 +30,7 @@ const NPM_NODE = `.node/npm-99.1.0-${HOST_PLATFORM}/bin/node`;
 const NPM = `if [ "$1" = pack ]; then cp node.tgz "$4"; exit; fi
 rm -rf node_modules; mkdir -p node_modules/rocksdb; touch node_modules/rocksdb/index.js`;
 const MICROMAMBA = 'mkdir -p "$5/bin"; cp package/bin/node "$5/bin"';
-/** Reports that it has started, and takes a moment to clean up after Ctrl-C. */
+/** A fake installer that reports its start, and takes a moment to clean up after Ctrl-C. */
 const UNTIL_INTERRUPTED = `trap 'sleep 0.3; touch cleaned-up; exit 1' INT
 echo started >&2
 for _ in $(seq 600); do sleep 0.1; done`;
@@ -78,7 +78,7 @@ class Project {
     this.write(`bin/${command}`, `#!/bin/sh\necho ${command} "$@" >> calls\n${script}\n`);
   }
 
-  /** `calls` has the command lines that the fakes received. */
+  /** Runs the installer. `calls` lists the command lines that the fakes received. */
   install(scope = "all", env = {}): { status: number | null; output: string; calls: string } {
     this.write("calls", "");
     const options = { env: { ...env, PATH: this.path("bin") }, encoding: "utf8" } as const;
@@ -133,7 +133,7 @@ test("without micromamba, Node comes from npm until micromamba is available", ()
   assert.equal(project.linkedNode, project.path(CONDA_NODE));
 });
 
-test("a package with another digest is rejected and leaves nothing behind", () => {
+test("a Node package with the wrong digest is rejected and leaves no files behind", () => {
   const project = new Project("old");
   project.write("node.tgz", "other content");
   const { status, output } = project.install();
@@ -153,14 +153,14 @@ test("if micromamba fails, npm's Node is used only on request", () => {
   assert.equal(project.linkedNode, project.path(NPM_NODE));
 });
 
-test("the link follows the machine's Node, without reinstalling the packages", () => {
+test("the node link follows changes of the machine's Node, without reinstalling the packages", () => {
   const project = new Project("new");
   project.install();
   project.setMachineNode("old");
   assert.match(project.install().calls, /^npm pack .*\n$/);
   assert.equal(project.linkedNode, project.path(NPM_NODE));
   project.setMachineNode("new");
-  // The link now dangles, as it does after a Node was uninstalled.
+  // The link to Node now dangles, as it does after that Node is uninstalled.
   rmSync(project.path(".node"), { recursive: true });
   assert.equal(project.install().calls, "");
   assert.equal(project.linkedNode, process.execPath);

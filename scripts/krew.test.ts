@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { parse } from "yaml";
 import { krewManifest, packPlugin } from "./krew.ts";
 
-test("krew finds kubectl-kv for each platform, and the same archive each time", (t) => {
+test("the krew manifest lists kubectl-kv for each platform, and the archives are reproducible", (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kv-krew-"));
   t.after(() => rmSync(directory, { recursive: true }));
   const executable = join(directory, "kv-linux-x64");

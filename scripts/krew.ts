@@ -1,6 +1,6 @@
 /**
- * `kubectl kv` for krew, the package manager of kubectl's plugins: an archive for each platform and
- * the manifest that names them. The program is that of `kv`, which goes by its name.
+ * Packages `kubectl kv` for krew, kubectl's plugin manager: an archive for each platform, and a
+ * manifest that lists them. The plugin is the `kv` executable under another name.
  */
 import { createHash } from "node:crypto";
 import { chmodSync, copyFileSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
@@ -13,12 +13,12 @@ const root = join(import.meta.dirname, "..");
 const PROGRAM = "kubectl-kv";
 
 export interface PluginArchive {
-  /** `linux-x64` */
+  /** The platform, such as `linux-x64`. */
   readonly platform: string;
   readonly path: string;
 }
 
-/** @returns the archive, beside the executable */
+/** Packs `kv` as a kubectl plugin. @returns the archive, in the executable's directory */
 export function packPlugin(executable: string, platform: string): PluginArchive {
   const directory = mkdtempSync(join(tmpdir(), "kv-krew-"));
   try {
@@ -53,7 +53,7 @@ function platformOf({ platform, path }: PluginArchive, url: string | null): obje
   };
 }
 
-/** @param url where the files of the release are; null: on this machine only */
+/** Builds the krew manifest. @param url the release's download URL, or null for local files */
 export function krewManifest(
   archives: readonly PluginArchive[],
   { version, url }: { readonly version: string; readonly url: string | null },

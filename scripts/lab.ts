@@ -1,4 +1,4 @@
-/** Finds the lab: a Kubernetes for Linux machines that have no container engine. */
+/** Finds the test lab, which is a Kubernetes for Linux machines without a container engine. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
@@ -16,7 +16,7 @@ export function findLab(): string | null {
   return null;
 }
 
-/** Like `findLab`, but throws if there is no lab. */
+/** Returns the path of the test lab's command. Throws if there is no lab. */
 export function requireLab(): string {
   const lab = findLab();
   if (lab === null) throw new Error("Couldn't find the lab. Set LAB to the path of its command");

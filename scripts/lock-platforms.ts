@@ -1,7 +1,7 @@
 /**
- * Completes package-lock.json with the builds for platforms that the registry in use did not offer
- * (a mirror may hold only some). npm 11 refuses to install from a lock that leaves one out.
- * Run it after `npm install` when tests/tidy says so; it changes nothing in a complete lock.
+ * Adds to package-lock.json the platform builds that the registry didn't offer (a mirror may have
+ * only some). npm 11 won't install from a lock file that omits one. Run it after `npm install` if
+ * tests/tidy asks for it. It doesn't change a complete lock file.
  */
 
 import { readFileSync, writeFileSync } from "node:fs";

@@ -3,7 +3,7 @@
 /** The Node version that make installs and that released executables embed. */
 export const PINNED_VERSION: string;
 
-/** This machine, such as `linux-x64`. */
+/** This machine's platform, such as `linux-x64`. */
 export const HOST_PLATFORM: string;
 
 /**

@@ -25,13 +25,13 @@ const RELEASE_KEYS: readonly string[] = [
 ];
 
 export interface NodeDistribution {
-  /** Contains `pubring.kbx`, `SHASUMS256.txt.asc` and `node-vVERSION-PLATFORM.tar.gz`. */
+  /** The directory of `pubring.kbx`, `SHASUMS256.txt.asc` and `node-vVERSION-PLATFORM.tar.gz`. */
   readonly directory: string;
   /** Fingerprints of the primary keys that may sign the checksums. Default: Node's releasers. */
   readonly trustedKeys?: readonly string[];
 }
 
-/** Returns only the text that the signature covers. */
+/** Verifies the signature of Node's checksums, and returns only the text that it covers. */
 function readSignedChecksums({ directory, trustedKeys = RELEASE_KEYS }: NodeDistribution): string {
   const signed = resolve(directory, "SHASUMS256.txt.asc");
   const keyring = resolve(directory, "pubring.kbx");
@@ -42,7 +42,7 @@ function readSignedChecksums({ directory, trustedKeys = RELEASE_KEYS }: NodeDist
   });
   if (error !== undefined) throw new Error("Verifying Node requires gpgv", { cause: error });
   if (status !== 0) throw new Error(`Couldn't verify the signature of ${signed}:\n${stderr}`);
-  // Not a regular expression: it would also end lines at U+2028, which a key's user ID may contain.
+  // Avoid a regular expression, which also ends lines at U+2028. A key's user ID may contain that.
   const valid = output[3]?.split("\n").find((line) => line.startsWith("[GNUPG:] VALIDSIG "));
   // The last field of VALIDSIG is the primary key, even if a subkey signed (GnuPG's doc/DETAILS).
   const signer = valid?.split(" ").at(-1);

@@ -1,7 +1,6 @@
 /**
- * Builds what installs outside of this repository, into dist/packages/: the client and `kv` as
- * packages without dependencies, and `kv` as one executable. NODE_DIST works as it does for `make
- * release`.
+ * Builds the distributable packages into dist/packages/: the client and `kv` as npm packages
+ * without dependencies, and `kv` as one executable. NODE_DIST works as it does for `make release`.
  *
  *   node scripts/packages.ts [linux-x64] [linux-arm64] [darwin-arm64]
  */
@@ -38,8 +37,8 @@ function readManifest(path: string): Manifest {
 }
 
 /**
- * Packages that our declarations name, though no application needs their types: those of schemas
- * and of connections. Nobody has to install them for two words.
+ * Stub types for the schema and connection packages that our declarations mention, so that
+ * applications don't have to install them.
  */
 const stubs: Readonly<Record<string, string>> = {
   typebox: `export interface TSchema {}
@@ -61,7 +60,7 @@ export interface Agent extends Dispatcher { close(): Promise<void>; destroy(): P
 `,
 };
 
-/** Declarations as the compiler wrote them, naming each other as files of this package. */
+/** Copies the compiler's type declarations, and points their imports at files of this package. */
 function addTypes(directory: string): void {
   execFileSync(join(root, "node_modules/.bin/tsc"), ["-b", "client"], { cwd: root });
   for (const workspace of ["client", "protocol"]) {
@@ -84,7 +83,7 @@ function addTypes(directory: string): void {
     writeFileSync(join(directory, `${name}.d.ts`), text);
 }
 
-/** @param addFiles adds the package's own files and returns its own fields of package.json */
+/** Packs an npm package. @param addFiles adds its files and returns its package.json fields */
 async function pack(
   workspace: "client" | "cli",
   target: string,
@@ -122,12 +121,12 @@ export function packClient(target: string): Promise<string> {
 export function packCli(target: string): Promise<string> {
   return pack("cli", target, (directory) => {
     cpSync(join(root, "cli/bin"), join(directory, "bin"), { recursive: true });
-    // Under the second name, it's a plugin of kubectl.
+    // The name `kubectl-kv` makes the same program a kubectl plugin.
     return { bin: { kv: "bin/kv.js", "kubectl-kv": "bin/kv.js" } };
   });
 }
 
-/** An executable has no files beside it to look into. */
+/** Builds the version into the single executable, which has no installed files to read. */
 function alone(version: string): Plugin {
   return {
     name: "alone",
@@ -142,14 +141,14 @@ function alone(version: string): Plugin {
   };
 }
 
-/** Node 24 has no `--build-sea`, and conda-forge's binary only loads a shared library. */
+/** Reports whether this Node can be embedded. Node 24 and conda-forge's shared build can't. */
 function canEmbedRunningNode(): boolean {
   const build: Readonly<Record<string, unknown>> = process.config.variables;
   return build["node_use_lief"] === true && build["node_shared"] === false;
 }
 
 interface Nodes {
-  /** Runs on this machine and builds the executable. It must have the embedded Node's version. */
+  /** The local Node that builds the executable. It must have the embedded Node's version. */
   readonly builder: string;
   readonly embedded: string;
 }

@@ -1,4 +1,4 @@
-/** Which platform builds a lock file should name, read from what its packages ask for. */
+/** Determines which platform builds a lock file should list, from its packages' dependencies. */
 
 interface LockedPackage {
   readonly version?: string;
@@ -18,7 +18,7 @@ const SYSTEMS = ["android", "darwin", "freebsd", "linux", "netbsd", "openbsd", "
 const OTHER_SYSTEMS = ["aix", "openharmony", "sunos"];
 const PROCESSORS = ["x64", "arm64", "arm", "ia32", "ppc64", "riscv64", "s390x", "loong64"];
 
-/** `binding-linux-arm64-musl` → os linux, cpu arm64, libc musl; nothing for other names. */
+/** Parses the OS, CPU and libc from a name like `binding-linux-arm64-musl`, if it has them. */
 function platformOf(name: string): Pick<LockedPackage, "os" | "cpu" | "libc"> | undefined {
   const words = name.slice(name.lastIndexOf("/") + 1).split("-");
   const os = [...SYSTEMS, ...OTHER_SYSTEMS].find((system) => words.includes(system));
@@ -28,7 +28,7 @@ function platformOf(name: string): Pick<LockedPackage, "os" | "cpu" | "libc"> | 
   return os === "linux" ? { os: [os], cpu: [cpu], libc: [libc] } : { os: [os], cpu: [cpu] };
 }
 
-/** The lock with every platform build that one of its packages names, and the names added. */
+/** Adds the missing platform builds to a lock file. Returns the result and the added names. */
 export function completeLock(lock: Lock): { lock: Lock; added: readonly string[] } {
   const packages: Record<string, LockedPackage> = { ...lock.packages };
   const added: string[] = [];

@@ -7,11 +7,11 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, truncateSync, writeFileSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
-/** Every Debian has them. */
+/** The tools that the power loss tests need. Every Debian system has them. */
 const TOOLS: readonly string[] = ["mkfs.ext4", "perl", "fsfreeze", "losetup", "mount", "umount"];
 const IMAGE_BYTES = 16 * 1_048_576;
 
-/** Why the power of no disk can be cut here; null if it can. */
+/** Explains why this machine can't simulate a disk's power loss. Returns null if it can. */
 export function whyNoPowerLoss(): string | null {
   if (process.getuid?.() !== 0) return "only root may mount a file system";
   const directories = (process.env["PATH"] ?? "").split(":").concat("/usr/sbin", "/sbin");
@@ -19,7 +19,7 @@ export function whyNoPowerLoss(): string | null {
   return missing.length > 0 ? `${missing.join(", ")} not found` : whyNoMount();
 }
 
-/** A container may have root and the tools and still not be allowed to mount. */
+/** Explains why mounting fails, if it does. Even root in a container may be forbidden to mount. */
 function whyNoMount(): string | null {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-mount-"));
   const image = join(directory, "disk.ext4");

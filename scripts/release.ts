@@ -1,13 +1,13 @@
 /**
- * `make release`: all files of a release, into dist/release/. Two runs at the same commit write the
- * same bytes, so anybody can check where they come from.
+ * `make release`: writes all files of a release into dist/release/. Two runs at the same commit
+ * write the same bytes, so anybody can verify their origin.
  *
- * NODE_DIST    directory with the Node project's builds, which are verified and embedded in the
- *              executables (docs/releasing.md). Only an unsigned dry run works without it
- * REGISTRY     `host/project` of the images: the charts and the manifest name it then
- * RELEASE_URL  address that the files will be downloaded from: the manifest for krew names it
- * RELEASE_KEY  a file with an Ed25519 private key (PEM), which signs the checksums
- * DRY_RUN      1: build no images and only this machine's executable
+ *   NODE_DIST    directory with the Node project's builds, which are verified and embedded in the
+ *                executables (docs/releasing.md). Only an unsigned dry run works without it
+ *   REGISTRY     `host/project` of the images, which the charts and the manifest refer to
+ *   RELEASE_URL  download address of the files, which the krew manifest refers to
+ *   RELEASE_KEY  a file with an Ed25519 private key (PEM), which signs the checksums
+ *   DRY_RUN      1: build no images and only this machine's executable
  */
 import { execFileSync } from "node:child_process";
 import { createHash, createPrivateKey, sign } from "node:crypto";
@@ -34,16 +34,16 @@ const LOCAL_REGISTRY = "localhost/kvcluster";
 const CHECKSUM_FILE = "SHA256SUMS";
 
 export interface ReleaseOptions {
-  /** Made again. */
+  /** The output directory, which is deleted and recreated. */
   readonly target: string;
-  /** null: images are only on the machine that built them. */
+  /** The registry of the images. Null if they stay on the machine that built them. */
   readonly registry: string | null;
-  /** Where the files will be downloaded from; null: nowhere. */
+  /** The URL that the release's files will be downloaded from. Null if they aren't published. */
   readonly url: string | null;
   readonly executables: readonly string[];
-  /** The Node that the executables embed; null: an unverified one, for a dry run. */
+  /** The Node builds that the executables embed. Null uses an unverified one, for a dry run. */
   readonly node: NodeDistribution | null;
-  /** PEM; null: nothing is signed. */
+  /** The key that signs the checksums, in PEM. If it's null, nothing is signed. */
   readonly privateKey: string | null;
 }
 
@@ -59,7 +59,7 @@ function read(path: string): string {
   return readFileSync(join(root, path), "utf8");
 }
 
-/** Names the registry where the files in the repository name none, or this machine. */
+/** Replaces empty and local image repositories in a file's text with the release's registry. */
 function withRegistry(text: string, registry: string | null): string {
   if (registry === null) return text;
   const images = `${registry}/kvcluster`;
@@ -70,7 +70,7 @@ function withRegistry(text: string, registry: string | null): string {
   });
 }
 
-/** As `helm package` does, but with the commit's time, so that it's the same each time. */
+/** Packs a chart like `helm package`, but with the commit's time, so it's reproducible. */
 function packChart(chart: string, version: string, { target, registry }: ReleaseOptions): void {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-chart-"));
   try {
@@ -93,7 +93,7 @@ function notes(version: string): string {
   return `${head}\n## Changes since ${last.slice(1)}\n\n${changes}`;
 }
 
-/** One line for each file, which `sha256sum --check` reads. */
+/** Returns a checksum line for each file, in the format of `sha256sum --check`. */
 function checksums(directory: string): string {
   const names = readdirSync(directory).sort();
   const sumOf = (name: string): string =>
@@ -103,7 +103,7 @@ function checksums(directory: string): string {
   return names.map((name) => `${sumOf(name)}  ${name}\n`).join("");
 }
 
-/** `make images` is a command of its own. */
+/** Builds all files of a release. `make images` builds the images separately. */
 export async function makeRelease(options: ReleaseOptions): Promise<void> {
   const { target, registry, url, executables, node, privateKey } = options;
   const { version }: { readonly version: string } = JSON.parse(read("package.json"));

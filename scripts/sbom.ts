@@ -1,11 +1,11 @@
-/** Writes the software bill of materials (CycloneDX). npm makes it without a network. */
+/** Writes the software bill of materials (CycloneDX), which npm generates offline. */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 
-/** The same in every clone: without npm's time, serial number and name of the directory. */
+/** Returns a reproducible bill of materials, without npm's time, serial number and directory. */
 export function billOfMaterials(): string {
   const args = ["sbom", "--sbom-format=cyclonedx", "--omit=dev", "--loglevel=error"];
   const bill = JSON.parse(execFileSync("npm", args, { cwd: root, encoding: "utf8" }));

@@ -1,6 +1,6 @@
 /**
- * What the bundles of the client and of `kv` leave out, since each run of `kv` would load it: the
- * compiler of schemas, and all of undici but one class.
+ * Removes code from the bundles of the client and `kv` that would slow each start of `kv`: the
+ * schema compiler, and all of undici except one class.
  */
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -11,9 +11,9 @@ import { Code } from "typebox/compile";
 const root = join(import.meta.dirname, "..");
 const typebox = join(root, "node_modules/typebox/");
 
-/** The checks that `Compile` would make of a schema, as a module with the function `Check`. */
+/** Precompiles a schema into a module that exports a `Check` function, as `Compile` would. */
 function compile(schema: unknown): string {
-  // The text of a format is a string for the client, which doesn't need the parsers of all formats.
+  // Drop `format` keywords, so that the client doesn't need the parsers of all string formats.
   const plain: object = JSON.parse(JSON.stringify(schema), (name, value) =>
     name === "format" && typeof value === "string" ? undefined : value,
   );
@@ -31,7 +31,7 @@ function isPlain(value: unknown): boolean {
   );
 }
 
-/** Functions come from the sources. What stands beside schemas is written out. */
+/** Generates a protocol module with precompiled schemas and inlined constants. */
 function protocolSource(): string {
   const exports = Object.entries(protocol).flatMap(([name, value]) => {
     if (name.endsWith("Schema")) return [`export * as ${name} from "schema:${name}";`];
@@ -48,7 +48,7 @@ export const compiledSchemas: Plugin = {
     const namespace = "compiled-schemas";
     const filter = /^(@kvcluster\/protocol|typebox\/compile|schema:\w+)$/;
     onResolve({ filter }, ({ path }) => ({ path, namespace, sideEffects: false }));
-    // Its index has the texts of errors in all languages.
+    // Mark TypeBox as free of side effects, to drop its error messages in all languages.
     onResolve({ filter: /^typebox\// }, async ({ path, ...from }) => {
       if (from.namespace !== namespace) return undefined;
       return {
@@ -56,7 +56,7 @@ export const compiledSchemas: Plugin = {
         sideEffects: false,
       };
     });
-    // The same for the files that these import: whichever import comes first counts for a file.
+    // Mark TypeBox's internal imports too, because a file's first import decides its side effects.
     onResolve({ filter: /^\.\.?\/.*\.mjs$/ }, ({ path, importer, resolveDir }) =>
       importer.startsWith(typebox)
         ? { path: join(resolveDir, path), sideEffects: false }
@@ -75,7 +75,7 @@ export const compiledSchemas: Plugin = {
   },
 };
 
-/** As undici's index does, which gives `request` to its classes. */
+/** A replacement for undici's index that adds only `request` to the one class that we use. */
 const AGENT_SOURCE = `
 import Dispatcher from "undici/lib/dispatcher/dispatcher.js";
 import request from "undici/lib/api/api-request.js";
@@ -84,8 +84,8 @@ Dispatcher.prototype.request = request;
 `;
 
 /**
- * Our clients use one class of undici, with HTTP/1.1 and bodies of bytes. Its index also loads
- * fetch, WebSocket, caches and mocks, which takes longer than all of `kv`.
+ * Bundles only the one class of undici that our clients use. undici's index also loads fetch,
+ * WebSocket, caches and mocks, which takes longer than all of `kv`.
  */
 export const agentOnly: Plugin = {
   name: "undici-agent-only",
@@ -114,8 +114,8 @@ export const withoutProtoLoader: Plugin = {
 };
 
 /**
- * Node's own modules, each loaded when something of it is first used: a command needs few of those
- * that `kv` imports, and Node's start is most of its time.
+ * Loads Node's built-in modules on first use. A command needs few of those that `kv` imports, and
+ * startup takes most of its time.
  */
 export const lazyBuiltins: Plugin = {
   name: "lazy-builtins",
@@ -126,7 +126,7 @@ export const lazyBuiltins: Plugin = {
     );
     onLoad({ filter: /.*/, namespace }, ({ path }) => {
       const builtin: unknown = process.getBuiltinModule(path);
-      // `import assert from` must give the function.
+      // A module that is a function, such as `assert`, must stay callable as the default import.
       if (typeof builtin === "function") return { contents: `module.exports = require("${path}")` };
       const names = Object.keys(Object(builtin));
       return {

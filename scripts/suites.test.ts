@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isInTier, isNamedBy, nextRun, planRuns, type Run, suiteOf, TIERS } from "./suites.ts";
 
-test("a file belongs to its directory under tests/, or to the suite in its name", () => {
+test("a test file's suite is its directory under tests/, or the suite in its name", () => {
   assert.equal(suiteOf("tests/integration/cluster/kill-leader.test.ts").name, "cluster");
   assert.equal(suiteOf("tests/tidy/paper.test.ts").name, "tidy");
   assert.equal(suiteOf("node/src/raft/paper.test.ts").name, "paper");
@@ -11,11 +11,11 @@ test("a file belongs to its directory under tests/, or to the suite in its name"
   assert.equal(suiteOf("node/src/raft/newspaper.test.ts").name, "unit");
 });
 
-test("a directory that is in no tier is an error, so that no test is forgotten", () => {
+test("a test directory that belongs to no tier is an error, so that no test is forgotten", () => {
   assert.throws(() => suiteOf("tests/new/a.test.ts"), /add new to scripts\/suites\.ts/);
 });
 
-test("a file runs in its own tier and in the long one", () => {
+test("a test file runs in its own tier and in the long tier", () => {
   const tiersOf = (path: string): string[] => TIERS.filter((tier) => isInTier(path, tier));
   assert.deepEqual(tiersOf("node/src/kv/a.test.ts"), ["test", "test-long"]);
   assert.deepEqual(tiersOf("tests/integration/cluster/a.test.ts"), [
@@ -27,7 +27,7 @@ test("a file runs in its own tier and in the long one", () => {
   assert.deepEqual(tiersOf("tests/tidy/a.test.ts"), ["check"]);
 });
 
-test("a word selects a suite by its name, and otherwise files by their path", () => {
+test("a filter word selects a suite by name, or else test files by path", () => {
   assert.ok(isNamedBy("tests/simulation/operator/a.test.ts", "operator"));
   assert.ok(!isNamedBy("operator/src/a.test.ts", "operator"));
   assert.ok(isNamedBy("operator/src/a.test.ts", "operator/src"));
@@ -49,7 +49,7 @@ test("unit tests of one directory share a process, and other tests don't", () =>
   );
 });
 
-test("one file of a lane runs at a time, and exclusive files run last and alone", () => {
+test("test files that share a Kubernetes run one at a time, and exclusive ones run last and alone", () => {
   const runOf = (path: string): Run => ({ paths: [path], suite: suiteOf(path) });
   const exclusive = runOf("tests/integration/slow-links/a.test.ts");
   const journey = runOf("tests/kubernetes/e2e/a.test.ts");

@@ -20,7 +20,7 @@ export interface Suite {
   readonly tier: Tier;
   /** Files of the same lane run one at a time, because they share a Kubernetes. */
   readonly lane?: "kubernetes";
-  /** Nothing runs beside the suite's files: they need both cores, or start their own Kubernetes. */
+  /** The suite's files run alone, because they need both cores or start their own Kubernetes. */
   readonly isExclusive?: true;
   /** Time limit for one file. Defaults to 20 minutes. */
   readonly fileMinutesMax?: number;
@@ -69,10 +69,10 @@ function whyNoControlGroups(): string | null {
   return process.getuid?.() === 0 ? null : "only root may limit the memory of a process";
 }
 
-/** In the order in which they start: slow suites first, so that none is left for the end. */
+/** All test suites in starting order. Slow ones come first, so that none is left for the end. */
 export const suites: readonly Suite[] = [
   { name: "e2e", tier: "e2e", lane: "kubernetes", fileMinutesMax: 30 },
-  // After e2e, which installs prometheus-operator's CRDs: this suite validates against them.
+  // This suite runs after e2e, because it needs the prometheus-operator CRDs that e2e installs.
   { name: "kubernetes", tier: "e2e", lane: "kubernetes" },
 
   { name: "linearizability", tier: "test-integration" },
@@ -109,7 +109,7 @@ export const suites: readonly Suite[] = [
   // A stopping node closes connections that are idle for a second. A client that waits that long
   // for a core can't avoid the race between its next request and the close.
   { name: "ordinary-clients", tier: "test-long", isExclusive: true },
-  // Beside other tests, the operator waits so long for a core that it loses its Lease.
+  // This suite runs alone, or the operator would wait so long for a core that it loses its Lease.
   {
     name: "e2e-full",
     tier: "test-long",
@@ -207,12 +207,12 @@ export function tierOf(path: string): Tier {
   return path.endsWith(".long.test.ts") ? "test-long" : suiteOf(path).tier;
 }
 
-/** The long tier also repeats the other tiers, with every case and a new seed. */
+/** Reports whether a file runs in a tier. The long tier also repeats all the other tiers. */
 export function isInTier(path: string, tier: Tier): boolean {
   return tier === "test-long" ? tierOf(path) !== "check" : tierOf(path) === tier;
 }
 
-/** A word of `SUITE=` is the name of a suite, or else a part of a path. */
+/** Reports whether a `SUITE=` word selects a file, as a suite name or as part of its path. */
 export function isNamedBy(path: string, word: string): boolean {
   const isSuite = suites.some(({ name }) => name === word);
   return isSuite ? suiteOf(path).name === word : path.includes(word);
@@ -234,7 +234,7 @@ const SHARING_SUITES: ReadonlySet<string> = new Set([
   "tidy",
 ]);
 
-/** Their tests change the process, such as its standard input, or run other tests. */
+/** Directories whose tests don't share a process, since they modify it or run other tests. */
 const ISOLATED_DIRECTORIES: ReadonlySet<string> = new Set([
   "cli/src",
   "cli/src/commands",

@@ -26,20 +26,20 @@ async function runFiles(contents: readonly string[]): Promise<{ totals: Report; 
   }
 }
 
-test("passes, failures and skips are counted once, however deep they are", async () => {
-  const nested = `describe("outer", () => {
-    test("good", () => {});
-    test("bad", () => { throw new Error("printed in full"); });
-    test("left out", { skip: "no disk" }, () => {});
+test("passes, failures and skips are counted once, however deeply they are nested", async () => {
+  const nested = `describe("a parent test with subtests", () => {
+    test("a subtest that passes", () => {});
+    test("a subtest that fails", () => { throw new Error("printed in full"); });
+    test("a subtest that is skipped", { skip: "no disk" }, () => {});
   });`;
-  const { totals, text } = await runFiles([nested, `test("fine", () => {});`]);
+  const { totals, text } = await runFiles([nested, `test("a test that passes", () => {});`]);
   const { failures, files, ...counts } = totals;
   assert.equal(files.filter(({ durationMs }) => durationMs > 0).length, 2);
   assert.deepEqual(counts, { tests: 4, pass: 2, fail: 1, skipped: 1 });
   assert.equal(failures.length, 1);
   assert.ok(text.includes(failures[0] ?? "none"));
-  assert.match(text, /✖ bad\n {2}at case-0\.test\.mjs:\d+\n[\s\S]*printed in full/);
-  assert.match(text, /left out \(skipped: no disk\)/);
+  assert.match(text, /✖ a subtest that fails\n {2}at case-0\.test\.mjs:\d+\n[\s\S]*printed in full/);
+  assert.match(text, /a subtest that is skipped \(skipped: no disk\)/);
   assert.match(text, /✔ case-1\.test\.mjs \(1 test, /);
 });
 
@@ -55,11 +55,11 @@ test("a file without tests and a file that crashes are failures", async () => {
   assert.match(text, /at the top/);
 });
 
-test("tests that a file declares through another module are its own", async () => {
+test("tests that a file declares through another module are counted for that file", async () => {
   const { totals } = await runFiles([
     `import { writeFileSync } from "node:fs";
     const part = new URL("part.mjs", import.meta.url);
-    writeFileSync(part, 'import { test } from "node:test"; test("good", () => {});');
+    writeFileSync(part, 'import { test } from "node:test"; test("an imported test passes", () => {});');
     await import(part);`,
   ]);
   assert.equal(totalsLine(totals), "tests 1 pass 1 fail 0 skipped 0");
@@ -67,9 +67,9 @@ test("tests that a file declares through another module are its own", async () =
 
 test("a file that exits with code 0 before its last test is a failure", async () => {
   const { totals, text } = await runFiles([
-    `test("good", () => {});
-    test("exits", () => new Promise(() => setTimeout(() => process.exit(0), 100)));
-    test("never runs", () => {});`,
+    `test("the first test passes", () => {});
+    test("a test exits the process", () => new Promise(() => setTimeout(() => process.exit(0), 100)));
+    test("a test after the exit never runs", () => {});`,
   ]);
   assert.equal(totals.fail, 1);
   assert.match(text, /case-0\.test\.mjs (exited before its tests had ended|contains no test)/);
@@ -77,7 +77,7 @@ test("a file that exits with code 0 before its last test is a failure", async ()
 
 test("a top-level after hook that throws is a failure", async () => {
   const { totals, text } = await runFiles([
-    `after(() => { throw new Error("left behind"); }); test("good", () => {});`,
+    `after(() => { throw new Error("left behind"); }); test("the only test passes", () => {});`,
   ]);
   assert.equal(totalsLine(totals), "tests 2 pass 1 fail 1 skipped 0");
   assert.match(text, /case-0\.test\.mjs failed in a top-level hook\n.*left behind/);
@@ -87,14 +87,14 @@ test("a run that starts no file is a failure", async () => {
   assert.equal((await runFiles([])).totals.fail, 1);
 });
 
-test("failures are repeated by their beginnings, and what is left out is counted", () => {
+test("the summary repeats the first lines of each failure, and counts what it omits", () => {
   const long = ["", "✖ long", ...Array.from({ length: 30 }, (_, i) => `  line ${i}`)].join("\n");
   const repeated = repeatFailures(["\n✖ short\n  at a.test.ts:1\n\n", long]);
   assert.match(repeated, /^✖ short\n {2}at a\.test\.ts:1\n\n✖ long\n/);
   assert.match(repeated, /line 14\n {2}\(15 more lines above\)\n$/);
 });
 
-test("the last line is the form that machines read", () => {
+test("the report's last line has the totals in a machine-readable format", () => {
   const line = totalsLine({ tests: 3, pass: 1, fail: 1, skipped: 1 });
   assert.equal(line, "tests 3 pass 1 fail 1 skipped 1");
 });

@@ -1,8 +1,8 @@
 /**
- * Turns the events of node:test into one line per file, every failure in full, whatever the tests
- * printed themselves, and totals. A file that runs no test, or exits before its last one has ended,
- * counts as a failure. What failed is handed back too: anyone who keeps only the end of a long
- * output must find it there.
+ * Turns the events of node:test into a report: one line per file, every failure in full, the tests'
+ * own output, and totals. A file that runs no test, or exits before its last one has ended, counts
+ * as a failure. Failures are also returned, so that they can be repeated at the end of a long
+ * output.
  */
 
 import { dirname, relative } from "node:path";
@@ -18,7 +18,7 @@ export interface Totals {
 
 export interface FileTime {
   readonly path: string;
-  /** Of the file's process. If files share a process, the sum of the file's tests. */
+  /** The duration of the file's process, or the sum of its tests if files share a process. */
   durationMs: number;
 }
 
@@ -30,7 +30,7 @@ export interface Report extends Totals {
 
 const SLOWEST_FILES = 10;
 
-/** Of one failure repeated after the totals; in full it stands where it happened. */
+/** Maximum number of lines of a failure that are repeated after the totals. */
 const REPEATED_LINES_MAX = 16;
 
 interface FileResult extends Totals, FileTime {}
@@ -63,13 +63,13 @@ export function slowestFiles(files: readonly FileTime[]): string {
   return ["Slowest files:", ...rows].join("\n");
 }
 
-/** `tests 12 pass 12 fail 0 skipped 0`, the form in which a machine reads the outcome. */
+/** Formats the totals for machines to read, as `tests 12 pass 12 fail 0 skipped 0`. */
 export function totalsLine(totals: Totals): string {
   const { tests, pass, fail, skipped } = totals;
   return `tests ${tests} pass ${pass} fail ${fail} skipped ${skipped}`;
 }
 
-/** Failures shortened to their beginnings, for the end of the output. */
+/** Shortens each failure to its first lines, for the end of the output. */
 export function repeatFailures(failures: readonly string[]): string {
   const shorten = (failure: string): string => {
     const lines = failure.trim().split("\n");
@@ -83,13 +83,13 @@ export function repeatFailures(failures: readonly string[]): string {
 export interface ReportOptions {
   readonly root: string;
   readonly out: Sink;
-  /** Test files that the run's only file imports, instead of having tests itself. */
+  /** The test files that share the process, which a wrapper file without tests imports. */
   readonly imported?: readonly string[];
   /** The run's only test file. Tests that other modules declare count as its own. */
   readonly only?: string | undefined;
 }
 
-/** Consumes one run to its end and returns its totals. */
+/** Consumes the events of one test run, and returns its totals. */
 export async function report(
   run: TestsStream,
   { root, out, imported = [], only }: ReportOptions,
@@ -142,7 +142,7 @@ export async function report(
   return { ...sumTotals(files.values()), failures, files: [...files.values()] };
 }
 
-/** Where results go: to the output at once, failures to the end of it once more. */
+/** Receives test results. It prints them at once, and keeps failures to repeat at the end. */
 interface Reporter {
   readonly root: string;
   readonly out: Sink;
@@ -154,7 +154,7 @@ function isWholeFile(data: { name: string; file?: string | undefined }): boolean
   return data.name === data.file;
 }
 
-/** The files of one process: mostly one. */
+/** Finalizes the results of the test files that ran in one process, usually a single file. */
 function settleFiles(
   data: EventData.TestComplete,
   results: readonly FileResult[],
@@ -195,7 +195,7 @@ function tally(data: EventData.TestComplete, result: FileResult, reporter: Repor
   }
 }
 
-/** A suite or a file fails when a test in it fails; that test has been counted already. */
+/** Reports whether a suite or file failed because of a test in it, which was already counted. */
 function hasFailedInside(data: EventData.TestComplete): boolean {
   return failureTypeOf(data.details.error) === "subtestsFailed";
 }

@@ -78,7 +78,7 @@ function listTestFiles(): string[] {
   return globSync("**/*.test.ts", { cwd: root, exclude }).sort();
 }
 
-/** @throws UsageError if a word matches nothing, or a suite of a whole tier has no files */
+/** Selects test files. @throws UsageError if a word matches nothing, or a suite has no files */
 function chooseFiles({ tier, words, scope }: Request): string[] {
   const all = listTestFiles().filter((path) => path.startsWith(scope));
   const inTier = all.filter((path) => isInTier(path, tier));
@@ -141,7 +141,7 @@ async function runFiles({ paths, suite }: Run): Promise<Outcome> {
   return { suite, durationMs: performance.now() - startedMs, ...results };
 }
 
-/** Tests start these programs hundreds of times, and a bundle starts in a third of the time. */
+/** Bundles the programs that tests start hundreds of times, which cuts startup to a third. */
 async function bundlePrograms(): Promise<void> {
   for (const workspace of ["node", "cli", "local", "console", "operator"] as const) {
     await bundleAnew(workspace);
@@ -164,7 +164,7 @@ function shareCompiledCode(): void {
   process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
 }
 
-/** Sets the variables that tests/budget.test-kit.ts reads. Returns the line that names the seed. */
+/** Sets the variables that tests/budget.test-kit.ts reads. Returns a line that names the seed. */
 function chooseBudget({ tier, words }: Request): string | null {
   if (tier === "test-long") {
     process.env["TEST_BUDGET"] = "long";
@@ -207,7 +207,7 @@ function findObstacles(files: readonly string[], { words }: Request): Map<Suite,
   return obstacles;
 }
 
-/** Node's own watch mode. Tests run the sources, because bundles would be out of date. */
+/** Runs tests in Node's watch mode. They use the sources, because bundles would be outdated. */
 function watch(files: readonly string[]): number {
   const args = ["--test", "--watch", ...files];
   return spawnSync(process.execPath, args, { cwd: root, stdio: "inherit" }).status ?? 1;

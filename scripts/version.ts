@@ -18,7 +18,7 @@ export const filesWithVersion: readonly string[] = globSync(
   { cwd: root },
 );
 
-/** What comes before our version, and before no other package's. */
+/** Patterns for the text that precedes KVCluster's version, but no other package's version. */
 const locations = [
   /"name": "@?kvcluster[^"]*",\s+"version": "/,
   /"@kvcluster\/[\w-]+": "/,

@@ -23,5 +23,5 @@ export function draw<T>(items: readonly T[], every: number): readonly T[] {
 export const minutes: number = Number(process.env["MINUTES"] || 2);
 if (!(minutes > 0)) throw new Error("MINUTES must be a positive number");
 
-/** `WRITE=1`: tests that have a report in docs/ rewrite it. */
+/** Whether tests that have a report in docs/ rewrite it. `WRITE=1` turns this on. */
 export const writesReports: boolean = Boolean(process.env["WRITE"]);

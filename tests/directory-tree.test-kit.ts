@@ -1,4 +1,4 @@
-/** For tests that show that a directory wasn't changed. */
+/** Snapshots a directory tree, so that a test can check that it wasn't changed. */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 

@@ -1,17 +1,17 @@
-/** Commands in documents and what they print, which tests compare with what really happens. */
+/** Reads the commands and outputs in the docs, which tests compare with the real behavior. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 export interface Example {
-  /** `docs/api.md:12` */
+  /** The example's file and line, such as `docs/api.md:12`. */
   readonly location: string;
   readonly command: string;
-  /** What it prints; `…` stands for anything. */
+  /** The command's expected output, in which `…` matches anything. */
   readonly expected: string;
 }
 
-/** Each block of `sh` has a block of `text` with its output below it. */
+/** Reads a document's examples: each `sh` block, and its output in the `text` block below. */
 export function readExamples(path: string): readonly Example[] {
   const page = readFileSync(join(import.meta.dirname, "..", path), "utf8");
   const blocks = page.matchAll(/^```sh\n([\s\S]*?)^```\n\n^```text\n([\s\S]*?)^```$/gm);
@@ -29,7 +29,7 @@ export function readExamples(path: string): readonly Example[] {
 }
 
 export function toPattern(expected: string): RegExp {
-  // The spaces behind it only align columns.
+  // Ignore the spaces after `…`, which only align columns.
   const parts = expected.trimEnd().split(/… */);
   const escaped = parts.map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, "\\$&"));
   return new RegExp(`^${escaped.join("[\\s\\S]*?")}$`);

@@ -55,9 +55,7 @@ export type OperatorEnd =
   | { readonly type: "crdRejected"; readonly error: CrdError };
 
 const CRD_RETRY_MS = 2_000;
-/**
- * A pass normally takes seconds. One that takes this long is hung, and the operator must restart.
- */
+/** A pass takes seconds. One that takes this long is hung, and the operator must restart. */
 const STUCK_AFTER_MS = 600_000;
 
 export function createMetrics(view: OperatorView): OperatorMetrics {

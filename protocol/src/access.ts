@@ -221,7 +221,7 @@ export interface KeyInForce {
 export interface AccessRules {
   readonly policies: readonly PolicyInForce[];
   readonly keys: readonly KeyInForce[];
-  /** All quotas, regardless of the filter. */
+  /** All quotas, regardless of the request's filter. */
   readonly quotas: readonly QuotaInForce[];
 }
 

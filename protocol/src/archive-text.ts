@@ -1,13 +1,10 @@
-/**
- * Parses and formats restore points and timelines. It avoids the schema library, so `kv` starts
- * fast.
- */
+/** Parses and formats restore points and timelines, without the slow-loading schema library. */
 import type { RestorePoint, RestoreTarget, StoreName } from "./archive.ts";
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1e3, m: 6e4, h: 3.6e6, d: 8.64e7 };
 const TIME = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/i;
 
-/** What {@link parseTarget} accepts, for error messages. */
+/** The restore target formats that {@link parseTarget} accepts, for error messages. */
 export const TARGET_FORMS: string =
   'a revision, a time with an offset such as 2026-03-01T12:00:00Z, an age such as 15m, or "latest"';
 

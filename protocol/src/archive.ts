@@ -79,9 +79,7 @@ export interface ShardBackupStatus {
   readonly archivedRevision: number;
   /** Age of the oldest entry that isn't archived; 0 if there is none. */
   readonly lagMs: number;
-  /**
-   * The share of the log's size limit that unarchived entries use. At 1, the archive gets a gap.
-   */
+  /** The share of the log's limit that unarchived entries use. At 1, the archive gets a gap. */
   readonly logShare: number;
   /** Whether a full backup and all later entries are in the archive, apart from the lag. */
   readonly isRestorable: boolean;
@@ -242,7 +240,7 @@ export interface ArchivedChanges {
   readonly omitted: number;
   /** Where the archive ends. Later changes may be missing. */
   readonly end: RestorePoint;
-  /** The parts of the span that the archive lacks. `from` is null before the first full backup. */
+  /** The gaps of the archive in the span. `from` is null before the first full backup. */
   readonly gaps: readonly { readonly from: RestorePoint | null; readonly to: RestorePoint }[];
 }
 

@@ -4,7 +4,7 @@
  * reveals such a stall. Pure: the caller passes the time of its monotonic clock.
  */
 
-/** How often `beat` must be called. */
+/** How often the owner of an `ArrivalClock` must call `beat`. */
 export const ARRIVAL_BEAT_MS = 100;
 
 /**

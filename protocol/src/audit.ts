@@ -52,7 +52,7 @@ export interface AuditPosition {
 /** The position of an empty log. */
 export const auditStart: AuditPosition = { lines: 0, hash: "" };
 
-/** The first field of a line. The file header describes each type. */
+/** The type of an audit log line, which is its first field. The file header lists the types. */
 export type AuditLineType = "start" | "request" | "lost" | "cut" | "seal";
 
 const TYPE_FORM = /^\{"audit":"(start|request|lost|cut|seal)"/;

@@ -18,7 +18,7 @@ export const BACKUP_VERSION = 1;
 export const BACKUP_VERSION_SHARDED = 2;
 /** Limit on the header, which lists the ranges of all shards. */
 export const BACKUP_HEADER_BYTES_MAX: number = 32 * 1024 * 1024;
-/** Size of the end record. */
+/** The size of the record that ends a backup file. */
 export const BACKUP_END_BYTES = 16;
 
 const BYTES_AT = 4;
@@ -30,7 +30,7 @@ export interface BackupTotals {
   readonly crc: number;
 }
 
-/** The end record of a file with these totals. */
+/** Encodes the record that ends a backup file, from the file's length and checksum. */
 export function encodeBackupEnd({ bytes, crc }: BackupTotals): Uint8Array<ArrayBuffer> {
   const end = new Uint8Array(BACKUP_END_BYTES);
   const view = new DataView(end.buffer);

@@ -49,9 +49,7 @@ const plainMemberFields = {
 /** A member in the cluster's configuration. */
 export interface MemberInfo {
   readonly id: number;
-  /**
-   * The member's incarnation. Peers reject any other, such as that of a node that lost its data.
-   */
+  /** The member's incarnation. Peers reject any other, such as a wiped node's. */
   readonly incarnation: string;
   readonly name: string;
   readonly role: MemberRole;
@@ -187,9 +185,7 @@ export const joinBodySchema: JsonSchema<JoinBody> = schemaOf<JoinBody>()(
 export interface AddMemberBody {
   /** The incarnation that the blank node reports in `GET /v1/status`. */
   readonly incarnation: string;
-  /**
-   * The node's highest feature version, from `GET /v1/status`. A node that's too old is rejected.
-   */
+  /** The node's highest feature version, from `GET /v1/status`. Too low a one is rejected. */
   readonly featureVersionSupported: number;
   readonly name: string;
   readonly peerAddress: string;
@@ -218,7 +214,7 @@ export const addMemberBodySchema: JsonSchema<AddMemberBody> = schemaOf<AddMember
  * the new node's join.
  */
 export interface AddMemberResponse extends JoinBody {
-  /** Log index of the change. */
+  /** The log index of the membership change. */
   readonly index: number;
 }
 
@@ -255,7 +251,7 @@ export const memberAddressesBodySchema: JsonSchema<MemberAddressesBody> =
 
 /** Response to promote, demote, remove and address changes: the change is committed and applied. */
 export interface ChangeResponse {
-  /** Log index of the change. */
+  /** The log index of the membership change. */
   readonly index: number;
 }
 

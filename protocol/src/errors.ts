@@ -15,9 +15,9 @@ export interface ErrorInfo {
    * Never true for a write that may have taken effect.
    */
   readonly retryable: boolean;
-  /** When the error occurs. */
+  /** A description of when the error occurs. */
   readonly meaning: string;
-  /** What the caller should do. */
+  /** What the caller should do about the error. */
   readonly action: string;
 }
 

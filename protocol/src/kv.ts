@@ -13,7 +13,7 @@ const base64Field = Type.String({ description: "The value in base64" });
 
 /** Response to `PUT /v1/kv/{key}`. */
 export interface PutResponse {
-  /** Revision of this change; also the key's new modRevision. */
+  /** The revision of the put, which is also the key's new modRevision. */
   readonly revision: number;
   /** Whether the put created the key. */
   readonly created: boolean;
@@ -89,7 +89,7 @@ export interface ListPage {
   readonly prefixes?: readonly JsonKey[];
   /** The token to send as `continue` for the next page. Absent on the last page. */
   readonly continue?: string;
-  /** With `count=true`: keys in the range, from the start of this page on. */
+  /** With `count=true`: the number of keys in the range, from the start of this page on. */
   readonly count?: number;
   /** Present and true when there are more keys than were counted. */
   readonly countTruncated?: boolean;

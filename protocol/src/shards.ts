@@ -154,7 +154,7 @@ export interface ShardsResponse {
   readonly version: number;
   /** Whether shard 0 has confirmed, with a linearizable read, that this version is the latest. */
   readonly confirmed: boolean;
-  /** See {@link ShardingRequest.retainMs}. */
+  /** How long a drained shard serves its history. See {@link ShardingRequest.retainMs}. */
   readonly retainMs: number;
   /**
    * With prefixes and one shard: the clients whose requests a second shard would reject. Each node
@@ -179,15 +179,13 @@ export interface ShardsResponse {
   readonly settled: boolean;
   /** The shards, indexed by number. An unsharded store has one. */
   readonly shards: readonly ShardStatus[];
-  /**
-   * The ranges in key order. One may be missing if it's switching or its shard was never reached.
-   */
+  /** The ranges in key order. Those that are switching or on unseen shards may be missing. */
   readonly ranges: readonly ShardRange[];
   /** The move that an administrator requested. It takes one move per shard that has its keys. */
   readonly requested: (KeyBounds & { readonly shard: number }) | null;
-  /** The running move. */
+  /** The range move that is running, if any. */
   readonly move: MoveStatus | null;
-  /** The latest move that has ended. */
+  /** The latest range move that has ended, if any. */
   readonly lastMove: MoveStatus | null;
   /** Partitions that keep a shard out of balance. `partition` is null for the default one. */
   readonly hotspots: readonly {

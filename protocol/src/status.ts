@@ -29,7 +29,7 @@ const phaseField = Type.Union([
 export interface PendingChange {
   /** An upgrade, or the rotation of the encryption key. */
   readonly change: "featureVersion" | "sealingKey";
-  /** The feature version, or the id of the key. */
+  /** The target feature version, or the ID of the new encryption key. */
   readonly to: string;
   /** The names of the members that don't support the change yet, or that are unreachable. */
   readonly awaited: readonly string[];
@@ -147,7 +147,7 @@ export interface NodeStatus {
   readonly clusterId: string | null;
   /** The setting `sharding.shard`, if the node has it. Sizes and revisions are this shard's. */
   readonly shard?: number;
-  /** Identifies this node when it is added. A blank node has a new one after each start. */
+  /** Identifies the node's process when it's added. A blank node gets a new one at each start. */
   readonly incarnation: string;
   readonly logBytes: number;
   readonly stateBytes: number;
@@ -234,14 +234,14 @@ export const valueEncryptionSchema: JsonSchema<ValueEncryption> = schemaOf<Value
   }),
 );
 
-/** Response to `GET /v1/maintenance/hash`: equal hashes at equal indexes are equal states. */
+/** Response to `GET /v1/maintenance/hash`. Equal hashes at the same index mean equal states. */
 export interface StateHash {
   readonly appliedIndex: number;
   readonly appliedTerm: number;
   readonly revision: number;
   readonly compactRevision: number;
   readonly keys: number;
-  /** Rolling CRC-32 of every effect since bootstrap, 8 hexadecimal digits. */
+  /** A rolling CRC-32 of every state change since the bootstrap, as 8 hexadecimal digits. */
   readonly hash: string;
 }
 

@@ -85,7 +85,7 @@ export interface TransactionOutcome {
 
 /** Response to `POST /v1/txn`. */
 export interface TransactionResponse extends TransactionOutcome {
-  /** The revision of all changes and all results. */
+  /** The revision of all the transaction's changes and results. */
   readonly revision: number;
 }
 

@@ -14,7 +14,7 @@ const program = readFileSync(join(chart, "files/check-installation.ts"), "utf8")
 const directory = mkdtempSync(join(tmpdir(), "kvcluster-check-"));
 const tokenFile = join(directory, "token");
 
-/** `METHOD path authorization` of each request. */
+/** The requests that the fake servers received, each as `METHOD path authorization`. */
 const asked: string[] = [];
 const server: Server = createServer((request, response) => {
   asked.push(`${request.method} ${request.url} ${request.headers.authorization ?? "-"}`);

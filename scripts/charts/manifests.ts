@@ -24,9 +24,7 @@ const root = join(import.meta.dirname, "../..");
 const CHART = "charts/kvcluster-operator";
 const INSTALL_NAMESPACE = "kvcluster-system";
 const RELEASE = "kvcluster-operator";
-/**
- * The version of the rendering code, which is part of the hash. Raise it when rendering changes.
- */
+/** The version of the rendering code, which is hashed too. Raise it when rendering changes. */
 const RENDERING = 1;
 
 /** The fields of a Kubernetes object that this file edits. */

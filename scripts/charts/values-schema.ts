@@ -58,7 +58,7 @@ export function toJsonSchema(schema: Schema): Schema {
   };
 }
 
-/** The schema of `spec` in the definition's newest version. */
+/** Returns the schema of `spec` in the CRD's newest version. */
 function specOf(definition: string): Schema {
   const { spec } = parseDefinition(definition);
   const versions: readonly { schema: { openAPIV3Schema: Schema } }[] =

@@ -37,7 +37,7 @@ function show(value: Json): string {
     .replaceAll('"', "");
 }
 
-/** The field and everything below it, in the schema's order. */
+/** Yields a field and all its nested fields, in the schema's order. */
 function* fieldsBelow(field: Field): Iterable<Field> {
   yield field;
   const items = fieldOf(field.schema, "items");
@@ -85,7 +85,7 @@ function ownBounds(schema: JsonObject): string[] {
     });
 }
 
-/** What a list or map holds, when that has no rows of its own. */
+/** Returns the item schema of a list or map, unless the items get table rows of their own. */
 function innerOf(schema: JsonObject): JsonObject {
   const inner = { ...fieldOf(schema, "items"), ...fieldOf(schema, "additionalProperties") };
   return "properties" in inner ? {} : inner;

@@ -1,4 +1,4 @@
-/** Makes docs/reference/metrics.md from the definitions of the metrics. */
+/** Generates docs/reference/metrics.md from the definitions of the metrics. */
 import { type MetricDoc, metricGroups } from "../../node/src/metrics/index.ts";
 import type { Generator } from "../generator.ts";
 

@@ -16,7 +16,7 @@ const ORIGIN = "# Made by scripts/generators/openapi.ts from node/src/api/http. 
 interface Schema {
   readonly title?: string;
   readonly description?: string;
-  /** The parts of a recursive schema, one of which has the title as its name. */
+  /** The definitions of a recursive schema. One of them is named after the schema's title. */
   readonly $defs?: Readonly<Record<string, object>>;
 }
 
@@ -30,7 +30,7 @@ function share(app: FastifyInstance, schema: Schema): object {
   return { $ref: title };
 }
 
-/** `GET /v1/cluster/members/{id}` → `getV1ClusterMembersId`. */
+/** Derives an operation ID: `GET /v1/cluster/members/{id}` → `getV1ClusterMembersId`. */
 function operationId({ method, path }: Route): string {
   const words = path.split(/[^a-zA-Z0-9]+/).filter((word) => word !== "");
   const capitalized = words.map((word) => word.charAt(0).toUpperCase() + word.slice(1));
@@ -69,7 +69,7 @@ function operationOf(app: FastifyInstance, route: Route): FastifySchema {
 /** The OpenAPI 3.1 document of the HTTP API. */
 export async function describeApi(): Promise<object> {
   await using app = fastify({ exposeHeadRoutes: false });
-  // It serves no requests.
+  // This fastify instance serves no requests, so its schema compilers are stubs.
   app.setValidatorCompiler(() => () => true).setSerializerCompiler(() => JSON.stringify);
   await app.register(swagger, {
     exposeHeadRoutes: true,

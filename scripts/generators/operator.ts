@@ -1,4 +1,4 @@
-/** Makes docs/reference/operator.md from the tables of the operator's settings and metrics. */
+/** Generates docs/reference/operator.md from the operator's settings and metrics. */
 import {
   metricTable,
   type OperatorMetricDoc,

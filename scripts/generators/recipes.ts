@@ -1,4 +1,4 @@
-/** Puts the programs of docs/recipes, which tests run, into the pages beside them. */
+/** Copies the tested example programs of docs/recipes into their Markdown pages. */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Generator } from "../generator.ts";
@@ -10,7 +10,7 @@ function read(name: string): string {
   return readFileSync(join(root, DIRECTORY, name), "utf8");
 }
 
-/** The first block of TypeScript of a page is the program with the page's name. */
+/** Returns a recipe's page, with its first TypeScript block replaced by the recipe's program. */
 function pageOf(name: string): string {
   const page = read(`${name}.md`);
   const block = /^```ts\n[\s\S]*?^```$/m;

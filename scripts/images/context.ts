@@ -1,7 +1,7 @@
 /**
- * Makes the directory that an image is built from: one file for each program, RocksDB's binary, the
- * terms and the list of what is inside, and the Containerfile with its version. Nothing is
- * downloaded or run in the image, so each builder makes the same of it.
+ * Prepares an image's build context: one bundle for each program, RocksDB's binary, the licenses,
+ * the bill of materials, and the Containerfile with its version. The build downloads and runs
+ * nothing, so every builder produces the same image.
  */
 import {
   chmodSync,
@@ -26,14 +26,14 @@ import { type Lock, productionClosure } from "./production-closure.ts";
 export type ImageName = "node" | "operator";
 
 export interface ContextOptions {
-  /** The repository. */
+  /** The root directory of the repository. */
   readonly root: string;
   readonly image: ImageName;
-  /** Made again. */
+  /** The output directory, which is deleted and recreated. */
   readonly directory: string;
-  /** As `process.arch` names it. */
+  /** The target architecture, as `process.arch` names it. */
   readonly arch: string;
-  /** Commit the code is from; empty when unknown. */
+  /** The commit that the code is from. Empty if it's unknown. */
   readonly revision: string;
 }
 
@@ -43,8 +43,10 @@ export interface ContextSummary {
   readonly bytes: number;
 }
 
-/** Our packages in each image. The node's has the `kv` command, the client,
- * for scripts, and the console. */
+/**
+ * The workspaces in each image. The node's image also has the `kv` command, the console, and the
+ * client library for scripts.
+ */
 const workspaces: Readonly<Record<ImageName, readonly Workspace[]>> = {
   node: ["node", "cli", "client", "protocol", "console"],
   operator: ["operator"],
@@ -52,7 +54,7 @@ const workspaces: Readonly<Record<ImageName, readonly Workspace[]>> = {
 
 const LICENSE = /^(licen[cs]e|notice|copying|copyright)/i;
 
-/** With modes that any user in a container can read. @param wanted by path within `from` */
+/** Copies files and makes them world-readable. @param wanted filters by path within `from` */
 function copyFiles(from: string, to: string, wanted: (path: string) => boolean): void {
   for (const entry of readdirSync(from, { recursive: true, withFileTypes: true })) {
     const source = join(entry.parentPath, entry.name);
@@ -73,7 +75,7 @@ function addonFor(arch: string): string {
   }
 }
 
-/** The only package that no bundle can hold, and the one that finds its binary. */
+/** Copies `rocksdb`, the only package that can't be bundled, and the loader of its binary. */
 function copyRocks({ root, directory, arch }: ContextOptions): void {
   if (arch === "arm64") unpackRocks(root);
   const binary = `prebuilds/linux-${arch}/`;
@@ -88,7 +90,7 @@ function copyRocks({ root, directory, arch }: ContextOptions): void {
   copyFiles(join(from, "node-gyp-build"), join(to, "node-gyp-build"), () => true);
 }
 
-/** The terms of what the bundles are made of, which have to go with it. */
+/** Copies the licenses of the bundled dependencies, which must ship with the image. */
 function copyLicenses({ root, directory, image }: ContextOptions): void {
   const lock: Lock = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8"));
   const isLicense = (path: string): boolean => LICENSE.test(path) && !path.includes("/");
@@ -112,7 +114,7 @@ function readManifest(directory: string): Manifest {
   return JSON.parse(readFileSync(join(directory, "package.json"), "utf8"));
 }
 
-/** One of our packages: its bundles, which here are what its name means. */
+/** Adds a workspace to the image as a package whose exports are its bundles. */
 async function addWorkspace(
   { root, directory }: ContextOptions,
   workspace: Workspace,
@@ -132,7 +134,7 @@ async function addWorkspace(
   symlinkSync(relative(dirname(link), join(app, workspace)), link);
 }
 
-/** The Containerfile with its arguments filled in, for builders that cannot be given any. */
+/** Writes the Containerfile with its arguments filled in, for builders that accept none. */
 function writeContainerfile({ root, image, directory, revision }: ContextOptions): string {
   const { version } = readManifest(root);
   const given: Readonly<Record<string, string>> = { VERSION: version, REVISION: revision };
@@ -144,7 +146,7 @@ function writeContainerfile({ root, image, directory, revision }: ContextOptions
   return version;
 }
 
-/** @throws Error when something is not installed or has no binary */
+/** Creates an image's build context. @throws Error if a package or its binary is missing */
 export async function makeContext(options: ContextOptions): Promise<ContextSummary> {
   const { image, directory } = options;
   rmSync(directory, { recursive: true, force: true });
@@ -157,7 +159,7 @@ export async function makeContext(options: ContextOptions): Promise<ContextSumma
     symlinkSync("../cli/bin/kv.js", join(app, "bin/kv"));
   }
   copyLicenses(options);
-  // For scanners, which find no packages in a bundle.
+  // Include a bill of materials, because scanners can't identify packages inside a bundle.
   writeFileSync(join(app, "sbom.cdx.json"), billOfMaterials());
   const version = writeContainerfile(options);
   const files = globSync("**/*", { cwd: app }).map((path) => statSync(join(app, path)));

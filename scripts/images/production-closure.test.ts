@@ -21,7 +21,7 @@ const lock: Lock = {
   },
 };
 
-test("what is needed in production is found where Node would find it, and nothing else", () => {
+test("the closure has exactly the production dependencies, resolved as Node resolves them", () => {
   const withPeer = structuredClone(lock);
   const nested = withPeer.packages["node_modules/a/node_modules/c"];
   assert.ok(nested !== undefined);
@@ -38,6 +38,6 @@ test("what is needed in production is found where Node would find it, and nothin
   });
 });
 
-test("a package that the lock lacks is reported by name", () => {
+test("a package that is missing from the lock file is reported by name", () => {
   assert.throws(() => productionClosure(lock, ["node"]), /has no maybe, which node_modules\/a\/no/);
 });

@@ -1,6 +1,6 @@
 /**
- * Which installed packages an image needs, read from the lock file: what the workspaces in it
- * depend on in production, found where Node would find it. Pure.
+ * Computes from the lock file which packages an image needs: the production dependencies of its
+ * workspaces, resolved as Node resolves them. Pure.
  */
 
 interface LockedPackage {
@@ -17,23 +17,21 @@ export interface Lock {
 }
 
 export interface Closure {
-  /** Directories of our own packages, relative to the root: `protocol`. */
+  /** The directories of our own packages, relative to the root, such as `protocol`. */
   readonly workspaces: readonly string[];
-  /**
-   * Directories of other packages, relative to the root: `node_modules/ajv/node_modules/fast-uri`.
-   */
+  /** The directories of third-party packages, such as `node_modules/ajv/node_modules/fast-uri`. */
   readonly packages: readonly string[];
 }
 
-/** Packages that only build others: RocksDB's are for making its binary, which comes ready made. */
+/** Packages that are only needed to compile RocksDB's binary, which ships prebuilt. */
 const buildOnly: ReadonlySet<string> = new Set(["prebuildify", "napi-macros"]);
 
-/** Some packages depend on types in production, which no running code reads. */
+/** Reports whether a package is needed only for building, such as one with only types. */
 function isForBuilding(name: string): boolean {
   return buildOnly.has(name) || name.startsWith("@types/");
 }
 
-/** Node's search: beside the package, then in each directory above it. */
+/** Resolves a dependency as Node does: in the package's directory, then in each parent. */
 function locate(lock: Lock, from: string, name: string): string | undefined {
   const parts = from === "" ? [] : from.split("/");
   for (let length = parts.length; length >= 0; length -= 1) {
@@ -43,7 +41,7 @@ function locate(lock: Lock, from: string, name: string): string | undefined {
   return undefined;
 }
 
-/** Names that a package needs, and whether it works without them. */
+/** Returns a package's dependencies, each with whether it is optional. */
 function needsOf(one: LockedPackage): readonly (readonly [string, boolean])[] {
   const optional = Object.keys(one.optionalDependencies ?? {});
   const isOptionalPeer = (name: string): boolean =>
@@ -55,7 +53,7 @@ function needsOf(one: LockedPackage): readonly (readonly [string, boolean])[] {
   ];
 }
 
-/** Everything that `workspaces` need in production. @throws Error when the lock lacks a package */
+/** Returns all production dependencies of `workspaces`. @throws Error if the lock lacks one */
 export function productionClosure(lock: Lock, workspaces: readonly string[]): Closure {
   const waiting = [...workspaces];
   const found = new Set(waiting);

@@ -1,8 +1,8 @@
 /**
- * Builds the binary that the RocksDB package lacks, for linux-arm64. The binding is
- * the package's own; RocksDB and what it needs are Debian 13's static libraries, so few files are
- * compiled. Needed after an update of the package. Runs on Debian 12, whose C library is old enough
- * for most systems, with `crossbuild-essential-arm64` (docs/adr/0005-rocksdb-on-arm64.md).
+ * Builds the linux-arm64 binary that the RocksDB package lacks. It compiles only the package's
+ * binding, and links Debian 13's static libraries of RocksDB and its dependencies. Run it after
+ * updating the package, on Debian 12 (whose C library is old enough for most systems) with
+ * `crossbuild-essential-arm64` (docs/adr/0005-rocksdb-on-arm64.md).
  */
 import { spawnSync } from "node:child_process";
 import {
@@ -34,12 +34,12 @@ const PACKAGES = [
   "libzstd-dev",
   "zlib1g-dev",
 ];
-/** The order in which the linker needs them. */
+/** The static libraries, in the order in which the linker needs them. */
 const LIBRARIES = ["rocksdb", "snappy", "z", "bz2", "lz4", "zstd"];
 const EXPORTS =
   "{ global: napi_register_module_v1; node_api_module_get_api_version_v1; local: *; };\n";
 const FLAGS = ["-O2", "-DNDEBUG", "-fPIC", "-ffunction-sections", "-fdata-sections"];
-/** As Debian compiles RocksDB. */
+/** The platform flags with which Debian compiles RocksDB. */
 const PLATFORM = [
   "ROCKSDB_PLATFORM_POSIX",
   "ROCKSDB_LIB_IO_POSIX",
@@ -65,7 +65,7 @@ function run(program: string, given: readonly string[], cwd: string): void {
   if (status !== 0) throw new Error(`${program} ${given.join(" ")} failed`, { cause: error });
 }
 
-/** Debian 13's packages for arm64. Neither apt's lists nor the system change. */
+/** Downloads Debian 13's arm64 packages, without changing the system or apt's lists. */
 function fetchPackages({ directory, system, source }: Workshop): void {
   const packages = join(directory, "packages");
   for (const made of ["lists/partial", "cache/archives/partial", "packages", "system", "source"]) {
@@ -95,8 +95,8 @@ function fetchPackages({ directory, system, source }: Workshop): void {
 }
 
 /**
- * Debian compiles static libraries for programs. A file with thread-local variables of its own then
- * looks for them in the program's memory, which in a shared library crashes. @returns such files
+ * Returns the object files of a static library that were compiled only for executables. They look
+ * for their thread-local variables in the executable's memory, which crashes in a shared library.
  */
 function findFilesForPrograms(archive: string): readonly string[] {
   const options = { encoding: "utf8", maxBuffer: 2 ** 30 } as const;
@@ -133,7 +133,7 @@ function compileBinding({ directory, source }: Workshop): readonly string[] {
   return ["binding.o", "older.o"];
 }
 
-/** @returns the finished binary */
+/** Compiles and links the binding. @returns the finished binary */
 function build(shop: Workshop): string {
   const { directory, system } = shop;
   const archives = [
@@ -149,7 +149,7 @@ function build(shop: Workshop): string {
   return join(directory, "rocksdb.node");
 }
 
-/** Their licences ask that binaries carry them. */
+/** Collects the licenses of the linked libraries, which must ship with the binary. */
 function collectLicences(system: string): string {
   const documents = join(system, "usr/share/doc");
   return readdirSync(documents)

@@ -11,12 +11,12 @@ const directory = import.meta.dirname;
 export const packedBinary: string = join(directory, "linux-arm64.node.zst");
 export const licences: string = join(directory, "linux-arm64.licences.txt");
 
-/** @param root the repository, with its packages installed */
+/** Installs RocksDB's arm64 binary. @param root the repository, with its packages installed */
 export function unpackRocks(root: string): void {
   const target = join(root, "node_modules/rocksdb/prebuilds/linux-arm64");
   mkdirSync(target, { recursive: true });
   const binary = join(target, "@nxtedition+rocksdb.node");
-  // Renamed when complete: a node may start meanwhile, and another build may do the same.
+  // Write to a temporary file and rename it, since a node or another build may run meanwhile.
   const part = `${binary}.${process.pid}`;
   writeFileSync(part, zstdDecompressSync(readFileSync(packedBinary)), { mode: 0o755 });
   renameSync(part, binary);

@@ -1,6 +1,6 @@
 /**
- * What the log of a stopped node has made of its store, in the words of etcd's robustness tests
- * (`model.EtcdRequest`): their judges compare it with what clients have seen.
+ * Converts a stopped node's log into the requests of etcd's robustness tests (`model.EtcdRequest`),
+ * whose validators compare them with what clients observed.
  */
 import assert from "node:assert/strict";
 import { loadKeyRing, ValueCipher } from "../../node/src/crypto/index.ts";
@@ -16,7 +16,7 @@ import { readerOf } from "../../node/testing/mvcc/state.ts";
 import type { TestNode } from "../integration/harness/node.test-kit.ts";
 import { Model } from "../simulation/checks/model.test-kit.ts";
 
-/** The judges' own form keeps longer values as hashes. */
+/** etcd's robustness model stores values longer than this as hashes. */
 const VALUE_LENGTH_MAX = 19;
 
 function readLog({ dataDir }: TestNode): readonly Entry[] {
@@ -47,7 +47,7 @@ class Translator {
     this.#cipher = new ValueCipher(loadKeyRing(keyRing).ring);
   }
 
-  /** null: it has changed nothing that a client can see. */
+  /** Converts a log entry to etcd's model. Returns null if it has no effect visible to clients. */
   translate(entry: Entry): object | null {
     const { header, command } = decodeCommand(entry.data);
     const { revision } = this.#model;
@@ -89,7 +89,7 @@ function toTransaction(changes: Model["latestChanges"], cipher: ValueCipher): ob
   return { Type: "txn", Txn: { OperationsOnSuccess: success } };
 }
 
-/** In order. @param node has stopped, and had applied everything */
+/** Returns a node's commands in order. @param node must be stopped, with everything applied */
 export function readAppliedCommands(node: TestNode): readonly object[] {
   const translator = new Translator(node.keyRing);
   return readLog(node).flatMap((entry) => {
@@ -115,7 +115,7 @@ function* replayShard(node: TestNode): Generator<{ revision: number; request: ob
     const outer = decodeCommand(entry.data).command;
     const command = outer.type === "idempotent" ? outer.command : outer;
     if (command.type === "grantLease") {
-      // It has no revision, and only needs to precede its keys.
+      // A lease grant has no revision. It only needs to precede the lease's keys.
       const request = { Type: "leaseGrant", LeaseGrant: { LeaseID: Number(command.lease) } };
       yield { revision: 0, request };
     }

@@ -1,6 +1,6 @@
 /**
- * Tests that others wrote for etcd. WRITE=1 rewrites docs/reports/conformance.md. To run one of
- * them: `node tests/conformance/main.ts storage --only TestWatch`.
+ * Runs third-party conformance tests for etcd. WRITE=1 rewrites docs/reports/conformance.md. To run
+ * one of them: `node tests/conformance/main.ts storage --only TestWatch`.
  */
 import { test } from "node:test";
 import { writesReports } from "../budget.test-kit.ts";

@@ -10,7 +10,7 @@ import { endpointsOf, formOne, tokenFor } from "./stores.ts";
 const page = readFileSync(join(import.meta.dirname, "../../docs/etcd.md"), "utf8");
 const [introduction = ""] = page.split("\n## ");
 
-/** In order. `$LEASE` is the lease that was granted last. */
+/** The etcdctl commands to run, in order. `$LEASE` is the lease that was granted last. */
 const commands: readonly string[] = [
   ...(introduction.match(/^(printf .*)?etcdctl [^#\n]*/gm) ?? []).map((line) => line.trim()),
   ...[
@@ -55,13 +55,13 @@ const commands: readonly string[] = [
   ].map((line) => `etcdctl ${line}`),
 ];
 
-/** These commands run until Ctrl-C, which they get after so many lines. */
+/** Commands that run until Ctrl-C, each with the number of output lines after which it's sent. */
 const endless: readonly (readonly [RegExp, number])[] = [
   [/ elect /, 2],
   [/ watch --prefix /, 6],
 ];
 
-/** Removes what also differs between two clusters of etcd. */
+/** Masks the parts of the output that would also differ between two etcd clusters. */
 function mask(output: string): string {
   return (
     output
@@ -70,13 +70,13 @@ function mask(output: string): string {
       .replace(/\b[0-9a-f]{8,16}\b/g, "ID")
       .replace(/127\.0\.0\.1:\d+/g, "ADDRESS")
       .replace(/(took|remaining)\W+[\d.]+\S?s/g, "$1")
-      // The table of `endpoint status`: the member's own stats, and the widths that they cause.
+      // In the `endpoint status` table, mask each member's stats and the resulting column widths.
       .replace(/^[|│] +ADDRESS.*/gm, (row) => row.replace(/[^|│]/g, ""))
       .replace(/^[+|│┌├└].*/gm, (row) => row.replace(/[- ─]/g, ""))
   );
 }
 
-/** @returns the masked output and the exit status */
+/** Runs an etcdctl command. @returns the masked output and the exit status */
 async function run(command: string, env: NodeJS.ProcessEnv): Promise<string> {
   const child = spawn("bash", ["--norc", "-c", command], { env, timeout: 60_000 });
   const lines = endless.find(([pattern]) => pattern.test(command))?.[1] ?? Number.POSITIVE_INFINITY;

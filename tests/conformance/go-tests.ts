@@ -1,10 +1,10 @@
-/** Programs made of Go tests: built once, run, and their results read. */
+/** Builds Go test binaries once, runs them, and parses their results. */
 import { execFileSync, spawn } from "node:child_process";
 import { hash } from "node:crypto";
 import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-/** What is fetched and built. */
+/** The cache directory for downloaded Go modules and built test binaries. */
 export const cache: string = join(import.meta.dirname, "../../node_modules/.cache/conformance");
 
 export interface Result {
@@ -17,14 +17,14 @@ export function go(args: readonly string[], cwd: string): string {
   return execFileSync("go", args, { cwd, encoding: "utf8", stdio: ["ignore", "pipe", "inherit"] });
 }
 
-/** Where a module of this version has its files. */
+/** Downloads a version of a Go module, and returns its directory. */
 export function fetchModule(module: string, version: string): string {
   return JSON.parse(go(["mod", "download", "-json", `${module}@${version}`], cache)).Dir;
 }
 
 /**
- * @param sources what the program depends on, beside its name
- * @param make builds it at the path that it is given
+ * Builds a program unless it's cached. @param sources its inputs, which are part of the cache key
+ * @param make builds it at the given path
  */
 export function buildOnce(name: string, sources: string, make: (path: string) => void): string {
   const program = join(cache, `${name}-${hash("sha256", sources).slice(0, 12)}.test`);
@@ -44,11 +44,11 @@ function readResults(output: string): readonly Result[] {
 export interface Run {
   readonly cwd: string;
   readonly env: Readonly<Record<string, string>>;
-  /** An expression for the names of tests; empty: all. */
+  /** A regular expression that selects tests by name. If it's empty, all tests run. */
   readonly only: string;
 }
 
-/** @returns results of tests and of their parts */
+/** Runs a Go test binary. @returns the results of its tests and subtests */
 export async function runTests(program: string, run: Run): Promise<readonly Result[]> {
   const args = ["-test.v", "-test.timeout=60m", `-test.run=${run.only}`];
   const child = spawn(program, args, { env: { ...process.env, ...run.env }, cwd: run.cwd });

@@ -1,4 +1,4 @@
-/** h2spec: whether the server under etcd's API follows the RFCs of HTTP/2 and HPACK. */
+/** Runs h2spec, which checks that the gRPC server follows the RFCs of HTTP/2 and HPACK. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -31,7 +31,7 @@ function toResult([, section, name = "", seconds, inner = ""]: RegExpExecArray):
   };
 }
 
-/** @param only a section, such as `http2/6.9` */
+/** Runs h2spec. @param only the section to run, such as `http2/6.9` */
 export async function runH2spec(only: string): Promise<readonly Result[]> {
   const program = build();
   const report = `${program}.xml`;

@@ -1,6 +1,6 @@
 /**
- * Runs tests that others wrote for etcd against three nodes. With --write, their results go to
- * docs/reports/conformance.md. Needs Go, which fetches and builds them once, and etcd and etcdctl.
+ * Runs third-party tests for etcd against three nodes. With --write, their results go to
+ * docs/reports/conformance.md. It needs etcd, etcdctl, and Go, which fetches and builds them once.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -101,7 +101,7 @@ if (chosen.some((name) => !names.includes(name)) || (values.only !== "" && chose
   throw new RangeError(`The suites are ${names.join(", ")}. --only needs exactly one of them.`);
 }
 
-/** As the report has it; empty: it wasn't run whole yet. */
+/** Returns a suite's chapter from the existing report. Empty if it has never been run in full. */
 function lastChapter({ title }: Suite): string {
   return (
     readFileSync(reportFile, "utf8")

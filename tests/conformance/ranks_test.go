@@ -60,7 +60,7 @@ func (r ranks) renumberRequest(request model.EtcdRequest) {
 }
 
 func (r ranks) renumberResponse(response model.MaybeEtcdResponse) model.MaybeEtcdResponse {
-	// These name no key, so their header isn't about the partition. They must still take effect.
+	// Lease grants and revokes have no key, so ignore their revision. They must still take effect.
 	if response.LeaseGrant != nil || response.LeaseRevoke != nil {
 		return model.MaybeEtcdResponse{Persisted: true}
 	}

@@ -26,7 +26,7 @@ function adapt(source: string): string {
     source
       .replace(/^package \w+$/m, "package recipes_test")
       .replaceAll("exampleEndpoints()", "shared().Endpoints, Token: shared().Token")
-      // It creates etcd's users and roles. No other test of its file uses the import "sync".
+      // Remove the test that creates etcd users and roles, but keep its import "sync" in use.
       .replace(/^func TestElectionWithAuthEnabled\(.*?^}/ms, "var _ sync.Mutex")
   );
 }
@@ -49,7 +49,7 @@ function build(): string {
   });
 }
 
-/** @param only an expression for the names of tests */
+/** Runs etcd's concurrency tests. @param only a regular expression for test names */
 export function runRecipeTests(only: string): Promise<readonly Result[]> {
   return runOnNewStores(build(), { cwd: cache, only });
 }

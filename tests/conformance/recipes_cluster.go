@@ -1,5 +1,5 @@
 // Package integration replaces the package that starts etcd for etcd's tests of its client recipes.
-// They get a store of three nodes, whatever size they ask for.
+// The tests get a store of three nodes, whatever size they request.
 package integration
 
 import (

@@ -1,7 +1,7 @@
 /**
- * etcd's own robustness tests against three nodes: its clients write, read and watch at the same
- * time while something breaks, and its judges look for an order in which all of that could have
- * happened. The Go program asks here for stores, faults, and what was applied in the end.
+ * Provides stores for etcd's robustness tests, whose clients write, read and watch during a fault,
+ * and whose validators check that the history is linearizable. The Go program calls this server to
+ * create stores, inject faults, and get the applied commands at the end.
  */
 import { once } from "node:events";
 import { createServer, type IncomingMessage } from "node:http";
@@ -16,10 +16,10 @@ import { Random } from "../simulation/random.test-kit.ts";
 import { readAppliedCommands, readShardedCommands } from "./applied-commands.ts";
 import { tokenFor } from "./stores.ts";
 
-/** Longer than an election takes. */
+/** How long a fault lasts, which is longer than an election takes. */
 const FAULT_MS = 3_000;
 
-/** Moves under traffic before a fault, and again after it. */
+/** The number of range moves under traffic before a fault, and again after it. */
 const MOVES = 3;
 
 type Fault = (
@@ -57,11 +57,11 @@ const killAll: Fault = async ({ cluster }) => {
   await cluster.areReady();
 };
 
-/** By name, as the results have them. */
+/** The faults, by the names that appear in the test results. */
 const faults: Readonly<Record<string, Fault>> = { kill, pause, cutOff, killAll };
 
 class RobustnessStore {
-  /** One for each shard. */
+  /** The store's clusters, one for each shard. */
   readonly clusters: readonly TestCluster[];
   readonly #network = new FaultNetwork();
   readonly #store: TestCluster | ShardedStore;
@@ -69,7 +69,7 @@ class RobustnessStore {
   #moves: ConstantMoves | null = null;
 
   constructor(shards: number, random: Random) {
-    // The judges need every command that there was.
+    // Keep the whole log, because the validators need every command.
     const log = { snapshotCatchupEntries: 10_000_000, snapshotCatchupEntriesMax: 10_000_000 };
     const options = { servesEtcd: true, network: this.#network, settings: { log } };
     this.#store = shards === 1 ? new TestCluster(options) : new ShardedStore(shards, options);
@@ -88,7 +88,7 @@ class RobustnessStore {
     return { endpoints: store.nodes.map(({ etcdAddress }) => etcdAddress), token };
   }
 
-  /** To the node that leads, since that is the worst one to lose. */
+  /** Injects a fault into the leader, since that is the worst node to lose. */
   async inflict(fault: Fault): Promise<void> {
     const cluster = this.#random.pick(this.clusters);
     await this.#moves?.progresses(MOVES);
@@ -97,7 +97,7 @@ class RobustnessStore {
     await this.#moves?.progresses(MOVES);
   }
 
-  /** Ends the store. */
+  /** Stops the store, and returns the commands that it has applied. */
   async end(): Promise<object> {
     await this.#moves?.[Symbol.asyncDispose]();
     const leaders = await Promise.all(this.clusters.map((cluster) => cluster.leader()));
@@ -131,7 +131,7 @@ export class RobustnessStores {
     );
   });
 
-  /** @returns where to ask */
+  /** Starts the server that provides stores. @returns its URL */
   async listen(): Promise<string> {
     this.#server.listen(0, "127.0.0.1");
     await once(this.#server, "listening");

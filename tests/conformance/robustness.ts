@@ -1,4 +1,4 @@
-/** etcd's own robustness tests: clients, what they do, and the judges of what they have seen. */
+/** Builds and runs etcd's robustness tests: their clients, workloads and history validators. */
 import { execFileSync } from "node:child_process";
 import { copyFileSync, cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,14 +12,14 @@ export const robustnessSuite: string = `${MODULE}/robustness ${VERSION}`;
 
 const SOURCES = ["robustness_test.go", "ranks_test.go"];
 const PATCHES = [
-  // Its clients need a token.
+  // Patch the tests' clients to send a token.
   ["client/client.go", '\t"fmt"\n', '\t"fmt"\n\t"os"\n'],
   ["client/client.go", "clientv3.Config{\n", '$&\t\tToken: os.Getenv("STORE_TOKEN"),\n'],
-  // All keys are in the partition "/".
+  // Put all keys into the partition "/".
   ["traffic/traffic.go", '"key"', '"/key"'],
   ["traffic/traffic.go", '"tombstone"', '"/tombstone"'],
   ["traffic/kubernetes.go", '"compact_rev_key"', '"/compact_rev_key"'],
-  // A move raises an empty store's revision. The validation repeats this check after renumbering.
+  // Don't require revision 1, since a move raises it. It's checked again after renumbering.
   ["traffic/traffic.go", "resp.Header.Revision != 1", "resp.Count != 0"],
 ] as const;
 
@@ -50,7 +50,7 @@ function build(): string {
   });
 }
 
-/** @param only an expression for the names of tests */
+/** Runs etcd's robustness tests. @param only a regular expression for test names */
 export async function runRobustnessTests(only: string): Promise<readonly Result[]> {
   const program = build();
   const stores = new RobustnessStores();

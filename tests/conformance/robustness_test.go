@@ -1,5 +1,5 @@
-// Package robustness runs etcd's own robustness tests against stores of ours. STORES says where to
-// ask for one, for a fault, and for what the store has applied.
+// Package robustness runs etcd's robustness tests against KVCluster. STORES is the URL of the
+// server that creates stores, injects faults, and returns the applied commands.
 package robustness
 
 import (
@@ -25,10 +25,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// calm is enough for requests before a fault, and after it.
+// calm is how long traffic runs undisturbed before a fault, and after it.
 const calm = 2 * time.Second
 
-// load is what etcd calls low traffic: the nodes, their clients and the judges share a machine.
+// load is etcd's low traffic profile, because nodes, clients and validators share one machine.
 var load = traffic.Profile{
 	KeyValue:   &traffic.KeyValueMedium,
 	Watch:      &traffic.WatchDefault,
@@ -71,7 +71,7 @@ type scenario struct {
 	fault  string
 }
 
-// ask sends a request to who has the stores, and reads the response into result.
+// ask sends a request to the server that provides the stores, and decodes the response into result.
 func ask(path string, result any) error {
 	resp, err := http.Get(os.Getenv("STORES") + path)
 	if err != nil {
@@ -88,7 +88,7 @@ func ask(path string, result any) error {
 	return json.Unmarshal(body, result)
 }
 
-// member is what the traffic needs to know of a node.
+// member holds what the traffic generator needs to know about a node.
 type member struct {
 	e2e.EtcdProcess
 	endpoint string
@@ -134,7 +134,7 @@ func run(t *testing.T, workload traffic.Traffic, s scenario) {
 	t.Logf("%d requests, %d applied commands, %d moves", requests, len(end.Applied), end.Moves)
 }
 
-// simulate has clients write, read and watch while something breaks. It returns what they have seen.
+// simulate has clients write, read and watch during a fault. It returns what they observed.
 func simulate(t *testing.T, cluster *e2e.EtcdProcessCluster, workload traffic.Traffic, fault string) []report.ClientReport {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -178,7 +178,7 @@ func simulate(t *testing.T, cluster *e2e.EtcdProcessCluster, workload traffic.Tr
 	return slices.Concat(clients.Reports(), watchers.Reports())
 }
 
-// finalRevision returns that of the put that ends the traffic. Another shard's may be higher.
+// finalRevision returns the revision of the traffic's last put. Another shard's may be higher.
 func finalRevision(reports []report.ClientReport) (revision int64) {
 	var latest int64
 	for _, one := range reports {
@@ -192,7 +192,7 @@ func finalRevision(reports []report.ClientReport) (revision int64) {
 	return revision
 }
 
-// save keeps what the clients have seen, for whoever looks into a failure.
+// save writes the clients' reports to disk, for debugging a failure.
 func save(t *testing.T, reports []report.ClientReport) {
 	directory := filepath.Join(os.Getenv("RESULTS"), t.Name())
 	kept, err := report.NewTestReport(zap.NewNop(), directory, nil, nil)

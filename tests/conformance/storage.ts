@@ -1,4 +1,4 @@
-/** Tests of what the API server of Kubernetes does with its store. Each of them gets a new one. */
+/** Runs the storage tests of the Kubernetes API server. Each test gets a new store. */
 import { execFileSync } from "node:child_process";
 import { cpSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -11,10 +11,10 @@ const TESTED = "pkg/storage/etcd3";
 
 export const storageSuite: string = `${MODULE}/${TESTED} ${VERSION}`;
 
-/** TestCompact's limit is for an etcd in the same process that doesn't sync its disk. */
+/** Raises TestCompact's timeout, which assumes an in-process etcd that doesn't sync its disk. */
 const longerWait = ["waitTimeout = 100 * waitDelay", "waitTimeout = 5 * time.Second"] as const;
 
-/** Fetches the suite, puts our store in the place of its etcd, and builds it. */
+/** Fetches the test suite, replaces its etcd with KVCluster, and builds it. */
 function build(): string {
   const server = readFileSync(join(import.meta.dirname, "test_server.go"), "utf8");
   return buildOnce(`storage-${VERSION}`, server + longerWait.join(), (program) => {
@@ -29,7 +29,7 @@ function build(): string {
   });
 }
 
-/** @param only an expression for the names of tests */
+/** Runs the Kubernetes storage tests. @param only a regular expression for test names */
 export function runStorageTests(only: string): Promise<readonly Result[]> {
   return runOnNewStores(build(), { cwd: join(cache, "apiserver", TESTED), only });
 }

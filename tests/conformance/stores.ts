@@ -27,7 +27,7 @@ export async function tokenFor(cluster: TestCluster): Promise<string> {
 class NewStores {
   readonly #server: Server;
   readonly #used = new Map<string, TestCluster>();
-  /** Why a store ended by itself, or wasn't formed. */
+  /** The errors of stores that stopped unexpectedly or failed to start. */
   readonly faults: string[] = [];
 
   constructor() {
@@ -43,7 +43,7 @@ class NewStores {
     });
   }
 
-  /** @returns where to ask for one */
+  /** Starts the server that creates stores. @returns its URL */
   async listen(): Promise<string> {
     this.#server.listen(0, "127.0.0.1");
     await once(this.#server, "listening");
@@ -74,7 +74,7 @@ class NewStores {
   }
 }
 
-/** Runs Go tests that ask `NEW_STORES` for their stores. */
+/** Runs Go tests that request their stores from the URL in `NEW_STORES`. */
 export async function runOnNewStores(
   program: string,
   run: Omit<Run, "env">,

@@ -1,5 +1,5 @@
-// Package testserver takes the place of the one that starts etcd for the storage tests of Kubernetes.
-// They get our store instead.
+// Package testserver replaces the package that starts etcd for the storage tests of Kubernetes. The
+// tests get a KVCluster store instead.
 package testserver
 
 import (
@@ -15,7 +15,7 @@ import (
 	storagetesting "k8s.io/apiserver/pkg/storage/testing"
 )
 
-// NewTestConfig returns what tests change before they ask for a server. Ours has its own settings.
+// NewTestConfig returns an etcd configuration that tests may change. KVCluster ignores it.
 func NewTestConfig(_ testing.TB) *embed.Config {
 	return embed.NewConfig()
 }

@@ -50,8 +50,8 @@ export function bytesOf(text: string): number | null {
 }
 
 /**
- * The API server keeps requests and limits in thousandths, rounded up (SetDefaults_ResourceList),
- * so that 1.8626Ti comes back as another number of bytes.
+ * Rounds a quantity up to thousandths, as the API server stores requests and limits
+ * (SetDefaults_ResourceList). So 1.8626Ti comes back as another number of bytes.
  */
 function asStored(amount: bigint): bigint {
   return divideUp(amount, 1_000_000n);

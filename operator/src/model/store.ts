@@ -6,7 +6,7 @@
 import type { KVCluster } from "./api/types.ts";
 import { type ChildNames, childNames, STORE_LABEL, shardName } from "./names.ts";
 
-/** Whether the operator has created this KVCluster for a further shard. */
+/** Reports whether the operator created this KVCluster for a shard other than shard 0. */
 export function isShard({ spec }: KVCluster): boolean {
   return spec.shardOf !== undefined;
 }

@@ -1,4 +1,4 @@
-/** Classifies actions: which may run on cached data, and what a failure holds back. */
+/** Classifies actions: which may run on cached data, and which are blocked by a failure. */
 import { type Action, isNeededByPods, type KubeAction, type StoreAction } from "../model/index.ts";
 
 const storeActions: ReadonlySet<Action["type"]> = new Set<StoreAction["type"]>([
@@ -47,7 +47,7 @@ export function isRepair(action: Action): action is KubeAction {
 /** Error codes of an unresponsive API server. Further requests would only time out too. */
 const silentCodes: ReadonlySet<string> = new Set(["timeout", "aborted"]);
 
-/** What must wait in a pass after an action failed. */
+/** Which of a pass's remaining actions are blocked after an action has failed. */
 export type Held = "nothing" | "statefulSet" | "everything";
 
 /**

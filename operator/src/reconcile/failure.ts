@@ -6,7 +6,7 @@ import type { Action } from "../model/index.ts";
 
 /** Something that failed in a pass. */
 export interface Failure {
-  /** What was tried, with names: `addMember demo-1`. */
+  /** The action that failed, such as `addMember demo-1`. */
   readonly attempted: string;
   /** The error's stable code: a `KubeError`'s, a `MembersError`'s or a node's problem code. */
   readonly code: string;

@@ -94,7 +94,7 @@ export interface NodeAccess {
   readonly caCerts: string;
 }
 
-/** `NodeAccess`, and the responses from which the leader is chosen. */
+/** `NodeAccess`, plus the nodes' responses, from which the leader is determined. */
 export interface StoreAccess extends NodeAccess {
   readonly nodes: readonly NodeView[];
 }

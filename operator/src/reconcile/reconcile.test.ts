@@ -60,7 +60,7 @@ test("irreversible actions are planned again on a fresh read", async () => {
   assert.ok(result.requeueAfterMs <= 1_000, "its outcome is looked at soon");
 });
 
-test("the response of a pod counts for that pod only, not for its successor", async () => {
+test("a node's response is attributed only to the queried pod, not to its replacement", async () => {
   const ports = new Ports();
   ports.freshPods = [podAt("2.2.2.2")];
   const seen: number[] = [];

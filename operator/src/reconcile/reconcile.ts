@@ -1,6 +1,6 @@
 /**
- * One reconcile pass over one KVCluster: observe, plan, execute, write the status. A pass is level-
- * triggered and keeps no state: if the process is killed between two writes, the next pass
+ * One reconcile pass over one KVCluster: observe, plan, execute, write the status. A pass is
+ * level-triggered and keeps no state: if the process is killed between two writes, the next pass
  * continues from what it observes (docs/adr/0004-operator-pass.md).
  *
  * The order keeps it safe. Kubernetes objects are repaired from the caches before the nodes are

@@ -98,7 +98,7 @@ test("a failed action doesn't replace the reason of a cluster that is already De
   assert.match(degraded?.message ?? "", /forbidden/);
 });
 
-test("a status that could not be planned reports a failure once", () => {
+test("if no status could be planned, a repeated failure is added to the old status only once", () => {
   const unplanned = { ...context, isPlanned: false };
   const first = reportFailures(
     { conditions: [condition("Degraded", "True")] },

@@ -143,9 +143,7 @@ const passingCodes: ReadonlySet<string> = new Set([
 ]);
 
 export interface ReportContext {
-  /**
-   * The status that the resource has now. A condition that stays True keeps its transition time.
-   */
+  /** The resource's stored status. A condition that stays True keeps its transition time. */
   readonly live: KVClusterStatus;
   readonly generation: number;
   /** The current time, in ms since the epoch. */

@@ -114,7 +114,7 @@ export class Exchange {
     );
   }
 
-  /** Begins a watch. */
+  /** Starts the response stream of a watch. */
   open(): void {
     this.#response.writeHead(200, { "content-type": "application/json" });
     this.#response.flushHeaders();

@@ -72,7 +72,7 @@ export function makeCluster(
   };
 }
 
-/** Applies the StatefulSet if its replicas, image or storage class differ; nothing else. */
+/** A planner that applies only the StatefulSet, if its replicas, image or storage class differ. */
 export const planStatefulSetOnly: ChildrenPlanner = ({ statefulSet, cluster }, _, wants) => {
   const requestedClass = requestedClassOf(cluster);
   const hasClass = (statefulSet?.requestedClass ?? requestedClass) === requestedClass;

@@ -43,9 +43,7 @@ export interface Scene {
   /** Node IDs by ordinal, for nodes whose ID isn't the default of 10 + ordinal. */
   readonly ids?: Readonly<Record<number, number>>;
   readonly clusterIds?: Readonly<Record<number, string>>;
-  /**
-   * The ordinals of nodes that are in contact with the leader but don't respond to the operator.
-   */
+  /** The ordinals of nodes that the leader can reach but the operator can't. */
   readonly heard?: readonly number[];
   readonly lag?: Readonly<Record<number, number>>;
   readonly alarms?: Readonly<Record<number, Alarm["code"]>>;
@@ -56,9 +54,7 @@ export interface Scene {
   /** Overrides for the StatefulSet, or null if it doesn't exist. */
   readonly statefulSet?: Partial<NonNullable<Observed["statefulSet"]>> | null;
   readonly restorePod?: ObservedRestorePod;
-  /**
-   * Overrides for Secrets by name; null means missing. By default, all needed Secrets are valid.
-   */
+  /** Overrides for Secrets by name; null means missing. By default, all are valid. */
   readonly secretChanges?: Readonly<Record<string, Partial<ObservedSecret> | null>>;
 }
 

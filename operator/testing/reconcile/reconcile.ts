@@ -1,4 +1,4 @@
-/** Ports that a test scripts, and a pass run over them. */
+/** Scripted fake ports, and a helper that runs a reconcile pass over them. */
 import assert from "node:assert/strict";
 import type {
   Action,

@@ -118,9 +118,7 @@ function leaveAlone(world: World): void {
   for (let ticks = world.random.below(60); ticks > 0; ticks--) world.tick();
 }
 
-/**
- * Reports whether deleting a pod is safe, given that its claim's deletion may be waiting for it.
- */
+/** Reports whether deleting a pod is safe. A pending deletion of its claim would then finish. */
 function isFree(world: World, pod: SimPod): boolean {
   return world.kubernetes.claimAt(pod.ordinal)?.isDeleting !== true || isExpendable(world, pod);
 }

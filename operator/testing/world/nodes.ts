@@ -30,7 +30,7 @@ interface World {
   readonly now: number;
   readonly clockErrorMs: number;
   restartsByUs: number;
-  /** What a node adds to its response in a sharded store. */
+  /** Returns the shard information that a node adds to its response in a sharded store. */
   reportShards(pod: SimPod): ShardsReport;
 }
 
@@ -101,7 +101,7 @@ export class SimNodes {
     const voter = this.#world.store.voters().find(({ id }) => id === disk?.nodeId);
     if (voter === undefined || disk === null || !this.#world.store.isUp(voter.id, live)) return;
     if (!this.isServing(pod) && !pod.isUp) return;
-    // There is no quorum to lose, and a restart may be what brings one back.
+    // Allow the restart: there is no quorum to lose, and restarting may bring one back.
     if (!this.#world.store.hasQuorum(this.#world.store.members, live) && !pod.isReady) return;
     this.#world.restartsByUs += 1;
     const others = this.#world.store.voters().length - 1;

@@ -36,7 +36,7 @@ function valueIn(args: readonly string[], flag: string): string | undefined {
 
 export class SimRestore {
   readonly archive: SimArchive = { shards: 0, isDemoted: false, error: null };
-  /** The plan that the data on the volume came from. */
+  /** The restore plan that produced the data on the volume. */
   restoredWith: string | undefined;
   readonly #world: Scene;
   #pod: ToolPod<RestoreOutcome> | null = null;

@@ -23,9 +23,7 @@ function isIntact(scene: Scene, member: SimMember): boolean {
   return diskOf(scene, member)?.isCorrupt === false;
 }
 
-/**
- * Checks that a majority still has its data. Faults never destroy that, so only the operator can.
- */
+/** Checks that a majority has its data. Faults never destroy that, so only the operator can. */
 export function checkData(scene: Scene): void {
   const voters = scene.store.voters();
   const intact = voters.filter((voter) => isIntact(scene, voter));
@@ -48,7 +46,7 @@ export function canLoseData(scene: Scene): boolean {
   return lasting.length - 1 >= quorumOf(voters.length);
 }
 
-/** @throws Violation if a scale-down leaves a store that loses its data with its pods */
+/** Checks a scale-down. @throws Violation if the store's data would then depend on its pods */
 export function checkScaleDown(scene: Scene, member: SimMember): void {
   if (member.role === "learner" || !isLasting(scene, member)) return;
   const rest = scene.store.voters().filter(({ id }) => id !== member.id);
@@ -57,7 +55,7 @@ export function checkScaleDown(scene: Scene, member: SimMember): void {
   throw new Violation(`${member.name} has data, and ${lasting.length} others would keep theirs`);
 }
 
-/** @throws Violation unless the member's volume or machine is lost, corrupt or unreachable */
+/** Checks a replacement. @throws Violation unless the member is lost, corrupt or unreachable */
 export function checkReplacement(scene: Scene, member: SimMember, replicas: number): void {
   const { kubernetes, store } = scene;
   if (!isIntact(scene, member)) return;

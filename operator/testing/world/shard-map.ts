@@ -36,7 +36,7 @@ function activeEntry(clusterId: string): Entry {
 
 export class SimShardMap {
   current: MapState = NO_MAP;
-  /** The map of a salvaged shard 0 whose survivor had fallen behind. */
+  /** The outdated shard map that shard 0 has after a salvage from a lagging member. */
   salvaged: MapState | null = null;
   /** How likely a response is outdated, and how likely a request takes effect after its timeout. */
   unreliability = 0;

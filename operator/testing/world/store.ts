@@ -1,6 +1,6 @@
 /**
- * The store of a simulated world: one agreed configuration, a leader while a majority of voters is
- * up, learners that catch up and are promoted by the leader. The disks belong to the claims.
+ * The store of a simulated world. It has one agreed membership, and a leader while a majority of
+ * voters is up. Learners catch up and are promoted by the leader. The disks belong to the claims.
  */
 import type { Alarm, ClusterStatus } from "@kvcluster/protocol";
 
@@ -89,7 +89,7 @@ export class SimStore {
     };
   }
 
-  /** Makes a salvaged cluster the store. */
+  /** Makes a salvaged cluster the current store. */
   continueFrom({ clusterId, members, nodeId }: Disk): void {
     Object.assign(this, { clusterId, members, leader: null, commitIndex: nodeId });
     this.#size = 1;
@@ -137,9 +137,7 @@ export class SimStore {
     return voters.length > 0 && up >= quorumOf(voters.length);
   }
 
-  /**
-   * Advances the store by one tick. @param writes entries that clients write if there is a leader
-   */
+  /** Advances the store one tick. @param writes entries that clients write if it has a leader */
   tick(live: readonly Live[], writes: number): void {
     if (this.clusterId === null) return;
     this.#elect(live);

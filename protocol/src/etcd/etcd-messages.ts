@@ -38,7 +38,7 @@ export const KeyValue = message({
   key: bytes(1),
   createRevision: int64(2),
   modRevision: int64(3),
-  /** Writes since the key was created. */
+  /** The number of writes since the key was created. */
   version: int64(4),
   value: bytes(5),
   lease: int64(6),
@@ -108,9 +108,9 @@ export const PutRequest = message({
   value: bytes(2),
   lease: int64(3),
   prevKv: bool(4),
-  /** Keeps the key's value. */
+  /** If set, the put keeps the key's current value. */
   ignoreValue: bool(5),
-  /** Keeps the key's lease. */
+  /** If set, the put keeps the key's current lease. */
   ignoreLease: bool(6),
 });
 export type PutRequest = MessageOf<typeof PutRequest>;

@@ -12,7 +12,7 @@ const LENGTH_DELIMITED = 2;
 
 type Read<T> = (reader: BinaryReader, before: T) => T;
 
-/** What reflection reports about a field. */
+/** The description of a field that gRPC reflection reports. */
 export interface FieldSchema {
   readonly name: string;
   readonly number: number;
@@ -233,7 +233,7 @@ export function oneof<F extends Fields>(cases: F): Field<Case<F> | undefined> {
   };
 }
 
-/** Growing a new writer's buffer takes longer than encoding, so one writer is used again. */
+/** A reusable writer, because growing a new writer's buffer takes longer than encoding. */
 let spareWriter: BinaryWriter | null = null;
 const SPARE_BYTES_MAX = 2 * 1024 * 1024;
 

@@ -141,9 +141,7 @@ const typeNumbers = {
 };
 const labels = { optional: 1, repeated: 3 };
 
-/**
- * Returns a field's name in etcd's .proto files: snake case, with exceptions such as `memberID`.
- */
+/** Returns a field's name in etcd's .proto files: snake case, except for names like `memberID`. */
 function spell(type: string, field: string): string {
   return /^(Member|(Auth)?StatusResponse)$/.test(type) || /[A-Z]{2}/.test(field)
     ? field

@@ -1,4 +1,4 @@
-/** An archive, the backup tool, and real nodes that write to it. */
+/** Test helpers for continuous backups: an archive, the backup tool, and real nodes. */
 import assert from "node:assert/strict";
 import { execFile, type PromiseWithChild } from "node:child_process";
 import { randomUUID } from "node:crypto";
@@ -32,7 +32,7 @@ interface Standby {
 export type Contents = Record<string, string>;
 type Word = string | number;
 
-/** Keeps almost no entries that aren't needed. */
+/** Settings that make a node trim its log almost as soon as possible. */
 export const SHORT_LOG = { snapshotCatchupEntries: 10, trimEntries: 10 } as const;
 
 export class TestArchive {
@@ -40,7 +40,7 @@ export class TestArchive {
   readonly root: string = join(this.directory, "bucket");
   readonly recoveryKey: string = join(this.directory, "recovery.key");
   url: string = `file://${this.root}`;
-  /** The tool gets these with each command. */
+  /** The key flags that are passed to the backup tool with each command. */
   keyFlags: readonly string[] = ["--recovery-key", this.recoveryKey];
   readonly clusters: TestCluster[] = [];
   readonly #key = generateRecoveryKey(this.recoveryKey);
@@ -48,7 +48,7 @@ export class TestArchive {
 
   async settings(more: Settings = {}): Promise<Settings> {
     const recoveryKeys = [(await this.#key).recipient];
-    // A schedule that never fires during a test.
+    // A full backup schedule that never fires during a test.
     const fullSchedule = `0 0 1 ${((new Date().getUTCMonth() + 6) % 12) + 1} *`;
     const fast = { intervalMs: 1000, checkpointMs: 500, fullSchedule };
     return { ...more, backup: { url: this.url, recoveryKeys, ...fast, ...more["backup"] } };
@@ -70,14 +70,14 @@ export class TestArchive {
     return site;
   }
 
-  /** A stopped node without data. Its key ring has the same IDs as the others, but another key. */
+  /** Creates a stopped node without data. Its key ring has the usual IDs, but another key. */
   async blank(options: ClusterOptions = {}): Promise<Site> {
     const cluster = await this.#create(options);
     await wipe(await cluster.addProcess());
     return new Site(cluster);
   }
 
-  /** Rejects with the tool's standard error. */
+  /** Runs the backup tool. On failure, the promise rejects with the tool's standard error. */
   spawn(command: string, ...flags: readonly Word[]): ToolRun {
     const program = programOf("node/src/bin/backup-tool.ts");
     const words = [program, command, this.url, ...this.keyFlags, ...flags.map(String)];
@@ -96,7 +96,7 @@ export class TestArchive {
     return (await this.run<{ timelines: TimelineSummary[] }>("list")).timelines;
   }
 
-  /** Also checks that each key comes once, in order. */
+  /** Dumps the archive's contents, and checks that each key appears once, in order. */
   async dump(to: Word = "latest", ...flags: readonly Word[]): Promise<Contents> {
     const { stdout } = await this.spawn("dump", "--to", to, ...flags);
     const rows = stdout
@@ -110,7 +110,7 @@ export class TestArchive {
     return Object.fromEntries(pairs);
   }
 
-  /** Replaces the data of a cluster of one node, and starts it. */
+  /** Restores the archive into a cluster of one node, replacing its data, and starts it. */
   async restore(site: Site, ...flags: readonly Word[]): Promise<void> {
     await wipe(site.node);
     await this.run("restore", "--config", site.node.configFile, ...flags);
@@ -158,7 +158,7 @@ export class TestArchive {
       .sort();
   }
 
-  /** The first segment that has a revision. */
+  /** Returns the path of the first archived log segment that contains a revision. */
   segmentOf(revision: number): string {
     const has = (path: string): boolean =>
       (segmentName.read(basename(path))?.revision ?? 0) >= revision;
@@ -189,7 +189,7 @@ export class Site {
     await this.cluster.isReady(this.node);
   }
 
-  /** Writes a key, and waits until that is restorable. @returns its revision */
+  /** Writes a key, and waits until the write is restorable. @returns its revision */
   async save(key: string, value = ""): Promise<number> {
     const { revision } = await this.client.put(key, value);
     await archived(this.client, revision);
@@ -226,13 +226,13 @@ export class Site {
     return { firstIndex: await index("first"), lastIndex: await index("last") };
   }
 
-  /** Writes the key `gap` while backups are off, until the log has lost the first such write. */
+  /** Creates an archive gap: writes the key `gap` with backups off until the log is trimmed. */
   async makeGap(): Promise<{ readonly revision: number; readonly time: string }> {
     await this.restart({ backup: { url: "" }, log: { ...SHORT_LOG, segmentBytes: 65_536 } });
     const { revision } = await this.client.put("gap", "");
     const [time, { lastIndex }] = [new Date().toISOString(), await this.logRange()];
     await eventually("the log is trimmed", async () => {
-      // A restart finds trimmed entries again, unless their whole file was deleted.
+      // Write enough to delete a whole log file, or a restart would find the trimmed entries.
       for (const bytes of [70_000, 0, 0, 0, 0]) await this.client.put("gap", "x".repeat(bytes));
       return (await this.logRange()).firstIndex > lastIndex + 20;
     });
@@ -270,14 +270,14 @@ export function statusWhen(
   return eventually(what, ask, { everyMs: 100 });
 }
 
-/** Waits until a revision and a time are restorable, or later ones. */
+/** Waits until the archive is restorable up to at least the given revision and time. */
 export function archived(client: KVStoreClient, revision = 1, timeMs = 0): Promise<BackupStatus> {
   return statusWhen(client, `revision ${revision} is archived`, ({ periods }) =>
     periods.some(({ to }) => to.revision >= revision && to.timeMs >= timeMs),
   );
 }
 
-/** A time after all writes so far, and before all later ones. */
+/** Returns a time after all writes so far, and before all later ones. */
 export async function moment(): Promise<string> {
   const nowMs = Date.now();
   await eventually("the clock advances", () => Date.now() > nowMs + 20, { everyMs: 10 });
@@ -295,7 +295,7 @@ export async function wipe(node: TestNode): Promise<void> {
   await rm(node.dataDir, { recursive: true, force: true });
 }
 
-/** As the loss of a namespace does, this leaves the nodes blank, with a new key ring. */
+/** Wipes the nodes and gives them a new key ring, as the loss of a namespace would. */
 export async function loseAll(...nodes: readonly TestNode[]): Promise<void> {
   const active = "a-longer-name-than-before";
   const ring = { version: 1, id: randomUUID(), active, keys: { [active]: newKey() } };
@@ -313,7 +313,7 @@ export function flipBit(path: string = assert.fail("no such object"), position =
   writeFileSync(path, bytes);
 }
 
-/** A test with an archive of its own. */
+/** Defines a test that has an archive of its own. */
 export function scenario(
   title: string,
   run: (archive: TestArchive, t: TestContext) => Promise<void>,

@@ -1,4 +1,4 @@
-/** A real S3 server that fails. */
+/** Tests continuous backups against a real S3 server with injected faults. */
 import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -73,7 +73,7 @@ scenario(
         "the tested and the newest remain",
         async () => (await manifests()).length === 2,
       );
-      // A pass deletes the markers last.
+      // A retention pass deletes the markers last.
       await eventually("the pass ends", async () => {
         const { objects } = await store.list(`${clusterId.slice(-8)}/markers`);
         return objects.filter(({ name }) => !/^(claimed|confirmed)-/.test(name)).length === 1;
@@ -135,7 +135,7 @@ scenario("scenario 9: turning off a failing backup releases the log", async (arc
 });
 
 scenario("scenario 9: in a rolling restart, each leader continues at once", async (archive) => {
-  // Nothing may wait for the next checkpoint.
+  // Make checkpoints rare, to show that a new leader doesn't wait for one.
   const settings = { log: SHORT_LOG, backup: { checkpointMs: 3_600_000 } };
   const site = await archive.start({ nodes: 3, settings });
   const { fullBackups } = await site.until("it's listed", ({ isListed }) => isListed);
@@ -166,7 +166,7 @@ scenario(
     await restartWith({ caFile: null });
     await reports(site, /certificate/);
     await assert.rejects(archive.run("plan", "--allow-empty"), /certificate/);
-    // SeaweedFS accepts any region, so the proxy responds as AWS does.
+    // SeaweedFS accepts any region, so the proxy returns AWS's error for a wrong one.
     proxy.fault = "wrong-region";
     const write = (secret: string): void => {
       for (const [name, text] of Object.entries({

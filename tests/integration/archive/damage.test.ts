@@ -35,7 +35,7 @@ scenario("a restore works around damage, or names the last good revision", async
   const bad = await site.save("b");
   await wipe(site.node);
   const [part, segment] = [archive.files("*/parts/*/*").at(-1), archive.segmentOf(bad)];
-  // In the ID of the key ring.
+  // Corrupt a byte of the key ring's ID in the full backup.
   flipBit(part, 10);
   assert.deepEqual(await archive.dump(), { a: "", b: "" });
   await assert.rejects(archive.run("test"), /ARCHIVE_DAMAGED.*parts/);
@@ -44,7 +44,7 @@ scenario("a restore works around damage, or names the last good revision", async
   await assert.rejects(archive.restore(site), new RegExp(`ARCHIVE_DAMAGED.*revision ${good}`));
   assert.deepEqual(await archive.dump(good), { a: "" });
   await assert.rejects(archive.run("test"), /ARCHIVE_DAMAGED.*log/);
-  // The objects are back, as the error has advised.
+  // Repair the damaged object, as the error message advises.
   flipBit(segment);
   await archive.run("test");
   assert.deepEqual(archive.files("*/markers/damaged-*"), []);
@@ -58,7 +58,7 @@ scenario("the histories of cloned volumes are never mixed", async (archive) => {
   const common = await site.save("common");
   await site.node.terminate();
   cpSync(dataDir, `${dataDir}.clone`, { recursive: true });
-  // Without later entries, so that the original's last segment ends at its full backup.
+  // Archive no later entries, so that the original's last segment ends at its full backup.
   await site.restart({ backup: { intervalMs: 3_600_000, checkpointMs: 3_600_000 } });
   for (let count = 0; count < 30; count += 1) await site.client.put("original", "");
   await site.fullBackup();

@@ -1,6 +1,6 @@
 /**
- * A release must replay the archives of earlier ones. `UPDATE=1` adds the archive of a new feature
- * version. Never replace that of a released one. Their recovery keys protect nothing else.
+ * Tests that this release can replay the archives of earlier ones. `UPDATE=1` adds an archive for a
+ * new feature version. Never replace a released one. Their recovery keys protect nothing else.
  */
 import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
@@ -18,7 +18,7 @@ import {
 } from "./archive.test-kit.ts";
 
 interface Golden {
-  /** Base64, by path. */
+  /** The contents of the archive's files in base64, by path. */
   readonly files: Record<string, string>;
   readonly unsharded: { readonly revision: number; readonly contents: Contents };
   readonly latest: Contents;

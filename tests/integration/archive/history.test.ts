@@ -17,13 +17,13 @@ import {
 
 const DEMOTED = { code: "DEMOTED" };
 
-/** Doesn't wait for readiness, so that the next write arrives as early as possible. */
+/** Starts a node without waiting for readiness, so that the next write arrives very early. */
 async function startListening(node: TestNode): Promise<void> {
   node.start();
   await eventually("it listens", () => fetch(`${node.clientAddress}/livez`));
 }
 
-/** Copies the disks of stopped nodes. @returns a function that stops them and puts those back */
+/** Copies the disks of stopped nodes. @returns a function that stops them and restores those */
 async function snapshotDisks(
   archive: TestArchive,
   nodes: readonly TestNode[],

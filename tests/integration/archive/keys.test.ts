@@ -1,4 +1,4 @@
-/** The keys outlive the cluster, and the bucket reveals nothing without them. */
+/** Tests that encryption keys outlive the cluster, and that the bucket is useless without them. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
@@ -48,7 +48,7 @@ scenario("a point in the middle of a rotation restores into any key ring", async
     site.client.put("new", ""),
   ]);
   await site.save("later");
-  // The same ring without the old key, and then another ring.
+  // Restore first with the same key ring minus the old key, and then with another key ring.
   const ring = readRing(site.node);
   await site.node.kill();
   writeSecretly(site.node.keyRing, { ...ring, keys: { "key-2": ring.keys["key-2"] } });

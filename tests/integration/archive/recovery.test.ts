@@ -1,4 +1,4 @@
-/** A salvage compares its survivor with the archive, and uses the newest data of the two. */
+/** Tests that a salvage compares the surviving member with the archive, and uses the newer data. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { cpSync, renameSync, rmSync } from "node:fs";
@@ -20,7 +20,7 @@ async function runTool(...words: readonly string[]) {
   return JSON.parse(stdout);
 }
 
-/** A copy of the node's directory is what a member has that stops receiving entries now. */
+/** Copies a node's directory, to simulate a member that stops receiving entries now. */
 async function copyMember(archive: TestArchive, site: Site, name: string): Promise<string> {
   await site.node.terminate();
   const copy = join(archive.directory, name);
@@ -28,7 +28,7 @@ async function copyMember(archive: TestArchive, site: Site, name: string): Promi
   return copy;
 }
 
-/** The member has `old`, and the archive also has `first` and `second`. */
+/** Sets up a lagging member with the key `old`. The archive also has `first` and `second`. */
 async function leaveBehind(archive: TestArchive) {
   const site = await archive.start();
   await site.save("old");
@@ -53,7 +53,7 @@ scenario("a salvage takes what the archive has beyond the member", async (archiv
   assert.partialDeepStrictEqual(await salvage("--skip-archive"), { source: "member", keys: 1 });
   renameSync(`${archive.root}-unmounted`, archive.root);
 
-  // The member takes the place of a damaged full backup.
+  // If the full backup is damaged, the salvage starts from the member's data instead.
   const segment = archive.segmentOf(last);
   flipBit(archive.files("*/parts/*/*")[0]);
   assert.partialDeepStrictEqual(await salvage(), { source: "archive", keys: 3 });

@@ -1,4 +1,4 @@
-/** Restores of an unsharded store from a directory. */
+/** Tests restores of an unsharded store from an archive in a directory. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { rmSync } from "node:fs";

@@ -1,4 +1,4 @@
-/** Three shards, while a range keeps moving between them. */
+/** Tests backups and restores of three shards while a range keeps moving between them. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { join } from "node:path";
@@ -23,7 +23,7 @@ interface Write {
   readonly value: string;
   readonly revision: number;
   readonly time: string;
-  /** Of the move that was running afterwards. */
+  /** The phase of the move that was running right after the write. */
   readonly phase: string;
 }
 

@@ -1,4 +1,4 @@
-/** Demotion, and the switch to a standby. */
+/** Tests demoting a primary and switching to a standby. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import {
@@ -41,7 +41,7 @@ scenario("a demoted store serves reads and retries, and nothing else", async (ar
     ["POST", "/v1/txn", { json: { success: puts } }],
     ["POST", "/v1/leases", { json: { ttlMs: 5000 } }],
     ["DELETE", `/v1/leases/${id}`],
-    // Its holder would keep a lock that the new primary gives to another.
+    // A renewal would let a client keep a lock that the new primary gives to another.
     ["POST", `/v1/leases/${id}/renew`],
   ] as const)
     assert.partialDeepStrictEqual(await site.http(method, path, options), DEMOTED);
@@ -156,13 +156,13 @@ scenario("a killed standby continues, and so does a restore on its volume", asyn
   await killed.reaches(await primary.save("first"));
   await killed.kill();
   assert.ok(!existsSync(`${dataDir}/member`));
-  // No import can succeed any more.
+  // Corrupt the full backups, so that the standby can't start over from one.
   for (const part of archive.files("*/parts/*/*")) flipBit(part);
   const standby = archive.follow(next.node);
   await standby.reaches(await primary.save("second"));
   const plan = await archive.run<RestorePlan>("plan", "--promote", "forced");
   await standby.promote(plan);
-  // As if the promotion had been interrupted at its last step.
+  // Simulate a promotion that was interrupted at its last step.
   renameSync(`${dataDir}/member`, `${dataDir}/member.new`);
   await archive.run("restore", "--config", configFile, "--plan", JSON.stringify(plan));
   await next.restart();

@@ -1,7 +1,7 @@
 /**
- * Programs for linux-arm64 on another processor, by QEMU. There may be no registry to ask, so the
- * base image is made here: the pinned Node and the C library of Debian's cross compiler, under the
- * name that the Containerfile asks for.
+ * Runs linux-arm64 programs under QEMU. There may be no registry, so this builds the
+ * Containerfile's base image itself, from the pinned Node and the C library of Debian's cross
+ * compiler.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -35,13 +35,13 @@ export class ArmMachine {
     return new ArmMachine(directory);
   }
 
-  /** Deletes its images. */
+  /** Deletes the images that were built for the emulator. */
   destroy(): void {
     this.#run("buildah", ["rm", "--all"]);
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
-  /** `make images` for this processor. @returns the image's files */
+  /** Runs `make images` for arm64. @returns the directory with the image's files */
   async buildNodeImage(): Promise<string> {
     await this.#makeBaseImage();
     const environment = { ARCH: "arm64", IMAGES: "node", TOOL: "buildah", TAG: "emulated" };
@@ -59,7 +59,7 @@ export class ArmMachine {
     this.#run("buildah", ["commit", "--quiet", "--rm", container, baseImageName()]);
   }
 
-  /** @returns the last line of its output */
+  /** Runs a program. @returns the last line of its output */
   #run(program: string, given: readonly string[], environment: NodeJS.ProcessEnv = {}): string {
     const { status, stdout, stderr, error } = spawnSync(program, given, {
       cwd: root,
@@ -80,7 +80,7 @@ function baseImageName(): string {
   return name;
 }
 
-/** The command that runs the Node of an image's files. */
+/** Returns the command that runs an unpacked image's Node under the emulator. */
 export function emulatedNode(image: string): readonly string[] {
   return [EMULATOR, "-L", image, join(image, "usr/local/bin/node")];
 }

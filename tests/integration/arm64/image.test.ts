@@ -1,4 +1,4 @@
-/** The image for linux-arm64 on an emulated processor. */
+/** Tests the linux-arm64 image on an emulated processor. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
@@ -19,7 +19,7 @@ before(async () => {
 });
 after(() => machine?.destroy());
 
-/** Where the image's Node runs: the shell replaces the name of this machine's with it. */
+/** Returns a host whose shell runs the image's emulated Node instead of this machine's. */
 function emulatedHost(): Host {
   return {
     enter: ["sh", "-c", `shift && exec ${emulatedNode(image).join(" ")} "$@"`, "sh"],

@@ -1,4 +1,4 @@
-/** The examples of docs/security.md do what the page says. */
+/** Tests that the examples in docs/security.md behave as the page describes. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -19,7 +19,7 @@ function namesOf(claims: object): string[] {
   );
 }
 
-test("the policies of the page grant what it says", () => {
+test("the policies in docs/security.md grant what the page describes", () => {
   const sub = "system:serviceaccount:shop:web";
   assert.deepEqual(namesOf({ iss: KUBERNETES, sub }), ["shop/:read+write"]);
   const projected = { iss: KUBERNETES, sub, "kubernetes.io": { namespace: "shop" } };
@@ -30,7 +30,7 @@ test("the policies of the page grant what it says", () => {
   assert.deepEqual(namesOf({ iss: "https://login.example.com", sub }), []);
 });
 
-test("the token of the page is JSON with two grants", () => {
+test("the example token in docs/security.md is valid JSON with two grants", () => {
   const claims: { kv: unknown[] } = JSON.parse(blockOf("json"));
   assert.equal(claims.kv.length, 2);
 });

@@ -1,4 +1,4 @@
-/** Every route of the real server × every kind of bad token, and the one token that is right. */
+/** Tests every route of the real server with every kind of bad token, and with a valid one. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -51,7 +51,7 @@ function pemSigner(pem: string) {
   return { algorithm: "HS256", secret: Buffer.from(pem) } as const;
 }
 
-/** What is sent, and the code that must come back. */
+/** The bad tokens to send, each with the error code that the server must return. */
 const badTokens: readonly (readonly [string, () => string | null, string])[] = [
   ["no token", () => null, "UNAUTHENTICATED"],
   ["garbage", () => "garbage", "TOKEN_INVALID"],
@@ -176,7 +176,7 @@ async function rejection(
     : `${response.statusCode} ${response.body.slice(0, 80)}`;
 }
 
-/** HEAD has no body to name a code in. */
+/** Returns the expected result for a route. A HEAD response has no body with an error code. */
 function expectedOf(route: RegisteredRoute, code: string): string {
   return route.method === "HEAD"
     ? String(errorInfo(code as Parameters<typeof errorInfo>[0]).status)
@@ -191,7 +191,7 @@ async function assertUntouched(matrix: Matrix): Promise<void> {
   assert.equal(matrix.node.openSnapshots, 0);
 }
 
-test("the routes without a token are exactly these, and ignore one that is sent", async () => {
+test("only the listed routes need no token, and they ignore one that is sent", async () => {
   await using matrix = await makeMatrix();
   const open = matrix.routes.filter(({ url }) => !url.startsWith("/v1"));
   assert.deepEqual(open.map(({ method, url }) => `${method} ${url}`).sort(), [
@@ -208,7 +208,7 @@ test("the routes without a token are exactly these, and ignore one that is sent"
   }
 });
 
-test("the matrix has every route of the server, and no route that is gone", async () => {
+test("the authorization matrix covers every route of the server, and no removed route", async () => {
   await using matrix = await makeMatrix();
   const closed = matrix.routes.filter((route) => !isPublic(route));
   assert.ok(closed.length >= 20, `${closed.length} routes`);
@@ -231,7 +231,7 @@ for (const [name, makeToken, code] of badTokens) {
   });
 }
 
-test("every route rejects a token that has every verb but its own", async () => {
+test("every route rejects a token that has every verb except the required one", async () => {
   await using matrix = await makeMatrix();
   for (const route of matrix.routes.filter((one) => !isPublic(one) && !isForAnyVerb(one))) {
     const verbs = otherVerbs(sampleOf(route).verb);
@@ -241,7 +241,7 @@ test("every route rejects a token that has every verb but its own", async () => 
   await assertUntouched(matrix);
 });
 
-test("every route rejects all verbs on adjacent prefixes", async () => {
+test("every route rejects a token whose grants are only for adjacent prefixes", async () => {
   await using matrix = await makeMatrix();
   const verbs: readonly Verb[] = ["read", "write", "admin"];
   const neighbor = ["app.", "app0", "app/b", "apq/", "App/", "app/a\0", "\0", "~"];
@@ -253,7 +253,7 @@ test("every route rejects all verbs on adjacent prefixes", async () => {
   await assertUntouched(matrix);
 });
 
-test("admin on a prefix is not admin of the cluster", async () => {
+test("the admin verb on a prefix doesn't grant administration of the cluster", async () => {
   await using matrix = await makeMatrix();
   const token = tokenFor([{ prefix: "a", verbs: ["read", "write", "admin"] }]);
   const routes = matrix.routes.filter((one) => !isPublic(one));
@@ -265,7 +265,7 @@ test("admin on a prefix is not admin of the cluster", async () => {
   await assertUntouched(matrix);
 });
 
-/** Good tokens: the narrowest grant that is enough, in each way to get one. */
+/** Valid tokens with the narrowest sufficient grant, one for each way to get a grant. */
 const goodTokens: readonly (readonly [string, (verb: Verb) => string])[] = [
   ["HS256", (verb) => tokenFor([narrowest(verb)])],
   ["ES256", (verb) => signToken(signers.ecdsa.signer, claimsFor([narrowest(verb)]))],
@@ -292,14 +292,14 @@ function narrowest(verb: Verb): { readonly prefix: string; readonly verbs: reado
 }
 
 for (const [name, makeToken] of goodTokens) {
-  test(`every route lets the right token in: ${name}`, async () => {
+  test(`every route accepts a valid token: ${name}`, async () => {
     let routes: readonly RegisteredRoute[];
     {
       await using matrix = await makeMatrix();
       routes = matrix.routes.filter((one) => !isPublic(one));
     }
     for (const route of routes) {
-      // A server of its own: bootstrap, join, drain and remove do what they are asked.
+      // Use a separate server, because bootstrap, join, drain and remove really take effect.
       await using matrix = await makeMatrix();
       const { watches } = matrix.server.setup.service;
       const { verb, request } = sampleOf(route);
@@ -308,7 +308,7 @@ for (const [name, makeToken] of goodTokens) {
         isResponded = true;
       });
       while (!isResponded && watches.count === 0) await setImmediate();
-      // The response of a watch has no end of its own.
+      // Close the watches, because a watch's response never ends by itself.
       watches.close();
       const response = await responding;
       const rejected = response.statusCode === 401 || response.statusCode === 403;
@@ -318,7 +318,7 @@ for (const [name, makeToken] of goodTokens) {
   });
 }
 
-test("a policy lets a foreign issuer's subject in, and only where it grants", async () => {
+test("a policy gives a foreign issuer's subject access, but only to what it grants", async () => {
   await using matrix = await makeMatrix();
   const put = { method: "PUT", url: "/v1/kv/app/a", payload: "x" } as const;
   const web = foreignToken("system:serviceaccount:shop:web");
@@ -331,7 +331,7 @@ test("a policy lets a foreign issuer's subject in, and only where it grants", as
   assert.equal((await matrix.send(put, ours)).statusCode, 403, "the same subject of our issuer");
 });
 
-test("a service account's token is good where its policies grant, and nowhere else", async () => {
+test("a service account's token works only where its policies grant access", async () => {
   await using matrix = await makeMatrix();
   const statusOf = async (token: string, method: "GET" | "PUT", url: string): Promise<number> => {
     const payload = method === "PUT" ? { payload: "x" } : {};

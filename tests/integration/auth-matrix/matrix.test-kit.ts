@@ -1,6 +1,6 @@
 /**
- * The real server with real token checks over the state machine in memory, every route that fastify
- * has ever registered, and a request for each of them that only access control could reject.
+ * Runs the real server, with real token checks, over an in-memory state machine. It records every
+ * route that fastify registers, and sends each a request that only access control could reject.
  */
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import type { Grant, Verb } from "@kvcluster/protocol";
@@ -34,16 +34,16 @@ import { makeSealer } from "../../../node/testing/service/sealer.ts";
 export const FOREIGN_ISSUER = "https://foreign.test";
 /** Issuer of a Kubernetes cluster, whose keys come as a key set. */
 export const KUBERNETES_ISSUER = "https://kubernetes.default.svc";
-/** `NAMESPACE/NAME` of the store, as the operator has it. */
+/** The token audience: the store's `NAMESPACE/NAME`, as the operator configures it. */
 export const KUBERNETES_AUDIENCE = "data/store";
 
 export interface RegisteredRoute {
   readonly method: string;
-  /** As fastify has it. */
+  /** The route's URL pattern, as it is registered with fastify. */
   readonly url: string;
 }
 
-/** Keys of the issuers, made once: RSA keys take a while. */
+/** The issuers' signing keys. They're generated once, because RSA keys are slow to generate. */
 export const signers: {
   readonly secret: ReturnType<typeof makeSecret>;
   readonly rsa: TestKeyPair;
@@ -51,11 +51,11 @@ export const signers: {
   readonly eddsa: TestKeyPair;
   readonly stranger: ReturnType<typeof makeSecret>;
   readonly rsaStranger: TestKeyPair;
-  /** In the key set, with the kid `current`. */
+  /** The Kubernetes signing key that is in the key set with the kid `current`. */
   readonly kubernetes: TestKeyPair;
-  /** In the key set, with the kid `next`. */
+  /** The Kubernetes signing key that is in the key set with the kid `next`. */
   readonly kubernetesNext: TestKeyPair;
-  /** Of the same API server, no longer in the key set. */
+  /** A former Kubernetes signing key, which is no longer in the key set. */
   readonly kubernetesOld: TestKeyPair;
 } = {
   secret: makeSecret(),
@@ -69,7 +69,7 @@ export const signers: {
   kubernetesOld: makeKeyPair("RS256"),
 };
 
-/** As the API server publishes it under /openid/v1/jwks. */
+/** The Kubernetes key set, as the API server publishes it at /openid/v1/jwks. */
 export const kubernetesKeySet: string = keySetText(
   { use: "sig", alg: "RS256", kid: "current", ...signers.kubernetes.publicJwk },
   { use: "sig", alg: "RS256", kid: "next", ...signers.kubernetesNext.publicJwk },
@@ -78,7 +78,7 @@ export const kubernetesKeySet: string = keySetText(
 export interface Matrix extends AsyncDisposable {
   readonly server: ApiServer;
   readonly node: MemoryNode;
-  /** Every route that was registered with fastify, however it came there. */
+  /** Every route that was registered with fastify, by any code. */
   readonly routes: readonly RegisteredRoute[];
   readonly logged: string[];
   send(options: InjectOptions, token: string | null): Promise<LightMyRequestResponse>;
@@ -133,7 +133,7 @@ const testPolicies = [
   },
 ];
 
-/** Watches fastify itself, so that a route is seen whoever registers it. */
+/** Hooks into fastify itself to record every route, whichever code registers it. */
 function watchRoutes(routes: RegisteredRoute[]): () => void {
   const onFastify = (message: unknown): void => {
     const { fastify } = message as { fastify: FastifyInstance };
@@ -188,26 +188,26 @@ export async function makeMatrix(): Promise<Matrix> {
   };
 }
 
-/** Every verb but `verb`. */
+/** Returns all permission verbs except the given one. */
 export function otherVerbs(verb: Verb): Verb[] {
   return (["read", "write", "admin"] as const).filter((other) => other !== verb);
 }
 
-/** Claims that every check lets pass now, with these grants. */
+/** Returns claims with these grants that currently pass every check. */
 export function claimsFor(grants: readonly Grant[], change: object = {}): object {
   const seconds = Math.floor(Date.now() / 1000);
   const times = { iat: seconds - 5, nbf: seconds - 5, exp: seconds + 600 };
   return { iss: ISSUER, aud: AUDIENCE, sub: "matrix", ...times, kv: grants, ...change };
 }
 
-/** A good token of the trusted secret. */
+/** Returns a valid token that is signed with the trusted secret. */
 export function tokenFor(grants: readonly Grant[], change: object = {}): string {
   return signToken(signers.secret, claimsFor(grants, change));
 }
 
 export const everything: readonly Grant[] = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 
-/** A token of the foreign issuer. */
+/** Returns a token of the issuer whose key isn't trusted to grant permissions. */
 export function foreignToken(subject: string, signer: Signer = signers.rsa.signer): string {
   return signToken(signer, claimsFor(everything, { iss: FOREIGN_ISSUER, sub: subject }));
 }
@@ -226,7 +226,7 @@ export function serviceAccountClaims(namespace: string, name: string, change: ob
   };
 }
 
-/** The token in a pod of that account, signed as the API server does. */
+/** Returns a service account's token, signed as the API server would sign it. */
 export function serviceAccountToken(namespace: string, name: string, change: object = {}): string {
   return signToken(signers.kubernetes.signer, serviceAccountClaims(namespace, name, change), {
     kid: "current",

@@ -1,6 +1,6 @@
 /**
- * Requests as no client library would send them, over a real socket: request targets, headers and
- * methods that a proxy or a router might read in another way than access control does.
+ * Sends raw requests that no client library would send, over a real socket: targets, headers and
+ * methods that a proxy or router might interpret differently than access control does.
  */
 import assert from "node:assert/strict";
 import { connect } from "node:net";
@@ -46,7 +46,7 @@ async function putSecret({ matrix }: Listening, key: string): Promise<void> {
   assert.equal((await matrix.send(put, tokenFor(everything))).statusCode, 201);
 }
 
-test("no spelling of a target reaches a value without a token", async () => {
+test("no spelling of a request target returns a value without a token", async () => {
   await using server = await listen();
   await putSecret(server, "a");
   const targets = [
@@ -91,7 +91,7 @@ test("no spelling of a target reaches a value without a token", async () => {
   assert.equal(server.matrix.node.memory.barriers, 0);
 });
 
-test("dots in a key are bytes of it: they lead out of no prefix", async () => {
+test("dot segments are part of a key and can't escape a granted prefix", async () => {
   await using server = await listen();
   await putSecret(server, "b/1");
   await putSecret(server, "app/1");
@@ -114,7 +114,7 @@ test("dots in a key are bytes of it: they lead out of no prefix", async () => {
   assert.equal(statusOf(await server.send("GET /v1/kv/app/1 HTTP/1.1", app)), 200);
 });
 
-test("of two Authorization headers the first counts, and no proxy header does", async () => {
+test("the first of two Authorization headers is used, and proxy headers are ignored", async () => {
   await using server = await listen();
   await putSecret(server, "a");
   const good = bearer(tokenFor(everything));
@@ -137,7 +137,7 @@ test("of two Authorization headers the first counts, and no proxy header does", 
   }
 });
 
-test("a token that does not fit the limits is rejected before it costs anything", async () => {
+test("a token that exceeds the size limits is rejected before it is verified", async () => {
   await using server = await listen();
   const get = "GET /v1/kv/a HTTP/1.1";
   const large = await server.send(get, bearer("x".repeat(9000)));

@@ -1,6 +1,6 @@
 /**
- * Headers that make a request conditional, or change what it does: every route either honors one or
- * rejects the request. Ignoring one would overwrite or delete what the caller wanted to protect.
+ * Tests headers that make a request conditional or change its effect. Every route must honor or
+ * reject them, because ignoring one could overwrite or delete what the caller wanted to protect.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -22,7 +22,7 @@ const headers: Readonly<Record<string, string>> = {
   "if-none-match": "*",
   "if-unmodified-since": "Thu, 01 Jan 1970 00:00:00 GMT",
   "content-range": "bytes 0-1/2",
-  // No route takes this one.
+  // No route accepts this malformed idempotency key.
   "idempotency-key": "two words",
 };
 
@@ -32,7 +32,7 @@ async function write(matrix: Matrix): Promise<void> {
   assert.equal(response.statusCode, 201);
 }
 
-test("every route honors a condition or rejects it, and changes nothing", async () => {
+test("every route either honors or rejects a failing conditional header, and changes nothing", async () => {
   await using matrix = await makeMatrix();
   await write(matrix);
   const routes = matrix.routes.filter(({ url }) => url.startsWith("/v1") && url !== "/v1/login");
@@ -58,7 +58,7 @@ test("every route honors a condition or rejects it, and changes nothing", async 
   assert.equal(matrix.node.phaseNow, "serving");
 });
 
-test("a route that changes something and takes no body rejects one", async () => {
+test("a mutating route that takes no body rejects a request with a body", async () => {
   await using matrix = await makeMatrix();
   await write(matrix);
   for (const route of matrix.routes.filter(({ method }) => method !== "GET" && method !== "HEAD")) {

@@ -1,6 +1,6 @@
 /**
- * A request for every route that needs a token: complete and well-formed, so that nothing but
- * access control rejects it. A new route needs a line here; the matrix says so when it is missing.
+ * A well-formed sample request for every route that needs a token, which only access control can
+ * reject. A new route needs an entry here, or the authorization matrix fails.
  */
 import type { Verb } from "@kvcluster/protocol";
 import type { InjectOptions } from "fastify";
@@ -117,7 +117,7 @@ const samples: Readonly<Record<string, Sample>> = {
   "GET /v1/maintenance/snapshot": admin({ method: "GET", url: "/v1/maintenance/snapshot" }),
 };
 
-/** @throws Error for a route without a sample: every route is in the matrix. */
+/** Returns a route's sample request. @throws Error if it has none, since every route needs one */
 export function sampleOf({ method, url }: RegisteredRoute): Sample {
   const sample = samples[`${method} ${url}`];
   if (sample !== undefined) return sample;
@@ -127,24 +127,24 @@ export function sampleOf({ method, url }: RegisteredRoute): Sample {
 }
 
 /**
- * Anyone who may write anything can have leases. What they do to keys is checked for each key
- * (node/src/api/http/routes/leases.test.ts).
+ * Reports whether a route's grant must cover specific keys. Any writer may use leases, whose
+ * effects are checked for each key (node/src/api/http/routes/leases.test.ts).
  */
 export function isBoundToKeys(route: RegisteredRoute): boolean {
   return !route.url.startsWith("/v1/leases") && !isForAnyVerb(route);
 }
 
-/** Any verb will do, on any key: it shows what the token may do. */
+/** Reports whether a route accepts a token with any verb on any key, as `/v1/access` does. */
 export function isForAnyVerb(route: RegisteredRoute): boolean {
   return route.url === "/v1/access" || needsNoGrant(route);
 }
 
-/** Any valid token will do. The response is filtered by its grants. */
+/** Reports whether a route accepts any valid token, and filters its response by the grants. */
 export function needsNoGrant({ method, url }: RegisteredRoute): boolean {
   return method === "GET" && url.startsWith("/v1/leases");
 }
 
-/** Samples whose routes are gone. */
+/** Returns the sample requests whose routes no longer exist. */
 export function staleSamples(routes: readonly RegisteredRoute[]): string[] {
   const names = new Set(routes.map(({ method, url }) => `${method} ${url}`));
   return Object.keys(samples).filter((name) => !names.has(name));

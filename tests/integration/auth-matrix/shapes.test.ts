@@ -1,4 +1,4 @@
-/** Requests that touch more than one key: what they may touch is decided as a whole. */
+/** Tests that a request with several keys is authorized or rejected as a whole. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BatchOperation, Grant, ListPage } from "@kvcluster/protocol";
@@ -39,7 +39,7 @@ function batchOf(operations: readonly BatchOperation[]) {
   } as const;
 }
 
-test("a batch with one operation outside is rejected whole, wherever it stands", async () => {
+test("a batch with one unauthorized operation, at any position, is rejected as a whole", async () => {
   await using matrix = await makeMatrix();
   await seed(matrix);
   const proposals = matrix.node.memory.proposals;
@@ -77,18 +77,18 @@ test("a batch may span prefixes when each of its keys is granted", async () => {
   assertForbidden(await matrix.send(batchOf(operations), readOnly), "read is not write");
 });
 
-test("an empty batch is no way in", async () => {
+test("an empty batch doesn't bypass authorization", async () => {
   await using matrix = await makeMatrix();
   const response = await matrix.send(batchOf([]), tokenFor([]));
   assert.ok(response.statusCode === 403 || response.statusCode === 400, response.body);
 });
 
-test("a range that starts inside and ends outside is rejected, to list and to delete", async () => {
+test("listing or deleting a range that extends beyond the granted prefix is rejected", async () => {
   await using matrix = await makeMatrix();
   await seed(matrix);
   const proposals = matrix.node.memory.proposals;
   const token = tokenFor([app]);
-  /** Only a list may leave an end open; a delete is rejected whoever asks. */
+  /** Only a list may have an open-ended range. Such a delete is rejected for every caller. */
   const open = [range("app/2", ""), range("", "app/2"), "start=app/2", "end=app/2", "prefix="];
   const outside = [
     ...open,
@@ -121,7 +121,7 @@ test("a range that starts inside and ends outside is rejected, to list and to de
   assert.equal(matrix.node.memory.proposals, proposals, "nothing was deleted");
 });
 
-test("a range inside is served, up to the very edges of the prefix", async () => {
+test("a range inside the granted prefix is served, up to the prefix's exact bounds", async () => {
   await using matrix = await makeMatrix();
   await seed(matrix);
   const list = async (query: string) =>
@@ -133,7 +133,7 @@ test("a range inside is served, up to the very edges of the prefix", async () =>
   assert.deepEqual(await list("prefix=app/2"), ["app/2"]);
 });
 
-test("a continue token carries no right: not to another prefix, not out of its own", async () => {
+test("a continue token grants no access to keys outside the caller's prefix", async () => {
   await using matrix = await makeMatrix();
   await seed(matrix);
   const first = await matrix.send({ url: "/v1/kv?prefix=b/&limit=1" }, root);
@@ -148,7 +148,7 @@ test("a continue token carries no right: not to another prefix, not out of its o
   assert.deepEqual(keysOf(await follow("prefix=b/", root)), ["b/2", "b/3"]);
 });
 
-test("pages are authorised one by one: a right taken away ends the list", async () => {
+test("each page of a list is authorized separately, so revoking a grant ends the list", async () => {
   await using matrix = await makeMatrix();
   await seed(matrix);
   const first = await matrix.send({ url: "/v1/kv?prefix=app/&limit=1" }, tokenFor([app]));
@@ -173,7 +173,7 @@ test("a response of 403 is the same whether the key exists or not", async () => 
   assert.deepEqual(plain[0], plain[1]);
 });
 
-test("a grant that ends inside a character covers bytes, not text", async () => {
+test("a grant's prefix is matched by bytes, even if it ends inside a UTF-8 character", async () => {
   await using matrix = await makeMatrix();
   const put = (key: string, grants: readonly Grant[]) =>
     matrix.send({ method: "PUT", url: `/v1/kv/${key}`, payload: "x" }, tokenFor(grants));

@@ -1,4 +1,4 @@
-/** The contract suites of the cipher and the engine, with each build of the add-on and without. */
+/** Runs the cipher's and engine's contract tests with each build of the add-on, and without it. */
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempDisposableSync } from "node:fs";
@@ -32,12 +32,12 @@ function assertContracts(env: NodeJS.ProcessEnv, problem: RegExp): void {
   for (const suite of SUITES) assert.match(run([suite], env), /pass [1-9]/);
 }
 
-test("make has built the add-on, so the other tests use it", () => {
+test("make has built the native add-on, so the other tests use it", () => {
   assert.equal(addon.problem, "");
   assert.equal(addon.storage !== null, process.arch === "x64");
 });
 
-test("every function rejects arguments of the wrong type", () => {
+test("every function of the native add-on rejects arguments of the wrong type", () => {
   for (const [name, call] of Object.entries(addon.cipher ?? assert.fail(addon.problem))) {
     for (const wrong of [undefined, null, "text", {}, 1, -1n]) {
       assert.throws(() => call(wrong, wrong, wrong, wrong), Error, name);
@@ -46,7 +46,7 @@ test("every function rejects arguments of the wrong type", () => {
 });
 
 if (addon.storage !== null) {
-  test("a scan accepts large limits, and a rejected scan leaves no iterator open", async () => {
+  test("the add-on's scan accepts large limits, and a rejected scan leaves no iterator open", async () => {
     using directory = mkdtempDisposableSync(join(tmpdir(), "kvcluster-addon-"));
     const engine = await RocksEngine.open(directory.path, ROCKS_DEFAULTS);
     try {
@@ -63,11 +63,11 @@ if (addon.storage !== null) {
   });
 }
 
-test("the contracts hold if the add-on is missing", () => {
+test("the cipher's and engine's contract tests pass without the native add-on", () => {
   assertContracts({ KV_ADDON: "./missing.node" }, /Cannot find module/);
 });
 
-test("the contracts hold under AddressSanitizer", () => {
+test("the native add-on passes the contract tests under AddressSanitizer", () => {
   using directory = mkdtempDisposableSync(join(tmpdir(), "kvcluster-addon-"));
   const flags = ["-O1", "-g", "-fsanitize=address"];
   const env = {

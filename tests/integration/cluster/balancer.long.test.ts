@@ -1,6 +1,4 @@
-/**
- * The balancer in front of nodes that die: it goes on responding, no acknowledged write is lost.
- */
+/** Tests that the balancer keeps serving while nodes die, and loses no acknowledged write. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mintToken, readSecret } from "@kvcluster/client";
@@ -11,7 +9,7 @@ import { hashesAgree } from "../harness/verify.test-kit.ts";
 import { OrdinaryClient, viaAgent } from "../ordinary-clients/ordinary-client.test-kit.ts";
 
 test(
-  "the balancer goes on responding while nodes die",
+  "the balancer keeps responding while nodes die",
   DEADLINE,
   onCluster(async (cluster, t) => {
     await cluster.client().set("kept", "value");
@@ -25,7 +23,7 @@ test(
     const endpoint = balancer.address;
     try {
       const load = await startLoad(cluster, { client: cluster.connect({ endpoints: endpoint }) });
-      // A stale read needs no leader, and no retry hides what the balancer can't serve.
+      // Use stale reads, which need no leader, and no retries, which would hide balancer errors.
       const target = { base: endpoint, token: () => token };
       const reader = OrdinaryClient.poll("kept?consistency=stale", "value", viaAgent(target));
       t.after(() => reader.stop());

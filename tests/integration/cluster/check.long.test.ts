@@ -6,11 +6,11 @@ import { kv } from "../../../cli/testing/cli.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
-/** The state of this machine's disk isn't what is tested. */
+/** Ignore alerts about disks, which depend on this machine and aren't under test. */
 const ABOUT_DISKS = /^KVCluster(SlowDisk|DiskAlmostFull)$/;
 
 test(
-  "kv check finds nothing in a healthy cluster, then a dead member, then the lost quorum",
+  "kv check passes on a healthy cluster, then reports a dead member, then a lost quorum",
   DEADLINE,
   onCluster(async (cluster) => {
     const leader = await cluster.leader();

@@ -42,7 +42,7 @@ function queued(client: KVStoreClient, name: string, count: number): Promise<unk
 }
 
 test(
-  "swaps of one key form a chain, and its watches miss none, while the history is compacted",
+  "compare-and-swaps of one key form a chain, and watches miss none during compactions",
   DEADLINE,
   onShared(async (cluster) => {
     const client = cluster.client();
@@ -62,7 +62,7 @@ test(
     const swaps = await together(cluster, 300, async (one, n) => {
       const swap = { type: "put", key: "chain", value: `${n}`, returnPrevious: true } as const;
       const { revision, results } = await one.txn({ do: [swap] });
-      // A later revision may be compacted already.
+      // The compaction may fail, because a later revision may already be compacted.
       if (n % 10 === 0) await one.compact(revision).catch(() => undefined);
       return {
         revision,
@@ -81,7 +81,7 @@ test(
 );
 
 test(
-  "increments that compare the value lose none",
+  "concurrent compare-and-swap increments lose no update",
   DEADLINE,
   onShared(async (cluster) => {
     await cluster.client().put("count", "0");
@@ -124,7 +124,7 @@ test(
 );
 
 test(
-  "deleting a lock's keys takes it from its holder and gives it to no waiter",
+  "deleting a lock's keys revokes it from its holder without granting it to a waiter",
   DEADLINE,
   onShared(async (cluster) => {
     const client = cluster.client();
@@ -156,7 +156,7 @@ test(
 );
 
 test(
-  "caches and waiters leave a node that is cut off, which never goes back on what it has served",
+  "caches and lock waiters leave a partitioned node, whose stale reads never go back in time",
   DEADLINE,
   onShared(async (cluster) => {
     const leader = await cluster.leader();
@@ -165,7 +165,7 @@ test(
     await admin.put("flag", "old");
     const held = await admin.lock("cut", { ttlMs: TTL_MS });
     const trapped = await cluster.client([victim]).cache({ prefix: "flag" });
-    // Clients pick their nodes at random. One of so many is at the victim.
+    // Clients pick their nodes at random. With this many, at least one uses the partitioned node.
     const clients = Array.from({ length: 12 }, () => cluster.client());
     const caches = await Promise.all(clients.map((client) => client.cache({ prefix: "flag" })));
     const waiters = clients.map(async (client) =>

@@ -1,4 +1,4 @@
-/** Elections, barriers, counters and caches while leaders die and history is forgotten. */
+/** Tests elections, barriers, counters and caches while leaders die and history is compacted. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Entry, type KVStoreClient, UnknownOutcomeError } from "@kvcluster/client";
@@ -61,7 +61,7 @@ test(
 );
 
 test(
-  "nobody passes a barrier before all are there, round after round, while a leader dies",
+  "no client passes a barrier before all have arrived, in any round, while a leader dies",
   DEADLINE,
   onShared(async (cluster) => {
     const clients = [cluster.client(), cluster.client(), cluster.client()];
@@ -70,7 +70,7 @@ test(
     const run = async (client: KVStoreClient, index: number): Promise<void> => {
       for (let round = 1; round <= rounds; round += 1) {
         reached[index] = round;
-        // Nobody fails here, so that no lease may end, however slow this machine is.
+        // No client fails in this test, so use a TTL that can't expire even on a slow machine.
         await client.barrier("phase", { count: clients.length, ttlMs: 60_000 });
         assert.ok(Math.min(...reached) >= round, `round ${round} began with ${reached}`);
       }
@@ -86,7 +86,7 @@ test(
 );
 
 test(
-  "a counter has every increment that was acknowledged, also over a change of leader",
+  "a counter includes every acknowledged increment, even across a leader change",
   DEADLINE,
   onShared(async (cluster, t) => {
     let [counted, unknown] = [0, 0];
@@ -121,11 +121,11 @@ function summary(entries: readonly Entry[]): readonly string[] {
 }
 
 test(
-  "a cache stays what the store has while nodes die and history is compacted",
+  "a client cache matches the store while nodes die and history is compacted",
   DEADLINE,
   onShared(async (cluster, t) => {
     const client = cluster.client();
-    /** What somebody knows who only gets the changes. */
+    /** The state that a consumer derives from the change notifications alone. */
     const derived = new Map<string, Entry>();
     await using cache = await cluster.client().cache({
       prefix: "load/",

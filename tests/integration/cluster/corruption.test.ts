@@ -1,4 +1,4 @@
-/** Real processes of which one has another state than the rest: the majority decides. */
+/** Tests real nodes of which one has a diverged state. The majority's hash decides. */
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ import { startLoad, verify } from "../harness/load.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
-/** More than lie between two checkpoints of the hash. */
+/** More writes than there are between two checkpoints of the state hash. */
 const WRITES_PER_CHECK = 1100;
 
 /** Changes one bit of the hash of a stopped node's state. */
@@ -32,7 +32,7 @@ function isCorrupt(cluster: TestCluster, node: TestNode): Promise<true> {
 }
 
 test(
-  "a leader with another state convicts itself, and serves nothing after a restart either",
+  "a leader whose state diverges marks itself corrupt, and serves nothing even after a restart",
   DEADLINE,
   onCluster(
     async (cluster, t) => {

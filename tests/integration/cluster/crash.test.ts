@@ -1,4 +1,4 @@
-/** kill -9 of nodes under a load: no acknowledged write is lost, and the others go on. */
+/** Tests kill -9 under load: no acknowledged write is lost, and the other nodes keep serving. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEADLINE, shareCluster } from "../harness/cluster.test-kit.ts";
@@ -8,7 +8,7 @@ import { WAIT_MS } from "../harness/polling.test-kit.ts";
 const onShared = shareCluster();
 
 const ROUNDS = 2;
-/** One election, and two more in case the votes are split. */
+/** Allow one election, and two more in case the votes are split. */
 const ELECTIONS_MAX = 3;
 
 test(
@@ -55,7 +55,7 @@ test(
 );
 
 test(
-  "kill -9 of all three at once loses nothing",
+  "kill -9 of all three nodes at once loses no acknowledged write",
   DEADLINE,
   onShared(async (cluster, t) => {
     const load = await startLoad(cluster, { writers: 16 });

@@ -1,4 +1,4 @@
-/** What a node finds on its disk: it serves no damaged data, and it recovers from a torn tail. */
+/** Tests disk damage: a node serves no damaged data, and it recovers from a torn log tail. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import {
@@ -37,8 +37,8 @@ function filesOf(directory: string, suffix: string): readonly string[] {
 }
 
 /**
- * Flips bits of some bytes at a fraction of the part of a file that is not zeros: never of zeros,
- * which may fill up a sector and mean nothing.
+ * Flips bits in a file, at the given fraction of its nonzero part. It avoids zeros, which may be
+ * meaningless padding of a sector.
  */
 function damage(path: string, fraction: number): void {
   const file = openSync(path, "r+");
@@ -77,8 +77,8 @@ async function readUntilCorrupt(cluster: TestCluster, node: TestNode): Promise<n
 }
 
 /**
- * A follower with a few hundred writes on its disk, stopped. No key is written twice: most
- * of the disk is what a list reads, not history.
+ * Returns a stopped follower with a few hundred writes on its disk. No key is written twice, so
+ * most of the disk holds current values that a list reads, not history.
  */
 async function stopFollower(cluster: TestCluster): Promise<readonly [TestNode, Workload]> {
   const load = await startLoad(cluster, { mix: "inserts", valueBytes: 500 });
@@ -90,7 +90,7 @@ async function stopFollower(cluster: TestCluster): Promise<readonly [TestNode, W
   return [node, load];
 }
 
-/** The process stays, so that the operator learns why and replaces the volume. */
+/** Checks that a node reports corruption but keeps running, so the operator can learn why. */
 async function isCorrupt(cluster: TestCluster, node: TestNode, path: string): Promise<void> {
   await eventually(`${node.name} is corrupt`, async () => {
     const { phase, ready, reasons } = await cluster.at(node).readiness({ timeoutMs: 1_000 });
@@ -102,7 +102,7 @@ async function isCorrupt(cluster: TestCluster, node: TestNode, path: string): Pr
 }
 
 test(
-  "a node with a damaged log record before good ones serves nothing and names the file",
+  "a node with a damaged record in the middle of its log serves nothing and names the file",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const [node, load] = await stopFollower(cluster);
@@ -116,7 +116,7 @@ test(
 );
 
 test(
-  "a damaged table file is found and named, and nothing of it is served",
+  "a damaged table file is detected and named, and none of its data is served",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const [node, load] = await stopFollower(cluster);
@@ -136,8 +136,8 @@ test(
 );
 
 /**
- * What power loss leaves of a write: a later sector of a frame reached the disk, its header did
- * not. Nobody was notified of that frame.
+ * Simulates a write torn by power loss: a later sector of a frame reached the disk, but its header
+ * didn't. That frame was never acknowledged.
  */
 function tearWrite(segment: string): void {
   const file = openSync(segment, "r+");
@@ -150,7 +150,7 @@ function tearWrite(segment: string): void {
 }
 
 test(
-  "a torn last record of the log is cut off and the node goes on",
+  "a torn last record of the log is truncated, and the node keeps working",
   DEADLINE,
   onShared(async (cluster, t) => {
     const load = await startLoad(cluster, { valueBytes: 500 });

@@ -1,6 +1,6 @@
 /**
- * A node whose disk is full. With a reserve (the default) it rejects writes in time and lives;
- * without one it ends with a clear message. The others go on, and with space it comes back.
+ * Tests a node whose disk is full. With a reserve (the default), it rejects writes in time and
+ * keeps running. Without one, it exits with a clear message. It recovers once there is space.
  */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -16,11 +16,11 @@ import type { Settings, TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
 const MIB = 1_048_576;
-/** 64 MiB: the reserve. */
+/** Enough puts to write about 64 MiB, which is the size of the disk reserve. */
 const FLOOD_PUTS_MAX = 1_000;
 const ENDED_BY_FULL_DISK = { code: 1, signal: null };
 
-/** A small file system of its own; only root may mount one. */
+/** A small, separate file system. Only root can mount one. */
 class SmallDisk {
   readonly path = mkdtempSync(join(tmpdir(), "kvcluster-disk-"));
   readonly #ballast = join(this.path, "lost+found");
@@ -42,7 +42,7 @@ class SmallDisk {
     return join(this.path, "data");
   }
 
-  /** Leaves so many bytes free, or none: the node writes at the same time. */
+  /** Fills the disk until at most `freeBytes` are free. The node is writing at the same time. */
   fill(freeBytes: number): void {
     const { bavail, bsize } = statfsSync(this.path);
     const bytes = Math.max(0, bavail * bsize - freeBytes);
@@ -75,7 +75,7 @@ interface DiskSettings {
   readonly log?: Settings[string];
 }
 
-/** `node-2` has a small disk. */
+/** Defines a test on a cluster in which `node-2` has a small disk. */
 function diskTest(
   name: string,
   { diskBytes, freeBytesMin, log = {} }: DiskSettings,
@@ -99,7 +99,7 @@ function diskTest(
   });
 }
 
-/** Puts until it is rejected. @returns the number of puts, and why no more are taken */
+/** Writes until a put is rejected. @returns the number of puts, and the error */
 async function flood(client: KVStoreClient): Promise<readonly [number, Error]> {
   const value = Buffer.alloc(64 * 1024, 1);
   for (let puts = 0; puts < FLOOD_PUTS_MAX; puts += 1) {
@@ -160,7 +160,7 @@ diskTest(
     await eventually("writes are taken again", () => client.set("reserve/after", "x"));
     assert.deepEqual(await alarms(), []);
 
-    // A writer who floods the disk is stopped while there is space for others.
+    // A client that floods the disk is rejected while there is still space for others.
     const options = { endpoints: [node.clientAddress], limits: { attemptsMax: 1 } };
     const greedy = cluster.connect(options, "greedy");
     await greedy.set("flood/first", "x");
@@ -200,7 +200,7 @@ diskTest(
   },
 );
 
-test("a load that fills the disk reports it, and frees its space afterwards", async (t) => {
+test("a bulk load that fills the disk reports the error, and frees its space afterwards", async (t) => {
   if (process.getuid?.() !== 0) {
     t.skip("only root may mount a file system");
     return;

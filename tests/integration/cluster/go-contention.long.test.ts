@@ -12,7 +12,7 @@ import type { TestNode } from "../harness/node.test-kit.ts";
 import { FaultNetwork } from "../linearizability/fault-network.test-kit.ts";
 
 const network = new FaultNetwork();
-// Without the hash checks, every entry is a client's.
+// Disable hash checks, so that every log entry comes from a client.
 const onShared = shareCluster({
   servesEtcd: true,
   network,
@@ -42,7 +42,7 @@ async function contend(
 }
 
 test(
-  "500 contenders for a Mutex need two entries each, also when the lock has a past",
+  "500 contenders for a Mutex need two log entries each, even if the lock was used before",
   LIMIT,
   onShared(async (cluster) => {
     const order = { load: "contend mutex", inFlight: 500 };
@@ -54,7 +54,7 @@ test(
 );
 
 test(
-  "200 clients that put one key WithPrevKV need one entry for each put",
+  "200 clients that put one key WithPrevKV need one log entry for each put",
   LIMIT,
   onShared(async (cluster) => {
     const result = await contend(cluster, cluster.nodes, { load: "contend swap", inFlight: 200 });

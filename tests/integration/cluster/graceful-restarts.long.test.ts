@@ -15,7 +15,7 @@ import {
 import { CertificateDirectory } from "../security/certificates.test-kit.ts";
 
 const SMALL = 100;
-/** Too long for the balancer to hold, so it can send it only once. */
+/** A body size that is too large for the balancer to buffer, so it can't be retried. */
 const LARGE = 300_000;
 
 function assertNoFailure(restarts: number) {
@@ -44,7 +44,7 @@ const ca = files.ca.cert;
 setDefaultCACertificates([...getCACertificates("default"), ca]);
 
 test(
-  "nor do they with TLS",
+  "clients that send each request once see no error during a rolling restart with TLS",
   DEADLINE,
   onCluster(assertNoFailure(1), { settings: files.settings, ca }),
 );

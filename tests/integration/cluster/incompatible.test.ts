@@ -1,4 +1,4 @@
-/** Real processes whose program is older than their data: they stay, say why, and lose nothing. */
+/** Tests nodes that are older than their data: they keep running, report why, and lose nothing. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -25,7 +25,7 @@ async function isIncompatible(cluster: TestCluster, node: TestNode, why: RegExp)
 }
 
 test(
-  "a node that gets a command of a newer release stops, and goes on with that release",
+  "a node halts at a command of a newer release, and continues once it is upgraded",
   DEADLINE,
   (t) =>
     withMutatedCopy(hastyCommands, "tested", async (root) => {
@@ -43,7 +43,7 @@ test(
           await cluster.leader([upgraded]);
           const versions = `${NEXT_VERSION}, this version supports ${NEXT_VERSION - 1}`;
           const why = new RegExp(`log entry \\d+ needs feature version ${versions}: upgrade`);
-          // Not acknowledged if the old node stops before it has confirmed the commit.
+          // The write isn't acknowledged if the old node halts before it has confirmed the commit.
           const written = cluster.client([upgraded]).set("k", "written by the newer release");
           await Promise.all([written.catch(() => undefined), isIncompatible(cluster, old, why)]);
           assert.deepEqual(await old.terminate(), STOPPED_IN_ORDER, old.logTail());
@@ -61,7 +61,7 @@ test(
 );
 
 test(
-  "a data directory of a newer format is left as it is, by a process that stays",
+  "a node leaves a data directory of a newer format unchanged, and keeps running",
   DEADLINE,
   onCluster(
     async (cluster) => {

@@ -27,7 +27,7 @@ async function fill(cluster: TestCluster): Promise<void> {
   await client.set("old/large", LARGE);
 }
 
-/** Keys as the leader knows them. */
+/** Returns the status of the encryption keys, as the leader reports it. */
 async function encryptionOf(cluster: TestCluster): Promise<EncryptionStatus> {
   return await eventually("the leader knows who needs which key", async () => {
     const { encryption } = await cluster.at(await cluster.leader()).status();
@@ -49,15 +49,15 @@ async function assertReadable(cluster: TestCluster): Promise<void> {
 }
 
 test(
-  "all values get the new key under load, and the old one can be deleted",
+  "a key rotation under load re-encrypts all values, and the old key can then be deleted",
   DEADLINE,
   onCluster(
     async (cluster, t) => {
       await fill(cluster);
       const before = await cluster.client().get("old/7");
-      // The rotation compacts the history, so only inserts get the whole check.
+      // The rotation compacts the history, so only a load of inserts can be fully checked.
       const load = await startLoad(cluster, { mix: "inserts" });
-      // These overwrite and delete keys while they're encrypted again.
+      // These clients overwrite and delete keys while they're being re-encrypted.
       const overwriting = await startLoad(cluster, { prefix: "contended/", writers: 2 });
       await load.progresses();
       const [first] = cluster.nodes;

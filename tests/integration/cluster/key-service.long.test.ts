@@ -1,4 +1,4 @@
-/** A real node whose key ring is encrypted by an external key service, which comes and goes. */
+/** Tests a node whose key ring is encrypted by an external key service that is sometimes down. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
@@ -18,7 +18,7 @@ async function statusOf(url: string): Promise<number> {
 }
 
 test(
-  "a node waits for the key service, says so, and then runs without it",
+  "a node waits for the key service and reports that, and once started runs without it",
   DEADLINE,
   onCluster(
     async (cluster, t) => {

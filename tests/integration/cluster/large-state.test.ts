@@ -1,4 +1,4 @@
-/** What only shows in a large state, at the smallest size that shows it. */
+/** Tests behavior that appears only in a large state, at the smallest size that shows it. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { globSync, mkdtempSync, rmSync, statSync } from "node:fs";
@@ -48,7 +48,7 @@ function bytesOf(engine: RocksEngine, pattern: string): number {
 }
 
 if (addon.storage !== null) {
-  test("reads let other work run while they pass deleted keys", async (t) => {
+  test("reads yield to other work while they skip deleted keys", async (t) => {
     const engine = await openEngine(t);
     const state = fill(engine, 0);
     deleteEach(state);
@@ -78,10 +78,10 @@ if (addon.storage !== null) {
     assert.partialDeepStrictEqual(await pausing(() => reader.scan(count)), { count: live.length });
   });
 
-  test("a list passes large range deletes of flushed keys in one time slice", async (t) => {
+  test("a list skips large deleted ranges of flushed keys within one time slice", async (t) => {
     const engine = await openEngine(t);
     const state = fill(engine, 0);
-    // RocksDB only seeks past the rows that aren't in the tombstone's own memtable.
+    // Flush first, because RocksDB only seeks past deleted rows outside the tombstone's memtable.
     engine.suggestFlush();
     await eventually("the keys are in a table file", () => bytesOf(engine, "*.sst") > 0);
     for (let at = 0; at < KEYS; at += 10_000) {

@@ -1,6 +1,6 @@
 /**
- * A write that was given up must not land on top of a newer one. The requests wait in the socket
- * buffers of processes that are stopped for longer than the requests' deadline.
+ * Tests that a timed-out write never overwrites a newer one. The requests wait in the socket
+ * buffers of processes that are paused for longer than the requests' deadline.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import { pause } from "../harness/polling.test-kit.ts";
 const onShared = shareCluster();
 
 const TIMEOUT_MS = 1_000;
-/** As docs/api.md has it. */
+/** The margin after a request's deadline that docs/api.md documents. */
 const MARGIN_MS = 1_000;
 const KEYS = Array.from({ length: 20 }, (_, number) => `late/${number}`);
 
@@ -29,7 +29,7 @@ async function writeAll(client: KVStoreClient, value: string): Promise<void> {
   await Promise.all(KEYS.map((key) => client.set(key, value)));
 }
 
-/** Everything that waited at the node has been handled: it has served a later write. */
+/** Checks that the newer values remain once a resumed node has handled its queued requests. */
 async function assertNewestWon(cluster: TestCluster, resumed: TestNode): Promise<void> {
   await cluster.client().set("late/after", "x");
   await cluster.at(resumed).set("late/after", "y", { timeoutMs: 30_000 });
@@ -40,7 +40,7 @@ async function assertNewestWon(cluster: TestCluster, resumed: TestNode): Promise
 
 for (const role of ["follower", "leader"] as const) {
   test(
-    `a write that waited at a stopped ${role} never lands on a newer one`,
+    `a write that waited at a paused ${role} never overwrites a newer one`,
     DEADLINE,
     onShared(async (cluster) => {
       const leader = await cluster.leader();
@@ -59,7 +59,7 @@ for (const role of ["follower", "leader"] as const) {
 }
 
 test(
-  "a write that waited while all nodes were stopped never lands on a newer one",
+  "a write that waited while all nodes were paused never overwrites a newer one",
   DEADLINE,
   onShared(async (cluster) => {
     const leader = await cluster.leader();

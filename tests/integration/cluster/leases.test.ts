@@ -1,4 +1,4 @@
-/** Leases and locks through leaders that die and stand still: none may end early. */
+/** Tests that no lease or lock ends early when leaders die or are paused. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
@@ -14,7 +14,7 @@ async function exists(client: KVStoreClient, key: string): Promise<boolean> {
 }
 
 test(
-  "a renewed lease outlives its leaders, and its keys go once nobody renews it",
+  "a renewed lease outlives its leaders, and its keys are deleted once renewals stop",
   DEADLINE,
   onShared(async (cluster) => {
     const owner = cluster.client();
@@ -25,7 +25,7 @@ test(
     await pause(TTL_MS + 1_000);
     dead.start();
     await cluster.isReady(dead);
-    // It has terms and timers of its own when it wakes up, and must not use them.
+    // A paused leader wakes up with an outdated term and lease timers, and must not use them.
     const asleep = await cluster.leader();
     asleep.pause();
     await pause(TTL_MS + 1_000);
@@ -37,14 +37,14 @@ test(
     const safeUntilMs = performance.now() + lease.remainingMs();
     owner.abort();
     await eventually("the lease ends", async () => !(await exists(other, "here/a")));
-    // Only a lower bound, which a busy machine can't break.
+    // Check only a lower bound on the time, which a busy machine can't break.
     assert.ok(performance.now() >= safeUntilMs, "it ended while its owner relied on it");
     assert.equal(await exists(other, "here/b"), false, "all keys go at once");
   }),
 );
 
 test(
-  "the next one gets a lock when its holder releases it, or fails",
+  "the next waiter gets a lock when its holder releases it or fails",
   DEADLINE,
   onShared(async (cluster) => {
     const [first, second, third] = [cluster.client(), cluster.client(), cluster.client()];

@@ -1,4 +1,4 @@
-/** `kv lock` when its holder dies without a word, and the node that it talked to as well. */
+/** Tests `kv lock` when the holder and the node that it is connected to are both killed. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -13,13 +13,13 @@ import { eventually } from "../harness/polling.test-kit.ts";
 
 const TTL_MS = 6_000;
 
-/** Reports its fencing token, and runs until it's killed. */
+/** A script that prints its fencing token, and runs until it's killed. */
 const WORK = "console.log(process.env.KV_LOCK_TOKEN); setInterval(() => {}, 60_000)";
 
 /** `kv lock job` and its command, which are one process group. */
 class Holder {
   readonly #process: ChildProcess;
-  /** Resolves with the fencing token once it has the lock. */
+  /** Resolves with the fencing token once the process has the lock. */
   readonly token: Promise<number>;
 
   constructor(cluster: TestCluster, nodes: readonly TestNode[]) {
@@ -41,7 +41,7 @@ class Holder {
     this.token = once(createInterface(stdout), "line").then(([line]) => Number(line));
   }
 
-  /** As if its machine had lost its power. */
+  /** Kills the holder abruptly, as if its machine had lost power. */
   async kill(): Promise<void> {
     const { pid, exitCode, signalCode } = this.#process;
     if (pid === undefined || exitCode !== null || signalCode !== null) return;
@@ -52,7 +52,7 @@ class Holder {
 }
 
 test(
-  "when the holder of a lock and its node are killed, the next one gets it after the TTL",
+  "when a lock's holder and its node are killed, the next waiter gets the lock after the TTL",
   DEADLINE,
   onCluster(async (cluster) => {
     const client = cluster.client();

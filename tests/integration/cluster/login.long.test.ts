@@ -48,7 +48,7 @@ test(
       assert.deepEqual([code, await said], [0, "signed in to prod as anna\n"]);
       assert.equal(statSync(join(directory, "logins/prod.json")).mode & 0o777, 0o600);
 
-      // The provider ends the sign-in if one of them sends a refresh token that is used up.
+      // The provider ends the session if any of these processes reuses a refresh token.
       await Promise.all(["a", "b", "c", "d"].map((key) => ask("put", key, "1")));
       assert.equal((await ask("get", "a")).stdout, "1");
       await ask("logout");

@@ -1,4 +1,4 @@
-/** Members come, go, lose their disks and come back under a load. */
+/** Tests adding and removing members, and members that lose their disks, under load. */
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
@@ -10,7 +10,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 
 const onShared = shareCluster();
 
-/** Looks before each attempt: a removal may have succeeded though its response was lost. */
+/** Removes a member. It checks before each attempt, since a response may have been lost. */
 async function removeMember(cluster: TestCluster, node: TestNode): Promise<void> {
   const client = cluster.client(cluster.others(node));
   await eventually(`${node.name} is no member`, async () => {
@@ -21,7 +21,7 @@ async function removeMember(cluster: TestCluster, node: TestNode): Promise<void>
   });
 }
 
-/** A removed node says so and serves nothing. */
+/** Checks that a removed node reports its removal and serves nothing. */
 async function knowsThatItIsRemoved(cluster: TestCluster, node: TestNode): Promise<void> {
   await eventually(`${node.name} knows`, async () => {
     const { phase, ready } = await cluster.at(node).readiness();
@@ -31,7 +31,7 @@ async function knowsThatItIsRemoved(cluster: TestCluster, node: TestNode): Promi
   await assert.rejects(cluster.at(node).get("removed/put"), { code: "REMOVED" });
 }
 
-/** A member as the response to its admission listed it. */
+/** Converts a member to the form that a join request lists, without its replication progress. */
 function toJoinMember({ matchIndex, healthy, ...member }: ClusterMember): MemberInfo {
   return member;
 }
@@ -42,7 +42,7 @@ async function drop(cluster: TestCluster, node: TestNode): Promise<void> {
 }
 
 test(
-  "3 → 4 → 5 → 4 → 3 members under load, the leader among those removed",
+  "a cluster grows from 3 to 5 members and back under load, and its leader is among the removed",
   DEADLINE,
   onShared(async (cluster, t) => {
     const load = await startLoad(cluster);
@@ -73,7 +73,7 @@ test(
 );
 
 test(
-  "a node whose directory is gone is blank, inert, and joins under a new id",
+  "a node that lost its data directory is blank and inactive, and rejoins with a new ID",
   DEADLINE,
   onShared(async (cluster, t) => {
     const load = await startLoad(cluster);

@@ -18,30 +18,30 @@ import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
 const SMALLEST_MIB = 256;
-/** Left for the code that is running, and for the kernel. */
+/** The memory that is left for running code and for the kernel. */
 const RESERVE_MIB = 16;
 const KEYS = 4;
 const VALUE = Buffer.alloc(defaultLimits.valueBytesMax, "v");
-/** Served, rejected, or too late. */
+/** The acceptable HTTP statuses: served, rejected, or timed out. */
 const EXPECTED = new Set([200, 503, 504]);
-/** No time limit may free memory before the test does. */
+/** Use long timeouts, so that none frees memory before the test does. */
 const settings = { timeouts: { bodyMs: 600_000, requestDefaultMs: 60_000, requestMaxMs: 60_000 } };
 
-/** This process can be too busy to notice that an idle connection was closed. */
+/** Don't reuse connections: this process may be too busy to notice that an idle one closed. */
 const closing = { connection: "close" };
 
 function repeat(count: number, act: (n: number) => void): void {
   for (let n = 0; n < count; n += 1) act(n);
 }
 
-/** A gRPC message with its prefix. */
+/** Frames a gRPC message with its length prefix. */
 function frame(message: Uint8Array): Buffer {
   const prefix = Buffer.alloc(5);
   prefix.writeUInt32BE(message.length, 1);
   return Buffer.concat([prefix, message]);
 }
 
-/** One identity. It never reads what it has asked for through `raw` and `call`. */
+/** A client with one identity. It never reads the responses to `raw` and `call`. */
 class Client implements Disposable {
   /** The body of the last response that was an error. */
   lastError = "";
@@ -106,7 +106,7 @@ const key = Buffer.from("large/0");
 const rangeRequest = frame(RangeRequest.encode({ ...RangeRequest.decode(Buffer.alloc(0)), key }));
 
 function watchRequest(): Buffer {
-  // Field 1 with no bytes is a create request with every default.
+  // An empty field 1 decodes to a watch create request with all defaults.
   const { requestUnion: request } = WatchRequest.decode(Uint8Array.of(0x0a, 0));
   assert.ok(request?.$case === "createRequest");
   const value = { ...request.value, key, startRevision: 1n };
@@ -118,7 +118,7 @@ function largestConsoleFile(): string {
   return names.find((name) => name.startsWith("code-editor-")) ?? assert.fail("no console");
 }
 
-/** Each asks for more of one kind than the budget has, and keeps it. `scale` is 1 for 256 MiB. */
+/** Floods that each hold more than the budget of one kind of memory. `scale` is 1 for 256 MiB. */
 const floods: Readonly<Record<string, (client: Client, scale: number) => void>> = {
   upload: (client, scale) => {
     const head = client.head("PUT /v1/kv/upload", `Content-Length: ${VALUE.length}\r\n`);
@@ -180,7 +180,7 @@ const transaction = {
   body: JSON.stringify({ success: [0, 1].map((n) => ({ type: "get", key: `large/${n}` })) }),
 };
 
-/** Pages and transactions can't be kept, so they are requested many times at once. */
+/** Requests the largest pages and transactions many at a time, since they can't be held open. */
 async function readLargest(client: Client): Promise<void> {
   for (let round = 0; round < 3; round += 1) {
     const reads = Array.from({ length: 4 }, () => [
@@ -192,7 +192,7 @@ async function readLargest(client: Client): Promise<void> {
   }
 }
 
-/** Needs every kind but streams and watches, within a client's guaranteed shares. */
+/** Acts as a light client: uses each kind of memory but streams and watches, within its share. */
 async function useLightly(client: Client): Promise<void> {
   const put = { method: "PUT", body: VALUE.subarray(0, 200_000) };
   const get = {
@@ -214,13 +214,13 @@ async function fillEverything(
   const guaranteed = await scrape(node, "guaranteed");
   const max = await scrape(node, "max");
   using stack = new DisposableStack();
-  // Each kind has its own clients, because one that has used up its streams can't open a watch.
+  // Each flood has its own clients, because one that has used up its streams can't open a watch.
   const greedy = (kind: string): readonly Client[] =>
     [1, 2, 3, 4].map((n) => stack.use(new Client(cluster, node, `${kind}-${n}`)));
   let usage: Usage = new Map();
   for (const kind of new Set([first, ...Object.keys(floods)])) {
     for (const client of greedy(kind)) floods[kind]?.(client, memoryMiB / SMALLEST_MIB);
-    // Half of the guarantee is set aside for light clients, and greedy ones leave some of the rest.
+    // Half of the guaranteed memory is reserved for light clients. Floods don't fill all the rest.
     const halfBytes = (guaranteed.get(kind) ?? assert.fail(kind)) / 2;
     const bytesMin = 0.6 * (kind === first ? (max.get(kind) ?? 0) - halfBytes : halfBytes);
     await eventually(`${kind} is full`, async () => {
@@ -275,13 +275,13 @@ function onNodeWith(memoryMiB: number, check: (peak: number, mapped: number) => 
 }
 
 test(
-  "a node with 512 MiB stays within that limit with every kind at its maximum",
+  "a node with 512 MiB stays within that limit when every memory budget is full",
   { timeout: 600_000 },
   onNodeWith(512, (peak) => assert.ok(peak < 512, `the peak was ${peak} MiB`)),
 );
 
 test(
-  "a node with 256 MiB allocates less than that with every kind at its maximum",
+  "a node with 256 MiB allocates less than that when every memory budget is full",
   { timeout: 600_000 },
   onNodeWith(SMALLEST_MIB, (peak, mapped) => {
     const what = `the peak was ${peak} MiB, of which ${mapped} were mapped files`;

@@ -1,8 +1,8 @@
 /**
- * Nodes that may use 512 MiB of memory get every command and query at its largest size, many at a
- * time, from clients that are slow to read. Each request must be served or rejected. A peak above
- * 512 MiB fails the test, because the kernel would have killed the node: the kernel's own record of
- * the peak misses nothing, and needs no control group of the test's own.
+ * Sends every command and query at its largest size, many at a time, from slow readers, to nodes
+ * with 512 MiB of memory. Each request must be served or rejected. A peak above 512 MiB fails the
+ * test, because the kernel would have killed the node. The test reads the peak from the kernel,
+ * which misses nothing and needs no control group.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -21,9 +21,9 @@ const MEMORIES_MIB = isLong ? [512, 1024] : [512];
 const SMALLEST_MIB = 256;
 const KEYS = 96;
 const VALUE = Buffer.alloc(defaultLimits.valueBytesMax, "v");
-/** Served or rejected. 404: the put of the key was rejected. 504: the cluster was too busy. */
+/** The acceptable statuses. 404: the key's put was rejected. 504: the cluster was too busy. */
 const EXPECTED = new Set([200, 201, 404, 503, 504]);
-/** A follower that was away for 64 MiB needs a snapshot. */
+/** With this limit, a follower that misses 64 MiB of writes needs a snapshot. */
 const settings = { log: { bytesMax: 64 * MIB } };
 
 interface Call {
@@ -32,8 +32,8 @@ interface Call {
   readonly body?: Uint8Array | string;
 }
 
-/** The response's status when its headers are there; the body waits until `read` is called. */
-interface Responded {
+/** A response whose headers have arrived. Its body stays unread until `read` is called. */
+interface PendingResponse {
   readonly status: number;
   read(): Promise<void>;
 }
@@ -49,7 +49,7 @@ class Caller {
     this.#token = mintToken({ secret: Buffer.from(secret), ...about });
   }
 
-  call(node: TestNode, { method, path, body }: Call): Promise<Responded> {
+  call(node: TestNode, { method, path, body }: Call): Promise<PendingResponse> {
     return new Promise((resolve, reject) => {
       const fields = {
         authorization: `Bearer ${this.#token}`,
@@ -71,7 +71,7 @@ class Caller {
     });
   }
 
-  /** Sends all at once and reads nothing before every response has begun or was rejected. */
+  /** Sends all calls at once, and reads no body until every response has begun or failed. */
   async burst(node: TestNode, calls: readonly Call[]): Promise<ReadonlyMap<number, number>> {
     const counts = new Map<number, number>();
     const responses = await Promise.all(calls.map((call) => this.call(node, call)));
@@ -125,13 +125,13 @@ function batch(operations: readonly object[]): Call {
   };
 }
 
-/** Three values fill the longest body. */
+/** Builds a batch of three values that fills the largest allowed body. */
 function longestBatch(n: number): Call {
   const value = VALUE.subarray(0, MIB - 1024).toString("base64");
   return batch([0, 1, 2].map((at) => ({ type: "put", key: `batch/${n}/${at}`, value })));
 }
 
-/** Eighty of these have as many keys as one range delete may delete. */
+/** Builds a batch of small values. Eighty of these reach the key limit of a range delete. */
 function smallValues(n: number): Call {
   const value = VALUE.subarray(0, 1_000).toString("base64");
   return batch(repeat(125, (at) => ({ type: "put", key: `small/${n}/${at}`, value })));
@@ -157,7 +157,7 @@ async function readLargest(check: Check, leader: TestNode, follower: TestNode): 
   await check("backups", leader, repeat(4, backup));
 }
 
-/** The follower misses more than the log keeps, then a range delete, then all start again. */
+/** Makes a follower miss more than the log keeps, then deletes a range and restarts all nodes. */
 async function recover(cluster: TestCluster, check: Check, leader: TestNode): Promise<void> {
   const [absent] = cluster.others(leader);
   assert.ok(absent !== undefined);
@@ -220,7 +220,7 @@ for (const memoryMiB of MEMORIES_MIB) {
   );
 }
 
-/** Pages of all keys for many readers at a time, while the keys are written again. */
+/** Has many clients list all keys at once, while the keys are being overwritten. */
 async function readMany(cluster: TestCluster, note: (text: string) => void): Promise<void> {
   const caller = new Caller(cluster);
   const leader = await cluster.leader();

@@ -1,4 +1,4 @@
-/** Real processes of this release and a simulated next one, under load: forward, back, forward. */
+/** Tests an upgrade to a simulated next release, a rollback and another upgrade, under load. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withMutatedCopy } from "../../simulation/mutants/mutated-copy.test-kit.ts";
@@ -17,7 +17,7 @@ import type { Workload } from "../linearizability/workload.test-kit.ts";
 const STOPPED_IN_ORDER = { code: 0, signal: null };
 /** Replicas of both releases compare their hashes while they serve together. */
 const settings = { replica: { hashCheckMs: 200 } };
-/** More than lie between two checkpoints of the hash. */
+/** More writes than there are between two checkpoints of the state hash. */
 const WRITES_PER_CHECK = 1100;
 
 /** Restarts the nodes one after the other with another program. */
@@ -50,7 +50,7 @@ async function featureVersions(cluster: TestCluster): Promise<readonly number[]>
   return statuses.map(({ featureVersion }) => featureVersion);
 }
 
-test("new commands wait until every node supports them, so the others can go back", DEADLINE, (t) =>
+test("new commands are used only once every node supports them, so a partial upgrade can roll back", DEADLINE, (t) =>
   withMutatedCopy([...nextCommands, nextDeleteRange], "tested", async (root) => {
     const next = await bundleNode(root);
     await onCluster(

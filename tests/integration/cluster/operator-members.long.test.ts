@@ -1,4 +1,4 @@
-/** The operator's view of a store and what it asks of it, against real nodes. */
+/** Tests the operator's queries and requests to a store, against real nodes. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -38,7 +38,7 @@ function podOf({ name }: TestNode, ordinal: number): ObservedPod {
   };
 }
 
-/** The operator beside a cluster of processes that stand for pods. */
+/** The operator's store client, with a cluster of local processes in place of pods. */
 class Operator implements AsyncDisposable {
   readonly cluster = new TestCluster();
   readonly members: StoreMembers;
@@ -74,7 +74,7 @@ class Operator implements AsyncDisposable {
     return view;
   }
 
-  async responded(name: string): Promise<Responded> {
+  async queryNode(name: string): Promise<Responded> {
     const view = await this.observe(name);
     assert.ok(view.type === "responded", JSON.stringify(view));
     return view;
@@ -101,7 +101,7 @@ class Operator implements AsyncDisposable {
     });
   }
 
-  /** Bootstrapped and joined by the operator's own actions. */
+  /** Forms a cluster with the operator's own bootstrap and join actions. */
   async form(count: number): Promise<void> {
     while (this.cluster.nodes.length < count) await this.cluster.addProcess();
     for (const node of this.cluster.nodes) await this.cluster.responses(node);
@@ -127,13 +127,13 @@ class Operator implements AsyncDisposable {
 }
 
 test(
-  "blank nodes become a store: bootstrapped, joined, surveyed with roles and version",
+  "the operator bootstraps and joins blank nodes, and reads their roles and version",
   DEADLINE,
   async () => {
     await using operator = new Operator();
     await operator.cluster.addProcess();
     await operator.cluster.responses(operator.cluster.node("node-1"));
-    const blank = await operator.responded("node-1");
+    const blank = await operator.queryNode("node-1");
     assert.deepEqual([blank.phase, blank.isReady, blank.status], ["blank", false, null]);
     await operator.form(3);
 
@@ -153,7 +153,7 @@ test(
   },
 );
 
-test("an admitted node that did not join does when the action is repeated", DEADLINE, async () => {
+test("an admitted node that failed to join does so when the operator repeats the action", DEADLINE, async () => {
   await using operator = new Operator();
   await operator.form(1);
   const newcomer = await operator.cluster.addProcess();
@@ -172,7 +172,7 @@ test("an admitted node that did not join does when the action is repeated", DEAD
   await operator.isSettled(2);
 });
 
-test("leadership is handed over, a member removed, and it is none by proof", DEADLINE, async () => {
+test("the operator transfers leadership, removes a member, and confirms its removal", DEADLINE, async () => {
   await using operator = new Operator();
   await operator.form(3);
   const leader = await operator.cluster.leader();
@@ -181,7 +181,7 @@ test("leadership is handed over, a member removed, and it is none by proof", DEA
   await operator.do({ type: "transferLeadership", to: other.name, why: "test" });
   assert.equal((await operator.cluster.leader()).name, other.name);
 
-  const view = await operator.responded(other.name);
+  const view = await operator.queryNode(other.name);
   const id = view.status?.members.find(({ name }) => name === third.name)?.id ?? 0;
   const removal = {
     type: "removeMember",
@@ -192,7 +192,7 @@ test("leadership is handed over, a member removed, and it is none by proof", DEA
   } as const;
   assert.ok((await operator.confirm()).includes(third.name));
   await operator.do({ type: "drainNode", pod: third.name, why: "test" });
-  const { phase, isReady } = await operator.responded(third.name);
+  const { phase, isReady } = await operator.queryNode(third.name);
   assert.deepEqual([phase, isReady], ["draining", false]);
   assert.equal(await operator.cluster.at(third).get("none"), null, "it serves until it is removed");
   await operator.do(removal);
@@ -200,7 +200,7 @@ test("leadership is handed over, a member removed, and it is none by proof", DEA
     (await operator.confirm()).every((name) => name !== third.name),
   );
   await eventually("the node knows that it is none", async () => {
-    const removed = await operator.responded(third.name);
+    const removed = await operator.queryNode(third.name);
     return removed.phase === "removed" && !removed.isReady;
   });
   await operator.do(removal);
@@ -209,7 +209,7 @@ test("leadership is handed over, a member removed, and it is none by proof", DEA
 test("a member's addresses are changed to those of its pod", DEADLINE, async () => {
   await using operator = new Operator();
   await operator.form(1);
-  const view = await operator.responded("node-1");
+  const view = await operator.queryNode("node-1");
   const id = view.status?.node.id ?? 0;
   const port = operator.cluster.node("node-1").peerAddress.split(":")[1];
   const moved = new StoreMembers({
@@ -225,11 +225,11 @@ test("a member's addresses are changed to those of its pod", DEADLINE, async () 
     await operator.access(),
   );
   await moved.close();
-  const after = await operator.responded("node-1");
+  const after = await operator.queryNode("node-1");
   assert.equal(after.status?.members[0]?.clientAddress, "http://elsewhere:5000");
 });
 
-test("silent, foreign and untrusting nodes are distinguished", DEADLINE, async () => {
+test("the operator distinguishes unreachable nodes, wrong nodes, and nodes that reject its token", DEADLINE, async () => {
   await using operator = new Operator();
   await operator.form(2);
   const [first, second] = operator.cluster.nodes;
@@ -249,7 +249,7 @@ test("silent, foreign and untrusting nodes are distinguished", DEADLINE, async (
 
   const ours = operator.secret;
   operator.secret = randomBytes(32);
-  const untrusted = await operator.responded("node-1");
+  const untrusted = await operator.queryNode("node-1");
   assert.deepEqual([untrusted.isReady, untrusted.status, untrusted.version], [true, null, null]);
   assert.deepEqual(untrusted.reasons, ["GET /v1/cluster: TOKEN_INVALID"]);
   operator.secret = ours;
@@ -269,7 +269,7 @@ test("silent, foreign and untrusting nodes are distinguished", DEADLINE, async (
 });
 
 test(
-  "connections are used again, and closed when their pod or cluster goes",
+  "the operator reuses connections, and closes them when their pod or cluster is deleted",
   DEADLINE,
   async () => {
     await using operator = new Operator();

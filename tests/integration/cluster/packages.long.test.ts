@@ -1,6 +1,4 @@
-/**
- * The packed client in an empty directory: its documented examples, on our Node and on older ones.
- */
+/** Tests the packed client's documented examples in an empty directory, also on older Nodes. */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -33,7 +31,7 @@ function findNodes(): string[] {
     try {
       accessSync(path, constants.X_OK);
     } catch {
-      // There is none in this directory.
+      // This directory has no Node binary.
       continue;
     }
     const version = execFileSync(path, ["--version"]).toString().trim();

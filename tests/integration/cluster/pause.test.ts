@@ -1,4 +1,4 @@
-/** A leader that stands still and comes back: it must not respond from the past. */
+/** Tests that a leader that is paused and resumed never serves stale data. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEADLINE, shareCluster } from "../harness/cluster.test-kit.ts";
@@ -7,7 +7,7 @@ import { eventually, pause } from "../harness/polling.test-kit.ts";
 
 const onShared = shareCluster();
 
-/** Longer than `diskStallMs`. */
+/** How long the leader is paused, which is longer than `diskStallMs`. */
 const PAUSED_MS = 5_000;
 
 test(
@@ -27,7 +27,7 @@ test(
     const { node: elected } = await cluster.at(heir).cluster();
     await pause(Math.max(0, PAUSED_MS - (performance.now() - pausedAtMs)));
 
-    // Sent before it runs again, so they are the first thing it sees.
+    // Send the reads before the leader resumes, so that they are the first thing it handles.
     readFrom(cluster, load, leader);
     const first = cluster.at(leader).get("paused/written");
     leader.resume();
@@ -39,7 +39,7 @@ test(
     });
     await load.progresses();
     await eventually("it serves reads again", () => load.readsServed > 20);
-    // It led with a write older than diskStallMs: it may hand over no leadership but its own.
+    // The pause looks like a disk stall to the old leader. That must not depose the new one.
     assert.equal(rejoined.term, elected.term, "the old leader's return cost the new one its lead");
     t.diagnostic(await verify(cluster, load));
   }),
@@ -56,7 +56,7 @@ test(
     const client = cluster.at(leader);
     await client.set("alone/kept", "by a majority");
     for (const node of others) node.pause();
-    // All sent before the leader can know that it is alone.
+    // Send all requests before the leader can know that it has lost its majority.
     const attempts = await Promise.allSettled([
       client.set("alone/doubtful", "by nobody", { timeoutMs: 3_000 }),
       client.get("alone/kept", { timeoutMs: 3_000 }),

@@ -1,4 +1,4 @@
-/** The hook of a pod before SIGTERM, run against real nodes as the kubelet runs it. */
+/** Tests a pod's preStop hook against real nodes, running it as the kubelet does. */
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
@@ -44,7 +44,7 @@ function configOf(cluster: TestCluster, node: TestNode): string {
   return join(cluster.directory, node.name, "config.json");
 }
 
-/** As the kubelet ends a pod: the hook, then SIGTERM. */
+/** Terminates a node as the kubelet terminates a pod: the preStop hook, then SIGTERM. */
 async function endPod(cluster: TestCluster, node: TestNode, t: TestContext): Promise<void> {
   const hook = await runHook(configOf(cluster, node));
   t.diagnostic(`${node.name}: ${hook.said.trim()}`);
@@ -58,12 +58,12 @@ async function endPod(cluster: TestCluster, node: TestNode, t: TestContext): Pro
 }
 
 test(
-  "the hook moves leadership away before SIGTERM, and no write fails",
+  "the preStop hook transfers leadership before SIGTERM, and no write fails",
   DEADLINE,
   onCluster(async (cluster, t) => {
     await cluster.disableTimeouts();
     const leader = await cluster.leader();
-    // Writers use the other nodes, as clients do once a Service has dropped this one.
+    // Writers use the other nodes, as clients do once a Service has dropped the leader's pod.
     const client = cluster.client(cluster.others(leader));
     const load = await startLoad(cluster, { client, timeoutMs: 30_000 });
     await load.progresses();
@@ -80,7 +80,7 @@ test(
 );
 
 test(
-  "a cluster whose pods all end at once ends in order, and is found again",
+  "a cluster whose pods all terminate at once shuts down cleanly and recovers its data",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const load = await startLoad(cluster);
@@ -98,7 +98,7 @@ test(
 );
 
 test(
-  "a node that is ended while it starts ends at once, as it must as process 1 of a container",
+  "a node that gets SIGTERM during startup exits at once, as PID 1 of a container must",
   DEADLINE,
   onSingleNode(async (cluster) => {
     const [node] = cluster.nodes;
@@ -112,7 +112,7 @@ test(
       assert.deepEqual(await node.terminate(), STOPPED_IN_ORDER);
       return !node.log().slice(before).includes('"msg":"recovered"');
     };
-    // A start is short: the signal may come when it is over.
+    // Startup is short, so retry if the signal arrives after it has finished.
     let starts = 1;
     while (!(await isEndedEarly())) assert.ok(starts++ < 10, "never while it started");
     node.start();
@@ -121,7 +121,7 @@ test(
 );
 
 test(
-  "the hook ends with 0 when there is no leader, node, response, secret or configuration",
+  "the preStop hook exits with 0 without a leader, node, response, secret or configuration",
   DEADLINE,
   onSingleNode(async (cluster) => {
     const node = await cluster.addProcess();

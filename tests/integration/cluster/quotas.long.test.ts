@@ -11,7 +11,7 @@ const WRITERS = 30;
 const full = { code: "QUOTA_EXCEEDED" };
 
 test(
-  "a prefix takes as many keys as its quota allows, and deletes make space",
+  "a prefix accepts as many keys as its quota allows, and deletes free up quota",
   DEADLINE,
   onCluster(async (cluster) => {
     const policiesFile = join(cluster.directory, "policies.json");
@@ -58,7 +58,7 @@ test(
     await Promise.all(Array.from({ length: WRITERS }, (_, writer) => write(writer)));
     const { quotas } = await client.admin.accessRules();
     const used = quotas[0]?.used.keys ?? 0;
-    // Others write through other nodes at the same time: one key each.
+    // Concurrent writers on other nodes can each exceed the quota by one key.
     assert.ok(used >= 2 * KEYS && used < 2 * KEYS + WRITERS, `${used} keys`);
   }),
 );

@@ -1,4 +1,4 @@
-/** The programs of docs/recipes as their readers run them, and what can go wrong with them. */
+/** Runs the example programs of docs/recipes as a reader would, also under failures. */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
@@ -54,13 +54,13 @@ class Recipe {
     this.#lines = createInterface(stdout)[Symbol.asyncIterator]();
   }
 
-  /** The next line that it prints; null at its end. */
+  /** Returns the next line that the program prints, or null when its output ends. */
   async line(): Promise<string | null> {
     const { value, done } = await this.#lines.next();
     return done === true ? null : value;
   }
 
-  /** The next line that matches. */
+  /** Waits for the next line of output that matches the pattern. */
   async prints(pattern: RegExp): Promise<RegExpExecArray> {
     for (;;) {
       const line = (await this.line()) ?? assert.fail(`it has ended without ${pattern}`);
@@ -82,7 +82,7 @@ async function keysOf(store: KVStoreClient, prefix: string): Promise<readonly st
 }
 
 test(
-  "reload-configuration applies every change, and ignores a broken one",
+  "the reload-configuration recipe applies every change, and ignores an invalid one",
   DEADLINE,
   onSharedCluster(async (cluster) => {
     const store = cluster.client();
@@ -98,7 +98,7 @@ test(
 );
 
 test(
-  "leader-election has one leader, also when the first one loses its lease",
+  "the leader-election recipe has one leader, even when the first one loses its lease",
   DEADLINE,
   onSharedCluster(async (cluster) => {
     const store = cluster.client();
@@ -116,7 +116,7 @@ test(
     const [, counted] = await second.prints(/"count":(\d+)}$/);
     const [, next] = await second.prints(/"count":(\d+)}$/);
     assert.equal(Number(next), Number(counted) + 1);
-    // The first one is in line again.
+    // The first process is a candidate again.
     const stopped = second.end("SIGTERM");
     await first.prints(/^leading with token \d+$/);
     assert.equal(await stopped, 0);
@@ -125,7 +125,7 @@ test(
 );
 
 test(
-  "migration runs each step once, and goes on where another one has stopped",
+  "the migration recipe runs each step once, and resumes where another process stopped",
   DEADLINE,
   onSharedCluster(async (cluster) => {
     const store = cluster.client();
@@ -145,11 +145,11 @@ test(
 );
 
 test(
-  "rate-limiter allows ten requests in each window over all servers",
+  "the rate-limiter recipe allows ten requests per window across all servers",
   DEADLINE,
   onSharedCluster(async (cluster) => {
     const ports = [await choosePort(), await choosePort()];
-    // A busy machine must not look like a lost store, which ends the limit.
+    // Use a long timeout, or a busy machine would look like an outage, which lifts the rate limit.
     const env = { KV_TIMEOUT_MS: "30000" };
     const servers = ports.map(
       (port) => new Recipe(cluster, "rate-limiter", { ...env, PORT: `${port}` }),
@@ -176,7 +176,7 @@ test(
 );
 
 test(
-  "job-queue gives the job of a killed worker to another one",
+  "the job-queue recipe gives the job of a killed worker to another worker",
   DEADLINE,
   onSharedCluster(async (cluster) => {
     const store = cluster.client();
@@ -184,7 +184,7 @@ test(
     await first.prints(/^ready$/);
     await store.set("jobs/waiting/1", "a");
     assert.equal(await first.line(), "jobs/done/1: A");
-    // This one would take an hour.
+    // This job would take an hour to finish.
     await store.set("jobs/waiting/2", "b".repeat(36_000));
     await eventually("job 2 is claimed", () => store.get("jobs/claimed/2"));
     await first.end("SIGKILL");

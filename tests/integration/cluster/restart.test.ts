@@ -1,4 +1,4 @@
-/** SIGTERM: leadership is handed over, what is in flight is finished, everything is found again. */
+/** Tests SIGTERM: leadership is transferred, running requests finish, and no data is lost. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
@@ -8,7 +8,7 @@ import { hashesAgree } from "../harness/verify.test-kit.ts";
 const STOPPED_IN_ORDER = { code: 0, signal: null };
 
 test(
-  "SIGTERM of the leader hands over without an election timeout",
+  "on SIGTERM, the leader transfers its leadership without waiting for an election timeout",
   DEADLINE,
   onCluster(async (cluster, t) => {
     await cluster.disableTimeouts();
@@ -28,7 +28,7 @@ test(
 );
 
 test(
-  "all nodes stopped in order find data and revision again",
+  "after a clean shutdown of all nodes, the data and the revision are preserved",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const load = await startLoad(cluster);
@@ -63,7 +63,7 @@ const LARGER = { valueBytesMax: 20 * MIB, bodyBytesMax: 30 * MIB, memoryBudgetBy
 const LOWERED = { valueBytesMax: MIB, bodyBytesMax: 4 * MIB };
 
 test(
-  "a member gets a value from the log that is larger than the limits allow by now",
+  "a member replicates a value from the log even if it exceeds the current size limit",
   DEADLINE,
   onCluster(
     async (cluster) => {
@@ -82,7 +82,7 @@ test(
 );
 
 test(
-  "limits that only one node has raised cost no leader",
+  "raising the size limits on only one node causes no leader change",
   DEADLINE,
   onCluster(
     async (cluster) => {
@@ -101,7 +101,7 @@ test(
       }
       await hashesAgree(cluster);
     },
-    // A leader whose values never arrive is deposed even so; one on a busy machine isn't.
+    // This timeout tolerates a busy machine, but still deposes a leader that can't replicate.
     { settings: { peers: { queueBytesMax: 4 * MIB }, raft: { electionTimeoutMs: 4_000 } } },
   ),
 );

@@ -1,4 +1,4 @@
-/** The tests of both APIs again, on restored clusters: their revisions have 16 digits. */
+/** Repeats the tests of both APIs on restored clusters, whose revisions have 16 digits. */
 import { defaultOptions } from "../harness/cluster.test-kit.ts";
 
 defaultOptions.isRestored = true;

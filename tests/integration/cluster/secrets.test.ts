@@ -1,6 +1,4 @@
-/**
- * Keys and policies of running nodes: what is on the disk, what is rejected, what is read again.
- */
+/** Tests the keys and policies of running nodes: encryption at rest, rejections and reloads. */
 
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
@@ -40,7 +38,7 @@ async function bytesOf(chunks: AsyncIterable<Uint8Array>): Promise<Buffer> {
 }
 
 test(
-  "a new key seals nothing before every member has it, and the leader says who lacks it",
+  "a new encryption key isn't used until every member has it, and the leader reports who lacks it",
   DEADLINE,
   onShared(async (cluster) => {
     const [first, ...others] = cluster.nodes;
@@ -66,7 +64,7 @@ test(
 );
 
 test(
-  "a new active key seals, the old one still opens; without it no start",
+  "a new active key encrypts, the old one still decrypts, and a node can't start without it",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const load = await startLoad(cluster);
@@ -178,7 +176,7 @@ test(
 );
 
 test(
-  "a value is nowhere in log, state or snapshot, its key is",
+  "a value's plaintext isn't in the log, the state or a snapshot, but its key is",
   DEADLINE,
   onShared(async (cluster, t) => {
     const client = cluster.client();

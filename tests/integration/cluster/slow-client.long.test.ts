@@ -1,4 +1,4 @@
-/** A client with a slow link reads and writes the largest values, with the limits that ship. */
+/** Tests that a client on a slow link can read and write the largest values with default limits. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -10,7 +10,7 @@ import { defaultLimits } from "@kvcluster/protocol";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { Line } from "../linearizability/fault-network.test-kit.ts";
 
-/** 100 KB/s in each direction. */
+/** The link's bandwidth, which is 100 KB/s in each direction. */
 const MEGABITS_PER_SECOND = 0.8;
 
 interface Lines {
@@ -18,14 +18,14 @@ interface Lines {
   readonly down: Line;
 }
 
-/** An address that leads to `target` over the lines. */
+/** Starts a proxy to `target` over the slow links, and returns its address. */
 async function lay(t: TestContext, target: string, { up, down }: Lines): Promise<string> {
   const { hostname: host, port } = new URL(target);
   const sockets = new Set<Socket>();
   const server = createServer((near) => {
     const far = connect({ host, port: Number(port) });
     for (const socket of [near, far]) sockets.add(socket);
-    // One side is gone, and `pipeline` has ended the other one.
+    // Ignore errors: one socket has closed, and `pipeline` has closed the other.
     const ended = (): void => undefined;
     pipeline(near, (bytes) => pass(bytes, up), far).catch(ended);
     pipeline(far, (bytes) => pass(bytes, down), near).catch(ended);
@@ -45,7 +45,7 @@ async function* pass(source: AsyncIterable<Buffer>, line: Line): AsyncGenerator<
   }
 }
 
-test("the largest values pass a line of 100 KB/s in both directions", DEADLINE, (t) => {
+test("the largest values can be read and written over a link of 100 KB/s", DEADLINE, (t) => {
   const scenario = onCluster(
     async (cluster) => {
       const [toRead, toWrite] = [1, 2].map(() => randomBytes(defaultLimits.valueBytesMax));
@@ -54,7 +54,7 @@ test("the largest values pass a line of 100 KB/s in both directions", DEADLINE, 
       await near.set("read", toRead);
       const lines = { up: new Line(MEGABITS_PER_SECOND), down: new Line(MEGABITS_PER_SECOND) };
       const target = cluster.node("node-1").clientAddress;
-      // With a choice, the client also checks its endpoints over the busy line.
+      // With two endpoints, the client also runs its health checks over the busy link.
       const endpoints = [await lay(t, target, lines), await lay(t, target, lines)];
       const far = cluster.connect({ endpoints, limits: { timeoutMs: 60_000 } });
       const [entry] = await Promise.all([far.get("read"), far.set("written", toWrite)]);

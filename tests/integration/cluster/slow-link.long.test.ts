@@ -1,4 +1,4 @@
-/** Nodes that reach each other over slow lines keep their leader, whatever clients write. */
+/** Tests that nodes connected by slow links keep their leader, whatever clients write. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
@@ -9,12 +9,12 @@ import { FaultNetwork, Line } from "../linearizability/fault-network.test-kit.ts
 const MEGABITS_PER_SECOND = 10;
 const ONE_WAY_MS = 25;
 /**
- * Even the longest that is drawn, twice this, ends while a batch is on its way. Shorter ones would
- * also end when a busy machine stops this process for a moment, and all lines with it.
+ * Even the longest randomized timeout, twice this, expires while a batch is in transit. Shorter
+ * ones would also expire when a busy machine stalls this process, which runs the links.
  */
 const ELECTION_TIMEOUT_MS = 2_000;
 
-/** What a node sends to all others together has one line. */
+/** Limits each node's bandwidth. Its traffic to all peers shares one slow link. */
 function slowDown(network: FaultNetwork, cluster: TestCluster): void {
   for (const from of cluster.nodes) {
     const line = new Line(MEGABITS_PER_SECOND);
@@ -24,7 +24,7 @@ function slowDown(network: FaultNetwork, cluster: TestCluster): void {
   }
 }
 
-test("the largest batches over 10 Mbit/s cost no leader", DEADLINE, async (t) => {
+test("the largest batches over a 10 Mbit/s link cause no leader change", DEADLINE, async (t) => {
   const network = new FaultNetwork();
   t.after(() => network.close());
   const scenario = onCluster(

@@ -13,13 +13,13 @@ import { metric } from "../harness/metric.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
-/** So small that a moment's absence needs a snapshot. */
+/** Keep so little log that a node needs a snapshot after a brief absence. */
 const settings = {
   log: { snapshotCatchupEntries: 50, snapshotCatchupEntriesMax: 100, trimEntries: 20 },
 };
 const onShared = shareCluster({ settings });
 
-/** Sending them takes longer than clients need to write more than the log keeps. */
+/** Enough values that clients write more than the log keeps while a snapshot is being sent. */
 const LARGE_VALUES = 64;
 const LARGE_VALUE_BYTES = 1_000_000;
 
@@ -30,7 +30,7 @@ async function compactTo(cluster: TestCluster, node: TestNode): Promise<number> 
 }
 
 test(
-  "a node that was away past the log's and the history's end catches up by a snapshot",
+  "a node that was down until the log and the history were compacted catches up by snapshot",
   DEADLINE,
   onShared(async (cluster, t) => {
     let load = await startLoad(cluster, { valueBytes: 1_000 });

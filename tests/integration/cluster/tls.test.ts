@@ -1,4 +1,4 @@
-/** Everything that nodes do for clients, over TLS. */
+/** Tests the nodes' client-facing features over TLS. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -31,7 +31,7 @@ async function servedSerial({ clientAddress }: TestNode): Promise<string> {
   return serialNumber;
 }
 
-/** Longer than a busy machine keeps anybody waiting: only what fails otherwise is a failure. */
+/** A timeout long enough that a busy machine never causes a failure. */
 const TIMEOUT_MS = 60_000;
 
 async function post(url: string, token: string): Promise<number | undefined> {
@@ -75,12 +75,12 @@ test(
     const load = await startLoad(cluster, { timeoutMs: TIMEOUT_MS });
     const watch = cluster.client().watch({ prefix: "last" })[Symbol.asyncIterator]();
     const event = watch.next();
-    // If something else fails first, that's the failure to show.
+    // Ignore this rejection for now, so that an earlier failure is the one that's reported.
     event.catch(() => undefined);
     for (let renewal = 0; renewal < 3; renewal += 1) {
       const next = await files.issue();
       files.write({ cert: next.cert });
-      // The key of the certificate before it.
+      // Until the new key is written, the new certificate is paired with the old key.
       await load.progresses();
       files.write({ key: next.key });
       for (const node of cluster.nodes) {

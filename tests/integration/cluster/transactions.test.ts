@@ -1,4 +1,4 @@
-/** Transactions through three real nodes: nothing is lost between reading and writing. */
+/** Tests that transactions on three real nodes lose no update between reading and writing. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
@@ -36,7 +36,7 @@ test(
 );
 
 test(
-  "transactions that read and write a range see each other whole",
+  "transactions that read and write a range see each other's changes atomically",
   DEADLINE,
   onShared(async (cluster) => {
     const clients = cluster.nodes.map((node) => cluster.at(node));

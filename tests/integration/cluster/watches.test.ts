@@ -1,4 +1,4 @@
-/** Watches through nodes that restart and die. */
+/** Tests watches while nodes restart and are killed. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RevisionChanges } from "@kvcluster/client";

@@ -1,4 +1,4 @@
-/** Who may do what, as a real node has it in force. */
+/** Tests the console's access page, which shows the permissions that a real node enforces. */
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -43,7 +43,7 @@ const scenario = shareCluster({ nodes: 1, settings: { auth: { policiesFile } } }
 const PATH = "/console/access";
 
 test(
-  "administrators see the rules, and which of them allow something",
+  "the console shows administrators the access rules, and which of them allow an action",
   scenario(async (cluster, t) => {
     const token = await tokenFor(cluster);
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
@@ -87,7 +87,7 @@ test(
 );
 
 test(
-  "others see what their own token allows, and no rules",
+  "the console shows non-administrators what their own token allows, but no access rules",
   scenario(async (cluster, t) => {
     const token = await tokenFor(cluster, { grants: [{ prefix: "app/", verbs: ["read"] }] });
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();

@@ -41,7 +41,7 @@ test(
 );
 
 test(
-  "gaps, problems, shards and the off state are shown at every size",
+  "the backups page shows gaps, problems, shards and disabled backups at every screen size",
   scenario(async (cluster, t) => {
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
     const page = await visit(t, { address, path, token: await tokenFor(cluster) });

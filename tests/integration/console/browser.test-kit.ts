@@ -1,6 +1,6 @@
 /**
- * A headless browser in front of a real cluster. Whatever a page reports as an error fails its
- * test: a script that throws, a file that is missing, a style that the page's policy forbids.
+ * A headless browser in front of a real cluster. Any error that a page reports fails its test, such
+ * as an exception, a missing file, or a style that the Content Security Policy forbids.
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -21,7 +21,7 @@ const everything: KvClaim = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 let launched: Promise<Browser> | null = null;
 after(async () => (await launched)?.close());
 
-/** One for each test file. */
+/** Returns the browser, which is launched once for each test file. */
 function openBrowser(): Promise<Browser> {
   launched ??= chromium.launch({ executablePath: browserProgram, args: ["--no-sandbox"] });
   return launched;
@@ -30,13 +30,13 @@ function openBrowser(): Promise<Browser> {
 export interface VisitOptions {
   /** Base URL of a node or a balancer. */
   readonly address: string;
-  /** Path below it, with a query: `/console/data?key=a`. */
+  /** The path to open, with its query, such as `/console/data?key=a`. */
   readonly path?: string;
-  /** null: nobody is signed in. */
+  /** The token to sign in with. If it's null, nobody is signed in. */
   readonly token?: string | null;
   readonly theme?: "light" | "dark";
   readonly size?: { readonly width: number; readonly height: number };
-  /** What the page may report, because the test takes a node from it. */
+  /** The errors that the page may report, for example because the test stops a node. */
   readonly expected?: RegExp;
 }
 
@@ -53,7 +53,7 @@ export async function tokenFor(
   return mintToken({ secret, subject: "lena@example.test", ttlSeconds, grants });
 }
 
-/** Opens a page that is closed, and judged, when the test is over. */
+/** Opens a page. When the test ends, the page is closed and checked for errors. */
 export async function visit(t: TestContext, options: VisitOptions): Promise<Page> {
   const { address, path = "/console", token = null, theme = "light", size = desktop } = options;
   const browser = await openBrowser();
@@ -72,14 +72,14 @@ export async function visit(t: TestContext, options: VisitOptions): Promise<Page
     assert.deepEqual(errors, [], "errors that the page reported");
   });
   if (token !== null) {
-    // Only once: a token that the page has removed must stay away.
+    // Store the token only once, so that it stays removed after the page has removed it.
     const keep = `if (!sessionStorage.getItem("tests.seen")) {
       sessionStorage.setItem("tests.seen", "1");
       sessionStorage.setItem("kvcluster.token", ${JSON.stringify(token)});
     }`;
     await page.addInitScript(keep);
   }
-  // If a page gets its first route when it's already open, requests can slip past that route.
+  // Add a route now, because requests can bypass a page's first route if it's added later.
   await page.route("**/never-requested", (route) => route.abort());
   await page.goto(`${address}${path}`);
   return page;
@@ -96,9 +96,9 @@ interface AxeResult {
   }[];
 }
 
-/** No finding of axe, in any of its rules. */
+/** Asserts that the axe accessibility checker finds no violation of any rule. */
 export async function assertAccessible(page: Page): Promise<void> {
-  // Evaluated by the debugger, which the page's policy doesn't concern.
+  // The debugger evaluates this script, so the Content Security Policy doesn't block it.
   await page.evaluate(axeSource);
   const { violations }: AxeResult = await page.evaluate("axe.run(document)");
   const found = violations.flatMap(({ id, help, nodes }) =>
@@ -107,7 +107,7 @@ export async function assertAccessible(page: Page): Promise<void> {
   assert.deepEqual(found, []);
 }
 
-/** Nothing is wider than the window. */
+/** Asserts that no element of the page is wider than the window. */
 export async function assertFits(page: Page): Promise<void> {
   const [content, window]: [number, number] = await page.evaluate(
     "[document.documentElement.scrollWidth, innerWidth]",
@@ -115,7 +115,7 @@ export async function assertFits(page: Page): Promise<void> {
   assert.ok(content <= window, `the page is ${content} px wide, the window ${window} px`);
 }
 
-/** SHOTS=directory keeps what was seen. */
+/** Saves a screenshot if `SHOTS` names a directory. */
 export async function keepShot(page: Page, name: string): Promise<void> {
   const directory = process.env["SHOTS"];
   if (directory !== undefined) await page.screenshot({ path: join(directory, `${name}.png`) });

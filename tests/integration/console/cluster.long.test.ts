@@ -14,7 +14,7 @@ import {
 const scenario = shareCluster();
 
 test(
-  "the page shows members, charts and leadership, on a phone, too",
+  "the cluster page shows members, charts and leadership, also on a phone",
   scenario(async (cluster, t) => {
     const token = await tokenFor(cluster);
     const [first] = cluster.nodes;
@@ -33,7 +33,7 @@ test(
 );
 
 test(
-  "leadership is transferred after a confirmation",
+  "the console transfers leadership after a confirmation",
   scenario(async (cluster, t) => {
     const leader = await cluster.leader();
     const [next] = cluster.others(leader);
@@ -49,7 +49,7 @@ test(
 );
 
 test(
-  "any member is drained from the page of another one, after a confirmation",
+  "any member can be drained from another member's console, after a confirmation",
   scenario(async (cluster, t) => {
     const leader = await cluster.leader();
     const [other] = cluster.others(leader);
@@ -73,7 +73,7 @@ test(
     await small.getByRole("button", { name: "Add a member…" }).waitFor();
     await assertFits(small);
     await keepShot(small, "cluster-actions-phone");
-    // The next test needs all of them.
+    // Restart the drained node, because the next test needs all nodes.
     await leader.terminate();
     leader.start();
     await cluster.isReady(leader);
@@ -81,7 +81,7 @@ test(
 );
 
 test(
-  "how to add a member is explained, with the command for the next one",
+  "the cluster page explains how to add a member, with the command for the next one",
   scenario(async (cluster, t) => {
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
     const token = await tokenFor(cluster);
@@ -99,7 +99,7 @@ test(
 );
 
 test(
-  "a question about the leadership keeps its meaning when the leader changes",
+  "a leadership transfer dialog is rejected if the leader changes before it is confirmed",
   scenario(async (cluster, t) => {
     const leader = await cluster.leader();
     const [next] = cluster.others(leader);
@@ -120,7 +120,7 @@ test(
 );
 
 test(
-  "the leader dies while the page is open: who is missing, and who leads now",
+  "when the leader dies, the open cluster page shows the missing member and the new leader",
   scenario(async (cluster, t) => {
     const leader = await cluster.leader();
     const [other] = cluster.others(leader);

@@ -1,4 +1,4 @@
-/** Locks and their queues as real clients make them. */
+/** Tests how the console shows the locks, lock queues and watches of real clients. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shareCluster } from "../harness/cluster.test-kit.ts";
@@ -17,7 +17,7 @@ const scenario = shareCluster();
 const ENDED_LEASE = /status of 404 .*\/v1\/leases\/\d+/;
 
 test(
-  "watches are shown by client, whichever member has them",
+  "the console shows watches grouped by client, whichever member serves them",
   scenario(async (cluster, t) => {
     const abort = new AbortController();
     const { signal } = abort;
@@ -50,7 +50,7 @@ test(
 );
 
 test(
-  "a lock is shown with its holder and who waits, and passes on",
+  "the console shows a lock's holder and waiters, and updates when the lock changes hands",
   scenario(async (cluster, t) => {
     const client = cluster.client();
     const first = await client.lock("deploy/checkout", { ttlMs: 30_000 });
@@ -65,7 +65,7 @@ test(
     await page.getByText(`, pid ${process.pid} · tests at 127.0.0.1`).first().waitFor();
     await assertAccessible(page);
     await keepShot(page, "coordination");
-    // The worst moment: the page has listed the holder's lease, and now asks for it.
+    // Release the lock at the worst moment: after the page lists the lease, but before it reads it.
     let released: Promise<void> | null = null;
     await page.route("**/v1/leases/*", async (route) => {
       released ??= first.release();

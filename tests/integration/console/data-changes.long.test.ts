@@ -21,7 +21,7 @@ async function textOf(client: KVStoreClient): Promise<string | undefined> {
   return (await client.get(KEY))?.text();
 }
 
-/** Opens the editor and replaces everything in it. */
+/** Opens the value editor and replaces its text. */
 async function type(page: Page, text: string): Promise<void> {
   await page.getByRole("button", { name: "Edit" }).click();
   await page.getByRole("textbox", { name: "New value" }).click();
@@ -37,7 +37,7 @@ async function open(t: TestContext, cluster: TestCluster, value: string): Promis
 }
 
 test(
-  "a value is edited, and its earlier version restored",
+  "a value can be edited in the console, and its earlier version can be restored",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
     const page = await open(t, cluster, "ten");
@@ -59,7 +59,7 @@ test(
 );
 
 test(
-  "a concurrent change is shown as a difference and not overwritten",
+  "the editor shows a concurrent change as a diff and doesn't overwrite it",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
     const page = await open(t, cluster, "first");
@@ -78,7 +78,7 @@ test(
 );
 
 test(
-  "what is typed while a value is being saved isn't lost",
+  "text that is typed while a value is being saved isn't lost",
   scenario(async (cluster, t) => {
     const page = await open(t, cluster, "before");
     await page.route("**/v1/kv/**", async (route) => {
@@ -94,7 +94,7 @@ test(
 );
 
 test(
-  "a deleted key can be brought back",
+  "a deleted key can be restored in the console",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
     const page = await open(t, cluster, "precious");
@@ -109,7 +109,7 @@ test(
 );
 
 test(
-  "a change that comes while a question is open is neither deleted nor replaced",
+  "a change made while a confirmation dialog is open is neither deleted nor overwritten",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
     await client.put(KEY, "earlier");
@@ -129,7 +129,7 @@ test(
 );
 
 test(
-  "what is brought back is the last value, also one that the page never showed",
+  "restoring a deleted key restores its last value, even one that the page never showed",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
     const page = await open(t, cluster, "old");
@@ -143,7 +143,7 @@ test(
 );
 
 test(
-  "a change right before the list is read isn't missed",
+  "the data page doesn't miss a change made right before it lists the keys",
   scenario(async (cluster, t) => {
     await clientOf(cluster).put(KEY, "old");
     const page = await visitData(t, cluster, { query: "prefix=elsewhere/" });
@@ -169,7 +169,7 @@ test(
 );
 
 test(
-  "a new key never replaces one, and appears in the list at once",
+  "creating a key never overwrites an existing one, and the new key is listed at once",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
     const page = await open(t, cluster, "there");
@@ -195,7 +195,7 @@ test(
 );
 
 test(
-  "a token that expires during an edit costs no text",
+  "the editor keeps its text when the token expires during an edit",
   scenario(async (cluster, t) => {
     const page = await open(t, cluster, "before");
     await type(page, "long work");
@@ -222,7 +222,7 @@ test(
 );
 
 test(
-  "who may only read is offered no change, and begins where they may read",
+  "a read-only user gets no edit controls, and starts at a prefix that they may read",
   scenario(async (cluster, t) => {
     await clientOf(cluster).put("flags/checkout/a", "1");
     await clientOf(cluster).put("secret/a", "1");
@@ -239,7 +239,7 @@ test(
 );
 
 test(
-  "a prefix is exported and imported",
+  "the console exports and imports the keys of a prefix",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
     await client.put("copy/a", "1");
@@ -259,7 +259,7 @@ test(
 );
 
 test(
-  "an import says what it deletes, and ends when it's cancelled",
+  "an import shows how many keys it deletes, and stops when it's canceled",
   scenario(async (cluster, t) => {
     const client = clientOf(cluster);
     const page = await visitData(t, cluster, { query: "prefix=copy/" });
@@ -269,7 +269,7 @@ test(
     await page.getByRole("button", { name: "Import…" }).click();
     await page.getByLabel("File").setInputFiles({ name: "a", mimeType: "text/plain", buffer });
     await page.getByText("Keys that the file deletes: 1.").waitFor();
-    // As on a busy machine, where the response comes before the event.
+    // Suppress the close event, as on a busy machine where the response arrives before it.
     await page.evaluate('addEventListener("close", (event) => event.stopPropagation(), true)');
     let requests = 0;
     await page.route("**/v1/batch*", async (route) => {

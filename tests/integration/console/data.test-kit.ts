@@ -1,4 +1,4 @@
-/** Keys to look at, like those of the design, and the way to the page that shows them. */
+/** Sample keys for the console's data page, and a helper that opens the page. */
 import type { TestContext } from "node:test";
 import type { KvClaim } from "@kvcluster/protocol";
 import type { Page } from "playwright-core";
@@ -44,7 +44,7 @@ const others = [
   "sessions/1",
 ];
 
-/** Also gives one key a few versions. */
+/** Fills the store with sample keys, one of which has several versions. */
 export async function fillStore(cluster: TestCluster): Promise<void> {
   const [node] = cluster.nodes;
   if (node === undefined) throw new Error("the cluster has no node");
@@ -65,7 +65,7 @@ export async function fillStore(cluster: TestCluster): Promise<void> {
 }
 
 export interface DataVisit extends Partial<VisitOptions> {
-  /** Of the address: `key=a`. */
+  /** The query string of the page's URL, such as `key=a`. */
   readonly query: string;
   readonly grants?: KvClaim;
 }

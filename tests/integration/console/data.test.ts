@@ -9,7 +9,7 @@ import { fillStore, visitData } from "./data.test-kit.ts";
 const scenario = shareCluster({ nodes: 1 });
 
 test(
-  "a key is found through its directories and has a link",
+  "the data page lets a user browse directories to a key, which has its own URL",
   scenario(async (cluster, t) => {
     await fillStore(cluster);
     const page = await visitData(t, cluster, { query: "" });
@@ -31,7 +31,7 @@ test(
 );
 
 test(
-  "on a phone, the panes follow each other",
+  "on a phone, the data page shows the key list and the value one after the other",
   scenario(async (cluster, t) => {
     const page = await visitData(t, cluster, { query: "prefix=flags/checkout/", size: phone });
     await page.getByRole("link", { name: "express-pay" }).waitFor();
@@ -51,7 +51,7 @@ test(
 );
 
 test(
-  "a long list has few rows in the page, and a name is found behind thousands of others",
+  "a long key list renders few rows, and a search finds a name behind thousands of others",
   scenario(async (cluster, t) => {
     const client = cluster.at(cluster.nodes[0] ?? assert.fail());
     const count = isLong ? 1_000_000 : 5_000;
@@ -76,7 +76,7 @@ test(
 );
 
 test(
-  "a name is found whatever its letters are",
+  "the key search finds a name whatever characters it contains",
   scenario(async (cluster, t) => {
     const client = cluster.at(cluster.nodes[0] ?? assert.fail());
     for (const name of ["Grün", "rot"]) await client.put(`colors/${name}`, "1");
@@ -90,7 +90,7 @@ test(
 );
 
 test(
-  "values of any kind and size are shown without holding up the page",
+  "values of any kind and size are shown without freezing the page",
   scenario(async (cluster, t) => {
     const client = cluster.at(cluster.nodes[0] ?? assert.fail());
     const name = `odd/${"long-".repeat(700)}end`;
@@ -114,7 +114,7 @@ test(
 );
 
 test(
-  "a prefix is compared between two revisions",
+  "the data page compares a prefix between two revisions",
   scenario(async (cluster, t) => {
     const client = cluster.at(cluster.nodes[0] ?? assert.fail());
     for (const name of ["same", "gone"]) await client.put(`past/${name}`, "1");

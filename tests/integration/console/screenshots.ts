@@ -9,11 +9,11 @@ import { tokenFor, visit } from "./browser.test-kit.ts";
 import { fillStore, visitData } from "./data.test-kit.ts";
 
 const DIRECTORY = "docs/images";
-/** Fills the charts, which show at least five minutes. */
+/** How long the load runs to fill the charts, which show at least five minutes. */
 const LOAD_MS = 300_000;
 const READS_PER_WRITE = 4;
 
-/** One client for each node, which rests at random between its requests. */
+/** Runs one client for each node, with random pauses between its requests. */
 async function load(cluster: TestCluster, signal: AbortSignal): Promise<void> {
   const one = async (client: ReturnType<TestCluster["at"]>): Promise<void> => {
     for (let count = 0; !signal.aborted; count += 1) {
@@ -28,7 +28,7 @@ async function load(cluster: TestCluster, signal: AbortSignal): Promise<void> {
 const scenario = shareCluster();
 
 test(
-  "screenshots",
+  "the console's pages are captured as screenshots for the README",
   scenario(async (cluster, t) => {
     await fillStore(cluster);
     const [first] = cluster.nodes;

@@ -31,7 +31,7 @@ const scenario = shareCluster({ settings: { auth: { policiesFile }, audit: { fil
 const PATH = "/console/security";
 
 test(
-  "administrators see how all members are protected",
+  "the security page shows administrators how all members are protected",
   scenario(async (cluster, t) => {
     const token = await tokenFor(cluster);
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();
@@ -55,7 +55,7 @@ test(
 );
 
 test(
-  "others aren't offered the page",
+  "the security page isn't offered to non-administrators",
   scenario(async (cluster, t) => {
     const token = await tokenFor(cluster, { grants: [{ prefix: "", verbs: ["read", "write"] }] });
     const address = cluster.nodes[0]?.clientAddress ?? assert.fail();

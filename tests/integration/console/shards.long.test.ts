@@ -41,7 +41,7 @@ test("the cluster page shows all shards, and the members of one", DEADLINE, asyn
 
   await store.shard(2).node("s2-node-1").kill();
   await page.getByRole("heading", { name: "Shard 2 is unavailable" }).waitFor();
-  // A real move would end before the page is checked.
+  // Fake a running move, because a real one would end before the page is checked.
   const json = { ...(await store.via(0).admin.shards()), move: moveOf() };
   await page.route("**/v1/shards", (route) => route.fulfill({ json }));
   await page.getByRole("progressbar", { name: "Copied" }).waitFor();

@@ -1,4 +1,4 @@
-/** What all pages of the console share: the way in, the way out, and the frame. */
+/** Tests what all pages of the console share: signing in, signing out, and navigation. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Balancer } from "../../../local/src/balancer/balancer.ts";
@@ -6,7 +6,7 @@ import { ConsoleSignIn } from "../../../local/src/console-sign-in.ts";
 import { shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { assertAccessible, keepShot, phone, tokenFor, visit } from "./browser.test-kit.ts";
 
-/** A token ends when it says so. */
+/** Allow no clock skew, so that a token expires exactly at its stated time. */
 const scenario = shareCluster({ settings: { auth: { clockSkewMs: 0 } } });
 
 function addressOf({ nodes }: TestCluster): string {
@@ -16,7 +16,7 @@ function addressOf({ nodes }: TestCluster): string {
 const REJECTED = /status of 401/;
 
 test(
-  "a token signs in, in this tab only, and signing out forgets it",
+  "signing in with a token applies to one tab only, and signing out forgets the token",
   scenario(async (cluster, t) => {
     // A request can leave between signing out and the next paint.
     const page = await visit(t, { address: addressOf(cluster), expected: REJECTED });
@@ -37,7 +37,7 @@ test(
 );
 
 test(
-  "the link of `make run` signs in once",
+  "the sign-in link that `make run` prints works only once",
   scenario(async (cluster, t) => {
     const token = await tokenFor(cluster);
     const signIn = new ConsoleSignIn({ mintToken: async () => token, onUsed: () => {} });
@@ -53,13 +53,13 @@ test(
     const second = await visit(t, { address: balancer.address, path, expected: REJECTED });
     await second.getByRole("alert").getByText("was used already").waitFor();
     assert.notEqual(signIn.link(balancer.address), link);
-    // Before the balancer, or the page would report that it's gone.
+    // Close the page before the balancer, or it would report a connection error.
     await page.close();
   }),
 );
 
 test(
-  "a node takes no code",
+  "a node rejects the one-time sign-in codes that only `make run` supports",
   scenario(async (cluster, t) => {
     const path = "/console#code=AAAA";
     const page = await visit(t, { address: addressOf(cluster), path, expected: /status of 404/ });
@@ -68,9 +68,9 @@ test(
 );
 
 test(
-  "a session that ends leads back to its page",
+  "signing in after a session has expired returns to the same page",
   scenario(async (cluster, t) => {
-    // The page must have opened by then, also on a busy machine.
+    // The token must last until the page has opened, even on a busy machine.
     const token = await tokenFor(cluster, { ttlSeconds: 15 });
     const address = addressOf(cluster);
     const path = "/console/cluster?range=6h";
@@ -96,7 +96,7 @@ test(
 );
 
 test(
-  "the keyboard goes anywhere, and the theme is kept",
+  "the console can be navigated by keyboard, and its theme survives a reload",
   scenario(async (cluster, t) => {
     const token = await tokenFor(cluster);
     const page = await visit(t, { address: addressOf(cluster), token, size: phone });

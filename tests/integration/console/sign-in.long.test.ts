@@ -11,7 +11,7 @@ import { assertAccessible, keepShot, phone, visit } from "./browser.test-kit.ts"
 
 const scenario = shareCluster({ nodes: 1 });
 
-/** As a person does it. The provider's pages want a font of another server. */
+/** Signs in as a person would. The provider's pages request a font from another server. */
 async function signInAs(page: Page, name: string): Promise<void> {
   await page.getByPlaceholder("Enter any login").fill(name);
   await page.getByPlaceholder("and password").fill("any");

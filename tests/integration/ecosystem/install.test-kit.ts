@@ -16,7 +16,7 @@ import { join } from "node:path";
 
 const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "kvcluster-tests");
 
-/** Our code that drives libraries. */
+/** The directory of our test programs, which use third-party client libraries. */
 export const programs: string = join(import.meta.dirname, "programs");
 
 function run([command = "", ...args]: readonly string[], cwd = "/"): void {
@@ -42,7 +42,7 @@ function installOnce(command: readonly string[], files: Record<string, string> =
   return directory;
 }
 
-/** Needs root, unless the packages are already installed. */
+/** Installs Debian packages. It needs root, unless they are already installed. */
 export function fromDebian(...packages: readonly string[]): void {
   const { stdout } = spawnSync("dpkg", ["--status", ...packages], { encoding: "utf8" });
   if (stdout.match(/^Status: .* installed$/gm)?.length === packages.length) return;
@@ -50,7 +50,7 @@ export function fromDebian(...packages: readonly string[]): void {
   run(["apt-get", "install", "--yes", "--no-install-recommends", ...packages]);
 }
 
-/** Returns the path of a binary. @param spec `name=version` */
+/** Installs a conda-forge package and returns its binary's path. @param spec `name=version` */
 export function fromCondaForge(spec: string, binary: string): string {
   const create = ["micromamba", "create", "--yes", "--prefix", "./env", "-c", "conda-forge", spec];
   return join(installOnce(create), "env/bin", binary);
@@ -65,7 +65,7 @@ export function fromGo(module: string, source: string): string {
   return join(installOnce(["go", "build", "-mod=mod", "."], files), "program");
 }
 
-/** Returns the package's exports. */
+/** Installs an npm package and returns its exports. */
 export function fromNpm(name: string, version: string): ReturnType<NodeJS.Require> {
   const install = ["npm", "install", "--ignore-scripts", `${name}@${version}`];
   return createRequire(`${installOnce(install, { "package.json": "{}" })}/`)(name);

@@ -13,9 +13,9 @@ import { fromCondaForge } from "./install.test-kit.ts";
 import { DEADLINE, onSite, readWrite, type Site } from "./site.test-kit.ts";
 
 interface Issuer {
-  /** `issuer`, and where the key set is. */
+  /** The node's settings for the issuer: `issuer`, and the location of its key set. */
   readonly key: { readonly issuer: string; readonly [field: string]: string };
-  /** What a policy demands of the tokens, besides `iss`. */
+  /** The claims that a policy requires of the tokens, besides `iss`. */
   readonly match: object;
   readonly tokens: readonly string[];
 }
@@ -94,7 +94,7 @@ test("a service account's token from a real API server works", DEADLINE, async (
       `--service-account-key-file=${site.write("keys.pem", known)}`,
       `--service-account-signing-key-file=${site.write("signing.pem", signing.privatePem)}`,
     ]);
-    // It doesn't shut down without its etcd.
+    // Kill the API server, because it doesn't shut down once its etcd is gone.
     await using _stop = { [Symbol.asyncDispose]: () => apiServer.stop("SIGKILL") };
     const kubectl = async (...args: string[]): Promise<string> => {
       const server = [`--server=https://127.0.0.1:${port}`, "--token=admin"];

@@ -1,4 +1,4 @@
-/** Client libraries for Python and Node watch and lock. */
+/** Tests watches and locks with third-party etcd client libraries for Python and Node. */
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { join } from "node:path";
@@ -6,12 +6,12 @@ import { test } from "node:test";
 import { fromDebian, fromNpm, programs } from "./install.test-kit.ts";
 import { DEADLINE, onSite, readWrite } from "./site.test-kit.ts";
 
-// Both keep their locks under /locks/.
+// Both Python libraries keep their locks under /locks/.
 for (const [library, prefix] of [
   ["etcd3gw", "/locks/etcd3gw/"],
   ["etcd3", "/locks/python/"],
 ] as const) {
-  test(`python3-${library} watches and locks`, DEADLINE, async (t) => {
+  test(`the library python3-${library} can watch keys and take locks`, DEADLINE, async (t) => {
     fromDebian(`python3-${library}`);
     await onSite(t, { users: { app: readWrite(prefix) }, hasTls: true }, async (site) => {
       const command = ["/usr/bin/python3", join(programs, `use-${library}.py`)];
@@ -21,7 +21,7 @@ for (const [library, prefix] of [
   });
 }
 
-test("npm's etcd3 watches and locks", DEADLINE, async (t) => {
+test("the npm library etcd3 can watch keys and take locks", DEADLINE, async (t) => {
   const { Etcd3, ...errors } = fromNpm("etcd3", "1.1.2");
   await onSite(t, { users: { app: readWrite("app/") } }, async ({ endpoints, passwordOf }) => {
     const [first, second, wrong] = [passwordOf("app"), passwordOf("app"), "wrong"].map(

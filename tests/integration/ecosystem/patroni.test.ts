@@ -12,7 +12,7 @@ import { DEADLINE, onSite, readWrite, type Site } from "./site.test-kit.ts";
 
 const LEADS = /the leader with the lock/;
 
-/** PostgreSQL doesn't run as root. */
+/** Returns the user or group ID to run PostgreSQL as, since it won't run as root. */
 function ownerId(flag: "-u" | "-g"): number {
   return Number(execFileSync("id", process.getuid?.() === 0 ? [flag, "postgres"] : [flag]));
 }
@@ -48,7 +48,7 @@ async function startPatroni(site: Site, name: string, hosts: readonly string[]) 
   return { patroni: site.start(["/usr/bin/patroni", config], { uid, gid }), query };
 }
 
-test("two Patronis bootstrap, and fail over while our leader is killed", DEADLINE, async (t) => {
+test("two Patroni instances bootstrap, and fail over while the store's leader is killed", DEADLINE, async (t) => {
   fromDebian("patroni", "python3-etcd", "python3-psycopg2", "postgresql");
   const users = { patroni: readWrite("/service/shop/") };
   await onSite(t, { users, auth: { loginLifetimeMs: 15_000, clockSkewMs: 0 } }, async (site) => {
@@ -59,12 +59,12 @@ test("two Patronis bootstrap, and fail over while our leader is killed", DEADLIN
     await first.query("CREATE TABLE orders AS SELECT 1 AS id");
     await eventually("the standby has the row", () => second.query("TABLE orders"));
 
-    // The primary's token outlives its lifetime, although its only requests are renewals.
+    // The primary's token stays valid beyond its TTL, although it only renews its lease.
     await first.patroni.prints(/(the leader with the lock.*?){12}/s);
     assert.doesNotMatch(first.patroni.output, /demot|failed to update leader lock/i);
     assert.doesNotMatch(second.patroni.output, LEADS);
 
-    // The standby loses its own node, our leader and its primary at once.
+    // The standby loses its KVCluster node, the store's leader and its primary at once.
     const [, used] = await second.patroni.prints(/^.*Selected new etcd server http:\/\/(\S+)/s);
     const leader = cluster.nodes.find(({ etcdAddress }) => etcdAddress === used) ?? assert.fail();
     if ((await cluster.leader()) !== leader) {

@@ -20,7 +20,7 @@ import { choosePort } from "../harness/ports.test-kit.ts";
 import { fromCondaForge, fromDebian } from "./install.test-kit.ts";
 import { DEADLINE, Program } from "./site.test-kit.ts";
 
-/** Longer than the default timeouts of nginx and Traefik, which are 60 s. */
+/** How long streams stay idle: longer than the 60 s default timeouts of nginx and Traefik. */
 const IDLE_MS = 65_000;
 const largeValue = "v".repeat(1_500_000);
 const page = readFileSync(join(import.meta.dirname, "../../../docs/operations/proxies.md"), "utf8");
@@ -41,7 +41,7 @@ function install(): Readonly<Record<string, readonly string[]>> {
 
 interface Setup {
   readonly cluster: TestCluster;
-  /** Has the certificates. */
+  /** The directory that contains the certificates. */
   readonly directory: string;
   readonly ca: string;
 }
@@ -62,7 +62,7 @@ class Client implements Disposable {
     this.#headers = token === null ? {} : { authorization: `Bearer ${token}` };
   }
 
-  /** Opens a gRPC call. */
+  /** Opens a gRPC call through the proxy. */
   open(method: string, headers: OutgoingHttpHeaders = {}) {
     if (this.#session === null || this.#session.closed || this.#session.destroyed) {
       this.#session = connect(this.etcdUrl, { ca: this.#ca }).on("error", () => undefined);
@@ -94,7 +94,7 @@ class Client implements Disposable {
   }
 }
 
-/** Writes the files of a section of the page, with this test's paths and addresses. */
+/** Writes a proxy's configuration from the docs, with this test's paths and addresses. */
 function configure(name: string, { cluster, directory }: Setup, ports: readonly number[]): void {
   const section = page.split(/^## /m).find((one) => one.startsWith(`${name}\n`)) ?? "";
   for (const [, file = "", content = ""] of section.matchAll(/^# \/etc\/kv\/(\S+)\n(.*?)^```/gms)) {
@@ -122,7 +122,7 @@ function follow(what: string, response: IncomingMessage): (part: string) => Prom
   return (part) => eventually(`${what} has ${part}`, () => received.includes(part));
 }
 
-/** Watches a key in all three ways. Returns a function that changes it and expects the events. */
+/** Watches a key with all three APIs. Returns a function that changes it and checks the events. */
 async function watch(client: Client, key: string): Promise<() => Promise<void>> {
   const grpc = new TestCall(client.open("Watch/Watch"), [etcd.WatchRequest, etcd.WatchResponse]);
   assert.ok((await grpc.send(watchOf(key, "")).next())?.created);
@@ -162,7 +162,7 @@ async function putValues(client: Client, prefix: string): Promise<void> {
   assert.equal(found.kvs?.[0].value, base64("unchanged"));
 }
 
-/** Sends several MiB on one stream. An unknown field makes each renewal count for hundreds. */
+/** Sends several MiB of lease renewals on one stream, padding each with an unknown field. */
 async function renewLease(client: Client): Promise<void> {
   const { ID } = JSON.parse(
     await client.ask("POST", `${client.etcdUrl}/v3/lease/grant`, '{"TTL":30}'),
@@ -182,7 +182,7 @@ async function renewLease(client: Client): Promise<void> {
   }
 }
 
-/** Sends each request several times, so that it reaches every node. */
+/** Sends malformed requests, each several times, so that they reach every node. */
 async function misbehave(stranger: Client): Promise<void> {
   const many = Object.fromEntries(Array.from({ length: 130 }, (_, at) => [`x-${at}`, "1"]));
   const body = frame(etcd.PutRequest.encode(putOf("a", "v".repeat(100_000))));

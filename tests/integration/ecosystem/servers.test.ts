@@ -1,4 +1,4 @@
-/** Servers that use etcd's Go client. */
+/** Tests third-party servers that use etcd's Go client against KVCluster. */
 import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
@@ -40,7 +40,7 @@ test("flannel's hosts see each other, and keep their subnets", DEADLINE, async (
   });
 });
 
-test("CoreDNS serves the TTL of another user's lease", DEADLINE, async (t) => {
+test("CoreDNS serves a record with the TTL of its lease, even if another user owns the lease", DEADLINE, async (t) => {
   const coredns = fromGo("github.com/coredns/coredns v1.15.0", "coredns.go");
   const prefix = "/skydns/";
   const users = { registrar: readWrite(prefix), coredns: { prefix, verbs: ["read"] as const } };
@@ -64,7 +64,7 @@ test("CoreDNS serves the TTL of another user's lease", DEADLINE, async (t) => {
     resolver.setServers([`127.0.0.1:${port}`]);
     const [record] = await resolver.resolve4("a.example.test", { ttl: true });
     assert.equal(record?.address, "192.0.2.1");
-    // Without the lease's TTL, it would be 300.
+    // If CoreDNS couldn't read the lease's TTL, the record's TTL would be 300.
     assert.ok(record.ttl > 100 && record.ttl <= 200, `TTL ${record.ttl}`);
     await registrar.call("lease/revoke", { ID });
     await assert.rejects(resolver.resolve4("a.example.test", { ttl: true }), { code: "ENOTFOUND" });
@@ -101,7 +101,7 @@ test("SeaweedFS deletes a directory of 50,000 files", DEADLINE, async (t) => {
     await eventually("the filer is up", () => put("kept/file"));
     await put("large/0");
 
-    // A small file is a single key. Copying that key takes seconds, and uploading takes minutes.
+    // Create the files by copying one file's key. That takes seconds, and uploading takes minutes.
     using store = await logIn(site, "seaweedfs");
     const keyOf = (index: number): string => base64(`seaweedfs./large\0${index}`);
     const [{ value }] = (await store.call("kv/range", { key: keyOf(0) })).kvs;
@@ -119,7 +119,7 @@ test("SeaweedFS deletes a directory of 50,000 files", DEADLINE, async (t) => {
   });
 });
 
-test("Traefik follows its routes, also after our leader is killed", DEADLINE, async (t) => {
+test("Traefik picks up route changes, even after the store's leader is killed", DEADLINE, async (t) => {
   const traefik = fromCondaForge("traefik=3.7.1", "traefik");
   await onSite(t, { users: { traefik: { prefix: "traefik", verbs: ["read"] } } }, async (site) => {
     const { cluster, endpoints } = site;

@@ -11,7 +11,7 @@ import { createCa, issueCertificate, validForDays } from "../../../local/src/ind
 import { type ClusterOptions, runScenario, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
-/** Includes the installation of a program. */
+/** The test timeout, which includes the time to install a program. */
 export const DEADLINE: { readonly timeout: number } = { timeout: 1_200_000 };
 
 export function readWrite(prefix: string): Grant {
@@ -52,11 +52,11 @@ export interface Site {
   /** `host:port` of each node. */
   readonly endpoints: readonly string[];
   passwordOf(user: string): string;
-  /** ENDPOINTS, NAME and PASSWORD. With TLS, also the paths CA, CERT and KEY. */
+  /** Returns a user's variables ENDPOINTS, NAME and PASSWORD, plus CA, CERT and KEY with TLS. */
   environmentOf(user: string): Record<string, string>;
-  /** Writes a file into the directory, and returns its path. */
+  /** Writes a file into the test's directory, and returns its path. */
   write(name: string, content: string | object): string;
-  /** Runs a program in the directory, at most until the end of the test. */
+  /** Runs a program in the test's directory, at most until the test ends. */
   start(command: readonly string[], options?: SpawnOptions): Program;
 }
 
@@ -94,7 +94,7 @@ async function configure({ users, hasTls, auth }: SiteOptions, write: Site["writ
   return { environments, options };
 }
 
-/** Runs a test on a new site. A failure shows the end of every program's output. */
+/** Runs a test on a new cluster. A failure shows the end of every program's output. */
 export async function onSite(
   t: TestContext,
   setup: SiteOptions,

@@ -1,4 +1,4 @@
-/** What happens to a copy from one etcd to another while it compares them. */
+/** Tests a copy between two etcd servers whose data changes while it compares them. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { EtcdClient } from "../../../cli/src/copy-etcd/etcd-client.ts";
@@ -8,7 +8,7 @@ import { Merge } from "../../../cli/src/copy-etcd/merge.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { type Etcd, startEtcd } from "./etcd-server.test-kit.ts";
 
-/** More than a first page, and less than a transaction. */
+/** More keys than fit in the first page, but fewer than fit in one transaction. */
 const KEYS = 20;
 
 function nameOf(n: number): string {
@@ -18,14 +18,14 @@ function nameOf(n: number): string {
 interface Stores {
   readonly source: Etcd;
   readonly target: Etcd;
-  /** A new run of the command. */
+  /** Starts a new run of the copy command. */
   readonly start: (onKey?: (n: number) => Promise<void>) => Merge;
 }
 
 async function startStores(t: TestContext): Promise<Stores> {
   const [source, target] = await Promise.all([startEtcd(t), startEtcd(t)]);
   const start: Stores["start"] = (onKey) => {
-    // Nothing listens at the first one.
+    // Nothing listens at each client's first endpoint, so it has to fail over.
     const [from, to] = [source, target].map(
       ({ url }) => new EtcdClient({ endpoints: ["http://127.0.0.1:1", url], tls: {} }),
     );
@@ -59,7 +59,7 @@ async function keysOf({ ctl }: Etcd): Promise<readonly string[]> {
     .filter((line) => line !== "");
 }
 
-test("a key that is deleted before a compaction isn't written after it", async (t) => {
+test("a copy doesn't write a key that was deleted before the source was compacted", async (t) => {
   const stores = await startStores(t);
   const { source, target } = stores;
   await putKeys(stores);
@@ -74,7 +74,7 @@ test("a key that is deleted before a compaction isn't written after it", async (
   assert.deepEqual(await keysOf(target), await keysOf(source));
 });
 
-test("a lease that ends while its key waits to be written takes the key with it", async (t) => {
+test("a copy drops a key whose lease ends while the key is waiting to be written", async (t) => {
   const stores = await startStores(t);
   const { source, target } = stores;
   await putKeys(stores);
@@ -85,13 +85,13 @@ test("a lease that ends while its key waits to be written takes the key with it"
     await source.ctl("lease", "revoke", lease);
     await target.ctl("lease", "revoke", lease);
   });
-  // Each key once: those without a lease are written with the others.
+  // Each key is written once, although one of them has lost its lease.
   assert.equal((await copy.synchronize()).changed, KEYS);
   assert.equal((await keysOf(source)).length, KEYS - 1);
   assert.deepEqual(await keysOf(target), await keysOf(source));
 });
 
-test("a second run renews the leases that the first one has copied", async (t) => {
+test("a second run of a copy renews the leases that the first run copied", async (t) => {
   const stores = await startStores(t);
   const { source, target } = stores;
   const lease = await grantLease(source, 100);
@@ -106,7 +106,7 @@ test("a second run renews the leases that the first one has copied", async (t) =
   assert.ok((await remaining()) > 97);
 });
 
-test("an empty source is rejected before its target is emptied", async (t) => {
+test("a copy rejects an empty source instead of emptying the target", async (t) => {
   const { start } = await startStores(t);
   await assert.rejects(start().assertSourceHasKeys(), /the source has no such keys/);
 });

@@ -35,7 +35,7 @@ function beginImport(move: Move, onKey: (count: number) => Promise<unknown>): Pr
 }
 
 test(
-  "an import outlasts its leader, its command, a compaction and a key rotation",
+  "an import survives a killed leader, a killed command, a compaction and a key rotation",
   DEADLINE,
   onCluster(
     async (cluster, t) => {
@@ -78,7 +78,7 @@ test(
 );
 
 test(
-  "250,000 deletes stay one revision, although the command is killed among them",
+  "250,000 imported deletes stay one revision, even if the command is killed midway",
   { timeout: 600_000 },
   onCluster(async (cluster, t) => {
     const { source, target, copy } = await prepareMove(cluster, t);
@@ -108,7 +108,7 @@ test(
 );
 
 test(
-  "etcd compacts the revision that is being loaded, and is written to until the end",
+  "an import succeeds while etcd compacts the revision being loaded and keeps taking writes",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const move = await prepareMove(cluster, t);
@@ -145,7 +145,7 @@ test(
 );
 
 test(
-  "a revision that changes a key twice becomes the start of the history",
+  "an imported revision that changes a key twice becomes the start of the history",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const move = await prepareMove(cluster, t);
@@ -158,7 +158,7 @@ test(
 );
 
 test(
-  "the comparison finds a source that was replaced by one with other values",
+  "a copy's comparison detects a source that was replaced by one with other values",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const [move, other] = [await prepareMove(cluster, t), await prepareMove(cluster, t)];

@@ -25,7 +25,7 @@ function tokenOf(
 export interface RunningKv {
   prints(pattern: RegExp): Promise<void>;
   signal(signal: NodeJS.Signals): void;
-  /** Waits for this exit code, or null for a signal. @returns the output */
+  /** Waits for the given exit code, or for a signal if it's null. @returns the output */
   exits(code: number | null): Promise<string>;
   /** Presses Ctrl-C, and expects success. */
   finish(): Promise<string>;
@@ -78,7 +78,7 @@ export function remove(prefix: string): messages.RequestOp {
   return { request: { $case: "requestDeleteRange", value: { ...spanOf(prefix), prevKv: false } } };
 }
 
-/** An etcd or a KVCluster. */
+/** A test client of either etcd or KVCluster. */
 export class Store extends EtcdClient {
   /** Writes one revision, and returns it. */
   async write(...success: readonly messages.RequestOp[]): Promise<bigint> {
@@ -91,7 +91,7 @@ export class Store extends EtcdClient {
     return header?.revision ?? 0n;
   }
 
-  /** Puts so many hundreds of keys. */
+  /** Puts `hundreds` × 100 keys under a prefix. */
   async fill(prefix: string, hundreds: number): Promise<void> {
     for (let n = 0; n < hundreds; n += 1) {
       await this.write(...Array.from({ length: 100 }, (_, at) => put(`${prefix}${n}/${at}`)));
@@ -120,7 +120,7 @@ export class Store extends EtcdClient {
     return kvs;
   }
 
-  /** The events from one revision to another, which must have one, with previous values. */
+  /** Returns the events between two revisions, with previous values. `to` must have an event. */
   async events(from: bigint, to: bigint, prefix = ""): Promise<readonly messages.Event[]> {
     const fields = { ...spanOf(prefix), startRevision: from, prevKv: true };
     const options = { signal: new AbortController().signal, progressMs: 60_000 };
@@ -141,9 +141,9 @@ export interface Move {
   readonly etcd: Etcd;
   readonly source: Store;
   readonly target: Store;
-  /** The target, for a client that isn't an administrator. */
+  /** A client of the target store that isn't an administrator. */
   readonly application: Store;
-  /** The target's URLs. */
+  /** The URLs of the target store. */
   readonly to: string;
   copy(...flags: readonly string[]): RunningKv;
 }

@@ -19,7 +19,7 @@ import {
 const ONE_NODE = { servesEtcd: true, nodes: 1 };
 const SESSION = 2n ** 63n - 1n;
 const UNUSED = 1n;
-/** About the largest that etcd accepts. */
+/** A value of about the largest size that etcd accepts. */
 const LARGE = "x".repeat(1.5 * 2 ** 20 - 100);
 
 /** Writes a history whose beginning is compacted. @returns the compact revision */
@@ -38,7 +38,7 @@ async function writeHistory({ etcd, source }: Move): Promise<bigint> {
 }
 
 test(
-  "a new store gets etcd's revisions, history and leases",
+  "an import into a new store preserves etcd's revisions, history and leases",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const move = await prepareMove(cluster, t);
@@ -80,7 +80,7 @@ test(
 );
 
 test(
-  "a prefix keeps its order of creation in a store with data",
+  "a prefix copied into a store with data keeps the order in which its keys were created",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const { source, target, copy } = await prepareMove(cluster, t);

@@ -1,4 +1,4 @@
-/** etcd's own command against three nodes, as the documentation shows it. */
+/** Tests etcdctl against three nodes, as the documentation shows it. */
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { test } from "node:test";
@@ -9,7 +9,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 
 const run = promisify(execFile);
 
-/** Runs `etcdctl` as somebody with a token for everything. */
+/** Runs `etcdctl` with a token that allows everything. */
 type Etcdctl = (...args: readonly string[]) => Promise<string>;
 
 /** The name of a Kubernetes service account has colons, and etcdctl splits at the first one. */

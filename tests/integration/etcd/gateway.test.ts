@@ -15,7 +15,7 @@ interface Store {
 
 interface Options {
   readonly headers?: (store: Store) => Record<string, string>;
-  /** Reads only this many chunks of a stream. */
+  /** The number of chunks to read from a streaming response. */
   readonly chunks?: number;
   /** Fields of which only the type is compared. */
   readonly varying?: readonly string[];
@@ -103,7 +103,7 @@ const cases: readonly Case[] = [
   ["lease/keepalive", { ID: 7 }, { headers: () => ({ authorization: "wrong" }) }],
 ];
 
-/** We add these for older clients. */
+/** Error fields that KVCluster adds for older clients, and that etcd doesn't send. */
 const olderFields = ["error", "grpc_code", "http_code", "http_status"];
 
 function normalize(text: string, varying: readonly string[]): unknown {

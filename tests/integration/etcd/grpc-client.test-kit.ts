@@ -56,7 +56,7 @@ export class GrpcClient implements Disposable {
   readonly #metadata: Readonly<Record<string, string>>;
 
   constructor(url: string, metadata: Readonly<Record<string, string>> = {}) {
-    // Its calls fail, too.
+    // Ignore session errors, because the session's calls fail too.
     this.#session = connect(url, { maxSessionMemory: 1000 }).on("error", () => undefined);
     this.#metadata = { ":method": "POST", "content-type": "application/grpc", ...metadata };
   }
@@ -67,7 +67,7 @@ export class GrpcClient implements Disposable {
     return new TestCall(stream, [request, response]);
   }
 
-  /** @throws Error with the status and its text */
+  /** Calls a gRPC method. @throws Error with the status code and its message */
   async call<M extends keyof Methods>(method: M, request: Methods[M][0]): Promise<Methods[M][1]> {
     const call = this.open(method).send(request).end();
     const response = await call.next();

@@ -9,7 +9,7 @@ import type { TestNode } from "../harness/node.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
 test(
-  "all members hash a revision alike during writes, a compaction and a key rotation",
+  "all members return the same HashKV during writes, a compaction and a key rotation",
   DEADLINE,
   onCluster(
     async (cluster) => {

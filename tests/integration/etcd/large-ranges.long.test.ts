@@ -1,4 +1,4 @@
-/** Programs list and delete whole prefixes in one call. A node with little memory must cope. */
+/** Tests that a node with little memory can list and delete a whole large prefix in one call. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {

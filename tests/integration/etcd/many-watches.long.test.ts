@@ -75,7 +75,7 @@ function createAll(calls: readonly WatchCall[], startRevision: bigint): void {
   }
 }
 
-/** Reads until each watch has had one such response. */
+/** Reads until each watch has received one response of the given kind. */
 async function expectAll(calls: readonly WatchCall[], kind: "created" | "event" | "progress") {
   const read = async (call: WatchCall): Promise<void> => {
     for (const seen = new Set<bigint>(); seen.size < WATCHES / calls.length; ) {

@@ -78,7 +78,7 @@ function connectTo(cluster: TestCluster, t: TestContext, node = 0) {
 }
 
 test(
-  "streams and a token in use outlast the token's lifetime, but not the user",
+  "streams and a token in use outlast the token's TTL, but end when the user is removed",
   DEADLINE,
   onShared(async (cluster, t) => {
     const etcdctl = etcdctlAs(cluster, `app:${app}`);
@@ -168,7 +168,7 @@ test(
 );
 
 test(
-  "500 clients log in at once while their address guesses passwords",
+  "500 clients can log in at once while passwords are being guessed from their address",
   DEADLINE,
   onShared(async (cluster, t) => {
     const attacker = connectTo(cluster, t);

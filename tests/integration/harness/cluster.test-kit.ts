@@ -1,6 +1,6 @@
 /**
- * A cluster of real node processes with ports, secrets and a directory of its own: formed, observed
- * and taken down. Everything is used through the public client.
+ * Starts, observes and stops a cluster of real node processes, with its own ports, secrets and
+ * directory. It uses only the public client.
  */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
@@ -21,35 +21,35 @@ import { choosePort } from "./ports.test-kit.ts";
 
 const everything: KvClaim = [{ prefix: "", verbs: ["read", "write", "admin"] }];
 
-/** Directories of clusters that stand: removed also when the run is cut short. */
+/** The directories of running clusters, which are removed even if the run is interrupted. */
 const directories = new Set<string>();
 process.on("exit", () => {
   for (const directory of directories) rmSync(directory, { recursive: true, force: true });
 });
 
-/** A busy machine can stall a process for longer than the default of 700 ms. */
+/** A raised election timeout, since a busy machine can stall longer than the default 700 ms. */
 const ELECTION_TIMEOUT_MS = 1_500;
 
 export interface ClusterOptions {
   readonly nodes?: number;
   readonly settings?: Settings;
-  /** Where a node's data is, by name, when not in its own directory. */
+  /** Data directories by node name, for nodes that don't use the default. */
   readonly dataDirs?: Readonly<Record<string, string>>;
-  /** Where nodes run, by name, when not beside the tests. */
+  /** Hosts by node name, for nodes that don't run directly on the test's machine. */
   readonly hosts?: Readonly<Record<string, Host>>;
-  /** Another node than the one that ships. */
+  /** A node program to run instead of the one that ships. */
   readonly program?: string;
-  /** Nodes also listen for clients of etcd. */
+  /** Whether the nodes also serve etcd's API. */
   readonly servesEtcd?: boolean;
-  /** PEM of who signed the nodes' certificates, when `settings.tls` has some. */
+  /** The CA of the nodes' certificates in PEM, if `settings.tls` has certificates. */
   readonly ca?: string;
-  /** Of every node's process, beside PATH. */
+  /** Environment variables for every node's process, in addition to PATH. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** Between the nodes, unless they reach each other directly. */
+  /** A network to put between the nodes. By default, they connect directly. */
   readonly network?: PeerNetwork;
-  /** Starts from the backup of an empty store, so that its revisions have 16 digits. */
+  /** Whether to start from an empty store's backup, so that revisions have 16 digits. */
   readonly isRestored?: boolean;
-  /** The cluster whose secrets and CA this one shares. */
+  /** The cluster whose secrets and CA this cluster shares, as one of its shards. */
   readonly shardOf?: TestCluster;
   readonly namePrefix?: string;
 }
@@ -58,9 +58,9 @@ export interface ClusterOptions {
 export const defaultOptions: { isRestored?: boolean } = {};
 
 export interface PeerNetwork {
-  /** @returns where others reach a node's peer port, given where it listens */
+  /** Creates a link to a node's peer port. @returns the address at which peers reach it */
   lay(name: string, peerAddress: string): Promise<string>;
-  /** What a node needs to take part. */
+  /** Returns the environment variables that a node needs to use this network. */
   environmentOf(name: string): Readonly<Record<string, string>>;
 }
 
@@ -81,7 +81,7 @@ export class TestCluster {
     this.peers = options.shardOf?.peers ?? new PeerCertificates(join(this.directory, "peers"));
   }
 
-  /** Nodes that run, bootstrapped and joined, all voters and ready. */
+  /** Starts, bootstraps and joins the nodes, and waits until all are ready voters. */
   async form(): Promise<void> {
     const count = this.#options.nodes ?? 3;
     while (this.nodes.length < count) await this.addProcess();
@@ -114,7 +114,7 @@ export class TestCluster {
     return mintToken({ secret, subject: "admin", ttlSeconds: 7200, grants: everything });
   }
 
-  /** A blank node's process, no member yet. */
+  /** Starts a blank node's process, which isn't a member yet. */
   async addProcess(
     name: string = `${this.#options.namePrefix ?? ""}node-${this.nodes.length + 1}`,
   ): Promise<TestNode> {
@@ -150,7 +150,7 @@ export class TestCluster {
   }
 
   /**
-   * Restarts the nodes in turn with timeouts that outlast a test. Afterwards only a hand-over can
+   * Restarts the nodes in turn with timeouts that outlast a test. Afterwards only a transfer can
    * change the leader, and a shutdown that waits for its grace period hangs. A cluster can't be
    * formed this way, because its first leader is elected after a timeout.
    */
@@ -162,7 +162,7 @@ export class TestCluster {
     }
   }
 
-  /** Makes a blank node a learner; it becomes a voter by itself. @returns its id */
+  /** Adds a blank node as a learner, which the leader later promotes. @returns its ID */
   async admit(node: TestNode): Promise<number> {
     await this.responses(node);
     const { name, peerAddress, clientAddress } = node;
@@ -176,7 +176,7 @@ export class TestCluster {
     return nodeId;
   }
 
-  /** A membership change, tried until the cluster takes it: another one may be under way. */
+  /** Retries a membership change until the cluster accepts it, since another may be running. */
   async change<T>(
     what: string,
     task: (admin: KVStoreClient["admin"]) => Promise<T>,
@@ -186,7 +186,7 @@ export class TestCluster {
     return await eventually(what, () => task(client.admin), { everyMs: 50 });
   }
 
-  /** All nodes that run are ready and every member is a voter. */
+  /** Waits until all running nodes are ready and every member is a voter. */
   async isComplete(options: WaitOptions = {}): Promise<void> {
     const nodes = this.nodes.filter((node) => node.isRunning);
     await eventually("all nodes are ready voters", () => this.#areVoters(nodes), options);
@@ -224,7 +224,7 @@ export class TestCluster {
     for (const node of nodes) await this.isReady(node);
   }
 
-  /** The node that says of itself that it leads, among some. */
+  /** Waits until one of the given nodes reports that it is the leader, and returns it. */
   async leader(
     among: readonly TestNode[] = this.runningMembers(),
     options: WaitOptions = {},
@@ -239,7 +239,7 @@ export class TestCluster {
         try {
           return (await this.at(node).readiness({ timeoutMs: 500 })).role;
         } catch {
-          // A node that is down or paused leads nobody.
+          // A node that is down or paused doesn't count as the leader.
           return null;
         }
       }),
@@ -259,7 +259,7 @@ export class TestCluster {
     return this.nodes.find((node) => node.name === name) ?? assert.fail(`no ${name}`);
   }
 
-  /** A client over several nodes, closed with the cluster. */
+  /** Returns a client of several nodes, which is closed with the cluster. */
   client(
     nodes: readonly TestNode[] = this.nodes,
     limits: KVStoreClientOptions["limits"] = {},
@@ -281,7 +281,7 @@ export class TestCluster {
     return client;
   }
 
-  /** The client of one node that tries everything once. */
+  /** Returns a client of one node that never retries. */
   at(node: TestNode): KVStoreClient {
     const known = this.#single.get(node);
     if (known !== undefined) return known;
@@ -296,7 +296,7 @@ export class TestCluster {
     }
   }
 
-  /** Before `destroy` after a failure: the end of every node's log. */
+  /** Prints the end of every node's log. Call it after a failure, before `destroy`. */
   showLogs(): void {
     for (const node of this.nodes) {
       const ended = node.unexpectedEnd === null ? "" : `, ${JSON.stringify(node.unexpectedEnd)}`;
@@ -327,7 +327,7 @@ function makeSecrets(directory: string): Secrets {
   };
 }
 
-/** Nodes read their files from places of their own: a change may reach one before another. */
+/** Gives a node its own copy of a file, so that a change can reach one node before another. */
 function copyInto(directory: string, file: string): string {
   mkdirSync(directory, { recursive: true });
   const copy = join(directory, basename(file));
@@ -335,22 +335,22 @@ function copyInto(directory: string, file: string): string {
   return copy;
 }
 
-/** A key of a key ring. */
+/** Generates a random encryption key for a key ring. */
 export function newKey(): string {
   return randomBytes(32).toString("base64");
 }
 
 export type Scenario = (cluster: TestCluster, t: TestContext) => Promise<void>;
 
-/** A test that takes longer hangs. */
+/** The test timeout. A test that takes longer is considered hung. */
 export const DEADLINE: { readonly timeout: number } = { timeout: 180_000 };
 
-/** A test's body on a cluster of its own. */
+/** Wraps a test's body so that it runs on a cluster of its own. */
 export function onCluster(scenario: Scenario, options: ClusterOptions = {}) {
   return (t: TestContext): Promise<void> => runScenario(t, scenario, options);
 }
 
-/** Processes and directories are gone afterwards, whatever happened. */
+/** Runs a test on a cluster, and always removes its processes and directories afterwards. */
 export async function runScenario(
   t: TestContext,
   scenario: Scenario,
@@ -365,9 +365,8 @@ export async function runScenario(
 }
 
 /**
- * For tests of one file that leave their cluster whole: they run on the same one, because forming
- * it takes longer than most of them. After a failure, the next test gets a new cluster. The last
- * test may leave behind what it likes.
+ * Shares one cluster among the tests of a file, because forming it takes longer than most of them.
+ * Each test but the last must leave it intact. After a failure, the next test gets a new cluster.
  */
 export function shareCluster(
   options: ClusterOptions = {},
@@ -387,13 +386,13 @@ export function shareCluster(
   };
 }
 
-/** Deletes what the load of the test before has written: the next one judges the same keys. */
+/** Deletes the keys of the previous test's load, because the next test checks the same keys. */
 async function forgetLoad(cluster: TestCluster): Promise<void> {
   await cluster.isComplete();
   await cluster.client(cluster.runningMembers()).deleteRange({ prefix: "load/" });
 }
 
-/** A failure shows the end of every node's log. */
+/** Runs a test's body. On failure, it prints the end of every node's log. */
 async function play(scenario: Scenario, cluster: TestCluster, t: TestContext): Promise<void> {
   try {
     if (cluster.nodes.length === 0) await cluster.form();

@@ -7,11 +7,11 @@ import { eventually, pause } from "./polling.test-kit.ts";
 import type { ShardedStore } from "./sharded-store.test-kit.ts";
 
 const POLL_MS = 200;
-/** On a busy machine, a move may need several freezes. */
+/** The timeout of a move. On a busy machine, a move may have to freeze its range several times. */
 const MOVE = { withinMs: 180_000 } as const;
 
 export class ConstantMoves implements AsyncDisposable {
-  /** The moves that were seen to finish. */
+  /** The number of moves that were seen to finish. */
   finished = 0;
   /** The running move, or else the last one. */
   latest: MoveStatus | null = null;
@@ -24,13 +24,13 @@ export class ConstantMoves implements AsyncDisposable {
   #lastEnded: number | null = null;
   #isStopping = false;
 
-  /** @param prefixes they take turns, each to a random other shard */
+  /** Starts the moves. @param prefixes moved in turn, each to a random other shard */
   constructor(store: ShardedStore, prefixes: readonly string[], random: Random) {
     this.#clients = store.nodes.map((node) => store.shard(0).at(node));
     this.#prefixes = prefixes;
     this.#random = random;
     this.#running = this.#run();
-    // Reported by `progresses`, and at the end.
+    // Errors are reported by `progresses`, and when the moves are stopped.
     this.#running.catch(() => undefined);
   }
 

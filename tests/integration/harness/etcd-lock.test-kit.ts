@@ -5,15 +5,15 @@ import { CampaignRequest, CampaignResponse } from "@kvcluster/protocol/etcd-lock
 import { TestCall } from "../../../node/testing/api/grpc/etcd.ts";
 
 export interface EtcdLockOptions {
-  /** `host:port` of the node that is asked. */
+  /** The `host:port` of the node that gets the request. */
   readonly address: string;
-  /** Of the same identity as the client, which grants and renews the lease. */
+  /** A token with the same identity as the client that grants and renews the lease. */
   readonly token: string;
   readonly ttlMs: number;
   readonly signal: AbortSignal;
 }
 
-/** @throws KVClientError if the call fails, the lease is lost or the signal fires */
+/** Takes a lock. @throws KVClientError if the call fails, the lease is lost or the signal fires */
 export async function lockWithEtcd(
   client: KVStoreClient,
   name: string,

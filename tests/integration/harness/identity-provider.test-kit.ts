@@ -1,4 +1,4 @@
-/** A real OpenID provider, and a person who signs in there as with a browser. */
+/** A real OpenID provider, and a simulated user who signs in there as a browser would. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -16,13 +16,13 @@ export interface IdentityProvider extends AsyncDisposable {
 }
 
 export interface ProviderOptions {
-  /** How long an ID token is good. */
+  /** How long an ID token is valid. */
   readonly tokenSeconds: number;
-  /** Where the web console is, if people sign in there. */
+  /** The web console's address, if users sign in to the console. */
   readonly consoleAddress?: string;
 }
 
-/** What the provider knows the web console by. */
+/** The web console's OAuth client ID at the provider. */
 export const CONSOLE_CLIENT_ID = "console";
 
 export async function startProvider(options: ProviderOptions): Promise<IdentityProvider> {
@@ -72,13 +72,13 @@ export async function startProvider(options: ProviderOptions): Promise<IdentityP
 
 export interface Trust {
   readonly cluster: TestCluster;
-  /** On every key, for the person `anna`, if her token has her group and a verified address. */
+  /** The verbs granted on all keys to `anna`, if her token has her group and a verified email. */
   readonly verbs: readonly Verb[];
-  /** Of the configured key. */
+  /** Extra settings for the provider's entry in the node's token keys. */
   readonly key?: { readonly consoleClientId?: string };
 }
 
-/** Restarts the only node of a cluster, so that it takes the provider's tokens. */
+/** Restarts the only node of a cluster, so that it accepts the provider's tokens. */
 export async function trustProvider(
   { issuer }: IdentityProvider,
   { cluster, verbs, key = {} }: Trust,
@@ -110,7 +110,7 @@ function fieldsOf(page: string): URLSearchParams {
   );
 }
 
-/** Follows each redirect and fills in each form until there are none. @returns the last page */
+/** Signs in by following each redirect and filling in each form. @returns the last page */
 export async function signInAt(start: string, name: string): Promise<string> {
   const cookies = new Map<string, string>();
   let url = start;

@@ -9,7 +9,7 @@ export interface Ring {
   readonly keys: Readonly<Record<string, string>>;
 }
 
-/** Swapped in one step, as an operator or a mounted Secret does. */
+/** Replaces a secret file atomically, as an administrator or a mounted Secret does. */
 export function replaceSecretly(path: string, text: string): void {
   writeFileSync(`${path}.next`, text, { mode: 0o600 });
   renameSync(`${path}.next`, path);
@@ -24,12 +24,12 @@ export function readRing({ keyRing }: TestNode): Ring {
   return ring as Ring;
 }
 
-/** The ring with another active key, added to the former ones. */
+/** Returns the key ring with a new active key, in addition to its existing keys. */
 export function rotate(ring: Ring): Ring {
   return { ...ring, active: "key-2", keys: { ...ring.keys, "key-2": newKey() } };
 }
 
-/** The `key_id` of a metric of one node. */
+/** Returns the `key_id` label of one of a node's metrics. */
 export async function keyIdIn(metric: string, node: TestNode): Promise<string | undefined> {
   const page = await (await fetch(`${node.metricsAddress}/metrics`)).text();
   return new RegExp(`^${metric}\\{[^}]*key_id="([^"]+)"[^}]*\\} 1$`, "m").exec(page)?.[1];

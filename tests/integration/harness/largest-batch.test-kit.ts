@@ -1,11 +1,11 @@
-/** The largest write that a node takes by default, and the connections that must be there first. */
+/** Helpers that wait for peer connections and send the largest write that a node accepts. */
 import type { TestCluster } from "./cluster.test-kit.ts";
 import type { TestNode } from "./node.test-kit.ts";
 import { eventually } from "./polling.test-kit.ts";
 
 const VALUE_BYTES = 1_000_000;
 
-/** Each node makes them about a second after its other connections. */
+/** Waits for each node's peer connections for urgent messages, which open a second later. */
 export async function haveUrgentConnections({ nodes }: TestCluster): Promise<void> {
   for (const node of nodes) {
     await eventually(`${node.name} has its connections for urgent messages`, async () => {
@@ -16,7 +16,7 @@ export async function haveUrgentConnections({ nodes }: TestCluster): Promise<voi
   }
 }
 
-/** In base64, close to the largest body. */
+/** Writes a batch whose base64 encoding is close to the largest allowed body. */
 export async function writeLargestBatch(cluster: TestCluster, via: TestNode): Promise<void> {
   const value = Buffer.alloc(VALUE_BYTES, 1);
   const keys = ["1", "2", "3"].map((n) => `large/${via.name}/${n}`);

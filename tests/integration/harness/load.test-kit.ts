@@ -23,7 +23,7 @@ import { hashesAgree } from "./verify.test-kit.ts";
 const VIOLATIONS_SHOWN_MAX = 5;
 
 export interface LoadOptions extends Omit<WorkloadOptions, "random"> {
-  /** The default is a client of all nodes. */
+  /** The client that sends the load. The default is a client of all nodes. */
   readonly client?: KVStoreClient;
   readonly writers?: number;
 }
@@ -34,7 +34,7 @@ export function startLoad(cluster: TestCluster, options: LoadOptions = {}): Prom
     writers: Array.from({ length: writers }, () => new ProductClient(client)),
     readers: [],
   };
-  // Slow unless the test waits for writes, because nodes that start need the processors.
+  // The load is slow unless the test waits for writes, because starting nodes need the CPU.
   const pace = { pauseMs: 40, awaitedPauseMs: 2, timeoutMs: 5_000 };
   return Workload.start(clients, { random: new Random(seed), prefix: "load/", ...pace, ...more });
 }
@@ -44,7 +44,7 @@ export function readFrom(cluster: TestCluster, load: Workload, node: TestNode): 
   load.addReader(new ProductClient(cluster.at(node)));
 }
 
-/** Describes the writes that were rejected, and those of unknown outcome if asked for. */
+/** Describes the writes that failed or have an unknown outcome, or only those of `type`. */
 export function failures(load: Workload, type?: "failed"): readonly string[] {
   return failedWrites(load.operations)
     .filter(({ outcome }) => type === undefined || outcome.type === type)

@@ -1,4 +1,4 @@
-/** Nodes that may use so much memory, and how much they have used. */
+/** Runs nodes with a memory limit, and measures how much memory they have used. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,14 +7,14 @@ import type { TestNode } from "./node.test-kit.ts";
 
 export const MIB = 1_048_576;
 
-/** As the image has it: `MALLOC_ARENA_MAX=2` and the like. */
+/** Returns the allocator settings of the node's image, such as `MALLOC_ARENA_MAX=2`. */
 function allocator(): Readonly<Record<string, string>> {
   const image = readFileSync(join(import.meta.dirname, "../../../node/Containerfile"), "utf8");
   const found = [...image.matchAll(/\b(MALLOC_\w+)=(\d+)/g)];
   return Object.fromEntries(found.map(([, name = "", value = ""]) => [name, value]));
 }
 
-/** As the operator starts a node with this memory limit. */
+/** Returns the environment that the operator gives a node with this memory limit. */
 export function environmentWith(memoryMiB: number): Readonly<Record<string, string>> {
   const resources = { limits: { memory: `${memoryMiB}Mi` } };
   const variables = container(inputsWith({ resources }))["env"] as Variable[];
@@ -31,7 +31,7 @@ interface Variable {
   readonly value?: string;
 }
 
-/** Resident memory, mapped files included, at its highest since the process began. */
+/** Returns a node's peak resident memory since it started, including mapped files. */
 export function peakMiB(node: TestNode): number {
   return statusMiB(node, "VmHWM");
 }

@@ -1,4 +1,4 @@
-/** One sample of a node's metrics page. */
+/** Reads one sample from a node's metrics page. */
 import assert from "node:assert/strict";
 import type { TestNode } from "./node.test-kit.ts";
 

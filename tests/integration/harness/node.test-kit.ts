@@ -1,6 +1,6 @@
 /**
- * One real node process: started with a configuration file of its own, killed, paused, stopped in
- * order. A node that ends although nobody asked it to is remembered, and fails the test.
+ * Starts, kills, pauses and stops one real node process, with its own configuration file. If the
+ * node exits unexpectedly, the test fails.
  */
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
@@ -15,7 +15,7 @@ export const shippedProgram: string = programOf("node/src/bin/main.ts");
 const LOG_TAIL_LINES = 15;
 const LOG_LINE_CHARS = 600;
 
-/** Settings of a node by section, as in its configuration file, and tuning values alike. */
+/** A node's settings by section, as in its configuration file. Tuning values are allowed too. */
 export type Settings = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 
 export interface Secrets {
@@ -26,7 +26,7 @@ export interface Secrets {
 
 /** Where a node runs and is reached. */
 export interface Host {
-  /** The command that starts a program there; the program follows. */
+  /** The command prefix that runs a program on the host. */
   readonly enter: readonly string[];
   readonly clientHost: string;
   readonly peerHost: string;
@@ -36,20 +36,20 @@ const HERE: Host = { enter: [], clientHost: "127.0.0.1", peerHost: "127.0.0.1" }
 
 export interface NodeSetup {
   readonly name: string;
-  /** Holds configuration, log and, by default, data. */
+  /** The directory for the node's configuration, its log and, by default, its data. */
   readonly directory: string;
   readonly secrets: Secrets;
   readonly settings: Settings;
-  /** Settings in `peers.tls`. */
+  /** The certificate files for the `peers.tls` settings. */
   readonly peerTls: PeerTlsFiles;
   readonly dataDir?: string;
-  /** Beside the tests by default. */
+  /** The host that runs the node. By default, it's the test's own machine. */
   readonly host?: Host;
-  /** Another node than the one that ships: a test of the tests. */
+  /** A node program to run instead of the one that ships, such as one with an injected bug. */
   readonly program?: string;
-  /** Beside PATH. */
+  /** Environment variables for the node's process, in addition to PATH. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** Where others reach its peer port, given where it listens; there by default. */
+  /** Maps the node's peer port to the address that peers use. By default, it's the same. */
   readonly layPeerLink?: (peerAddress: string) => Promise<string>;
 }
 
@@ -58,7 +58,7 @@ export interface Ended {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** What a node gets of the tests' environment; the cache spares it a third of its start. */
+/** Returns the variables that a node inherits. The compile cache cuts its startup by a third. */
 function inherited(): NodeJS.ProcessEnv {
   const { PATH, NODE_COMPILE_CACHE } = process.env;
   return { PATH, ...(NODE_COMPILE_CACHE === undefined ? {} : { NODE_COMPILE_CACHE }) };
@@ -83,10 +83,10 @@ export class TestNode {
   #child: ChildProcess | null = null;
   #ended: Promise<Ended> = Promise.resolve({ code: null, signal: null });
   #isEndExpected = true;
-  /** How it ended when it should not have. */
+  /** How the process exited, if it exited unexpectedly. */
   unexpectedEnd: Ended | null = null;
 
-  /** @param advertised where its peer port is reached, when not where it listens */
+  /** @param advertised the address at which peers reach the node, if not its listen address */
   constructor(
     setup: NodeSetup,
     ports: readonly [number, number, number],
@@ -118,7 +118,7 @@ export class TestNode {
   get metricsAddress(): string {
     return `http://${this.#host.clientHost}:${this.#ports.metrics}`;
   }
-  /** Where clients of etcd reach it, `host:port`. */
+  /** The `host:port` at which etcd clients reach the node. */
   get etcdAddress(): string {
     return String(this.#setup.settings["listen"]?.["etcd"]);
   }
@@ -136,8 +136,8 @@ export class TestNode {
   }
 
   /**
-   * @param settings beside those it was made with, for this start
-   * @param program of another release, for this start
+   * Starts the node. @param settings additional settings, for this start only
+   * @param program the program of another release, for this start only
    */
   start(settings: Settings = {}, program: string = this.#setup.program ?? shippedProgram): void {
     assert.ok(this.#child === null, `${this.name} runs already`);
@@ -168,13 +168,13 @@ export class TestNode {
     });
   }
 
-  /** kill -9 */
+  /** Kills the node with SIGKILL. */
   async kill(): Promise<void> {
     this.#signal("SIGKILL");
     await this.#ended;
   }
 
-  /** SIGTERM. @returns how it ended */
+  /** Stops the node with SIGTERM. @returns how it exited */
   async terminate(): Promise<Ended> {
     this.#signal("SIGTERM");
     return await this.#ended;
@@ -187,7 +187,7 @@ export class TestNode {
     this.#child?.kill("SIGCONT");
   }
 
-  /** Waits for an end that the test is about: a rejection, a full disk. */
+  /** Waits for an exit that the test expects, such as after a rejected start or a full disk. */
   async ends(): Promise<Ended> {
     this.#isEndExpected = true;
     const ended = await this.#ended;
@@ -254,7 +254,7 @@ function mergeSettings(base: Settings, more: Settings): Settings {
   );
 }
 
-/** Takes out the tuning values, which a configuration file can't set. */
+/** Separates the tuning values from the settings, since a configuration file can't set them. */
 function splitTuning(all: Settings): { sections: Settings; tuning: Record<string, unknown> } {
   const sections: Record<string, Record<string, unknown>> = {};
   const tuning: Record<string, unknown> = {};

@@ -1,6 +1,6 @@
 /**
- * Restarts nodes in turn under clients that never retry: behind the balancer, and behind an address
- * that leads to any ready node.
+ * Restarts nodes in turn while clients that never retry send requests, both through the balancer
+ * and through a simulated Kubernetes Service.
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
@@ -15,7 +15,7 @@ import { eventually } from "./polling.test-kit.ts";
 const REQUESTS_BETWEEN = 10;
 
 /**
- * As a Service of Kubernetes: a new connection leads to a ready node, and then stays there. A node
+ * Simulates a Kubernetes Service: a new connection goes to a ready node, and stays there. A node
  * gets no new connections once it is about to stop.
  */
 class Service {
@@ -72,7 +72,7 @@ async function restart(cluster: TestCluster, service: Service, node: TestNode): 
   service.join(node);
 }
 
-/** Restarts one node after the other, so many times, while all clients continue. */
+/** Restarts the nodes in turn for several rounds, while all clients keep sending requests. */
 export async function restartInTurn(
   cluster: TestCluster,
   restarts: number,
@@ -85,7 +85,7 @@ export async function restartInTurn(
   const balancer = new Balancer({ host: "127.0.0.1", port: 0, nodes });
   await balancer.start();
   const service = new Service(cluster.nodes);
-  // With TLS, the balancer's own listener would be what clients see.
+  // With TLS, clients would see the balancer's listener instead of the nodes' own TLS.
   const isPlain = nodes.every((address) => address.startsWith("http:"));
   const addresses = [...(isPlain ? [balancer.address] : []), await service.start()];
   const clients = addresses.flatMap((base, i) =>

@@ -9,7 +9,7 @@ import {
   validForDays,
 } from "../../../local/src/index.ts";
 
-/** Settings in `peers.tls`. */
+/** The certificate files for the `peers.tls` settings. */
 export type PeerTlsFiles = Readonly<Record<"certificateFile" | "keyFile" | "caFile", string>>;
 
 export function peerUri(member: string, cluster = "tests"): string {
@@ -24,13 +24,13 @@ export class PeerCertificates {
     this.#directory = directory;
   }
 
-  /** Made when it's first needed. */
+  /** Returns the CA, which is created on first use. */
   ca(): Promise<CertificatePair> {
     this.#ca ??= createCa("Peers", validForDays(1));
     return this.#ca;
   }
 
-  /** Writes a certificate for a node, in place of the one before. */
+  /** Writes a certificate for a node, replacing its previous one. */
   async issue(member: string, validity: Validity = validForDays(1)): Promise<PeerTlsFiles> {
     const ca = await this.ca();
     const pair = await issueCertificate(ca, [member, peerUri(member)], validity);

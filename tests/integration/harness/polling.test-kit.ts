@@ -1,7 +1,7 @@
-/** Waiting for what must become true: asks again and again until a deadline, never blindly. */
+/** Polls a condition until it's true or a deadline passes, so tests never use a fixed sleep. */
 import assert from "node:assert/strict";
 
-/** Long enough for anything on a machine that is busy with other things. */
+/** The default time to wait, which is long enough even on a busy machine. */
 export const WAIT_MS = 60_000;
 const EVERY_MS = 50;
 
@@ -10,14 +10,14 @@ export interface WaitOptions {
   readonly everyMs?: number;
 }
 
-/** The time between two looks. */
+/** Sleeps for the given time, such as between two polls. */
 export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 /**
- * Asks until the response is neither null nor false. What the check throws counts as "not yet" and
- * is reported when time is up.
+ * Polls until the check returns neither null nor false. An exception counts as "not yet", and is
+ * reported if the deadline passes.
  */
 export async function eventually<T>(
   what: string,
@@ -41,7 +41,7 @@ export async function eventually<T>(
   }
 }
 
-/** Calls `task` for each item, so many at a time. */
+/** Calls `task` for each item, with limited concurrency. */
 export async function forEachAtMost<T>(
   items: readonly T[],
   concurrency: number,

@@ -1,7 +1,7 @@
 /**
- * Ports for nodes: below those that the kernel hands out by itself, and this process's alone. Each
- * process takes whole blocks, guarded by a listener on the block's last port for as long as it
- * lives: whatever another process chooses between our look at a port and its use is elsewhere.
+ * Allocates ports for nodes, below the kernel's ephemeral range. Each process reserves whole blocks
+ * by listening on a block's last port for as long as it runs, so no other test process can take a
+ * port between its check and its use.
  */
 import { createServer, type Server } from "node:net";
 
@@ -11,7 +11,7 @@ const PORT_MAX = 32_000;
 const BLOCK_PORTS = 50;
 const BLOCKS = (PORT_MAX - PORT_MIN) / BLOCK_PORTS;
 
-/** What is left of the block that this process took last. */
+/** The unused ports of the block that this process reserved last. */
 let left: number[] = [];
 
 function listen(port: number): Promise<Server | null> {
@@ -29,7 +29,7 @@ async function isFree(port: number): Promise<boolean> {
   return true;
 }
 
-/** The ports of a block that is free as a whole, ascending; its guard is not among them. */
+/** Reserves a block of free ports. Returns them in ascending order, without the guard port. */
 async function takeBlock(): Promise<number[]> {
   const start = process.pid % BLOCKS;
   for (let at = 0; at < BLOCKS; at += 1) {
@@ -45,7 +45,7 @@ async function takeBlock(): Promise<number[]> {
   throw new Error(`no block of ${BLOCK_PORTS} free ports from ${PORT_MIN} to ${PORT_MAX}`);
 }
 
-/** So many ports in a row that this process has not given before. @returns the first */
+/** Allocates `count` consecutive ports that this process hasn't used. @returns the first */
 export async function choosePorts(count: number): Promise<number> {
   if (count >= BLOCK_PORTS) throw new RangeError(`${count} ports in a row: < ${BLOCK_PORTS}`);
   if (left.length < count) left = await takeBlock();
@@ -54,7 +54,7 @@ export async function choosePorts(count: number): Promise<number> {
   return first;
 }
 
-/** A port that this process has not given before. */
+/** Allocates a port that this process hasn't used before. */
 export function choosePort(): Promise<number> {
   return choosePorts(1);
 }

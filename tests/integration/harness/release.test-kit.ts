@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { bundleFiles } from "../../../scripts/bundle.ts";
 
 /**
- * @param root of a source that isn't this checkout's
- * @returns the node's program, which starts in a fraction of the time that its source takes
+ * Bundles a node from another source tree. @param root the root of that tree
+ * @returns the bundled program, which starts much faster than its source
  */
 export async function bundleNode(root: string): Promise<string> {
   const files = ["bin/main.ts", "storage/writer/writer-thread.ts"].map((file) =>

@@ -14,7 +14,7 @@ import { choosePort } from "./ports.test-kit.ts";
 
 export type S3Call = "put" | "get" | "list" | "delete";
 
-/** `down` resets connections. After `lost-response`, the request has taken effect. */
+/** The S3 faults. `down` resets connections. With `lost-response`, the request takes effect. */
 export type S3Fault =
   | "down"
   | "silent"
@@ -29,7 +29,7 @@ export type S3Fault =
   | "corrupt-upload";
 
 export class S3Proxy {
-  /** Applies to new requests. A function selects the fault for each one. */
+  /** The fault to inject into new requests, or a function that selects one for each request. */
   fault: S3Fault | null | ((call: S3Call, url: string) => S3Fault | null) = null;
   readonly requests: Record<S3Call, number> = { put: 0, get: 0, list: 0, delete: 0 };
   endpoint = "";
@@ -76,7 +76,7 @@ export class S3Proxy {
     if (fault === "denied" || (fault === "denied-deletes" && call === "delete"))
       return refuse(response, 403, "AccessDenied");
     if (fault === "corrupt-upload") flipBit(upload);
-    // Some servers ignore conditions, so nothing may rely on them.
+    // Drop conditional headers: some S3 servers ignore them, so nothing may rely on them.
     const { "if-match": _match, "if-none-match": _noneMatch, ...headers } = incoming.headers;
     const options = { host: "127.0.0.1", port: this.#upstreamPort, method, path, headers };
     const upstream = await new Promise<IncomingMessage>((resolve, reject) => {

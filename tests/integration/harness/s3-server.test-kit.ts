@@ -15,15 +15,15 @@ import { S3Proxy } from "./s3-proxy.test-kit.ts";
 export type S3Credentials = Readonly<Record<"AWS_ACCESS_KEY_ID" | "AWS_SECRET_ACCESS_KEY", string>>;
 
 export interface S3Server {
-  /** The proxy's. */
+  /** The endpoint of the fault-injecting proxy. */
   readonly endpoint: string;
-  /** The server's own, for benchmarks: the proxy takes half as much CPU time as a restore. */
+  /** The server's own endpoint, for benchmarks. The proxy uses half as much CPU as a restore. */
   readonly directEndpoint: string;
   readonly bucket: string;
-  /** As environment variables, or as the data of a Secret. */
+  /** The credentials, usable as environment variables or as the data of a Secret. */
   readonly credentials: S3Credentials;
   readonly credentialsDirectory: string;
-  /** Exists only with `tls`. */
+  /** The path of the CA certificate. The file exists only with `tls`. */
   readonly caFile: string;
   readonly proxy: S3Proxy;
   /** Returns a complete archive URL. A parameter that is null is left out. */
@@ -39,7 +39,7 @@ export type S3Program = (setup: {
 }) => {
   readonly command: readonly [string, ...string[]];
   readonly env?: Record<string, string>;
-  /** Retried until it succeeds. */
+  /** A setup step, which is retried until it succeeds. */
   readonly prepare?: () => void;
 };
 
@@ -79,7 +79,7 @@ export async function startS3Server(options: S3ServerOptions = {}): Promise<S3Se
   const { host = "127.0.0.1", tls = false, program = seaweedFs } = options;
   const directory = mkdtempSync(join(tmpdir(), "kv-s3-"));
   const credentials = {
-    // Garage accepts only this format.
+    // Garage accepts access key IDs only in this format.
     AWS_ACCESS_KEY_ID: `GK${randomBytes(12).toString("hex")}`,
     AWS_SECRET_ACCESS_KEY: randomBytes(32).toString("hex"),
   };
@@ -112,7 +112,7 @@ export async function startS3Server(options: S3ServerOptions = {}): Promise<S3Se
   };
 }
 
-/** Returns a function that stops the server and removes its directory. */
+/** Starts the S3 server. Returns a function that stops it and removes its directory. */
 async function launch(
   program: S3Program,
   setup: Parameters<S3Program>[0],
@@ -131,7 +131,7 @@ async function launch(
   const kill = (): void => {
     child.kill("SIGKILL");
     rmSync(setup.directory, { recursive: true, force: true, maxRetries: 5 });
-    // SeaweedFS has no option for these.
+    // Remove SeaweedFS's Unix sockets from /tmp. It has no option to put them elsewhere.
     const sockets = `/tmp/seaweedfs-*-grpc-{${setup.port}..${setup.port + 7}}.sock`;
     for (const socket of globSync(sockets)) rmSync(socket, { force: true });
   };

@@ -7,14 +7,14 @@ import type { TestNode } from "./node.test-kit.ts";
 import { eventually, WAIT_MS, type WaitOptions } from "./polling.test-kit.ts";
 
 export class ShardedStore {
-  /** By number. The nodes of shard 1 are `s1-node-1` and so on. */
+  /** The clusters, by shard number. The nodes of shard 1 are `s1-node-1` and so on. */
   readonly shards: TestCluster[] = [];
 
-  /** @param options of each shard */
+  /** @param options the options for each shard's cluster */
   constructor(shards: number, options: ClusterOptions = {}) {
     for (let shard = 0; shard < shards; shard += 1) {
       const sharding = { shard, ...options.settings?.["sharding"] };
-      // All nodes dial each other at once, on one machine.
+      // Use a long timeout, because all nodes connect to each other at once on one machine.
       const peers = { connectTimeoutMs: 10_000, ...options.settings?.["peers"] };
       const settings = { ...options.settings, sharding, peers };
       const [home] = this.shards;
@@ -59,7 +59,7 @@ export class ShardedStore {
     return { clusterId, members: members.map(({ name, peerAddress }) => ({ name, peerAddress })) };
   }
 
-  /** By default, top-level directories are partitions, and nothing moves by itself. */
+  /** Configures sharding. By default, top-level directories are partitions, without balancing. */
   async configure(
     count: number = this.shards.length,
     request: Partial<ShardingRequest> = {},

@@ -1,4 +1,4 @@
-/** Whether the nodes of a cluster hold the same state. */
+/** Checks that the nodes of a cluster have the same state. */
 import assert from "node:assert/strict";
 import type { StateHash } from "@kvcluster/protocol";
 import type { TestCluster } from "./cluster.test-kit.ts";

@@ -1,4 +1,4 @@
-/** Acknowledged writes against the store's own account of the revisions that they were given. */
+/** Checks acknowledged writes against the store's own history of the revisions that they got. */
 import {
   type Change,
   describeOperation,
@@ -9,7 +9,7 @@ import {
 } from "./operation.test-kit.ts";
 import type { Timeline } from "./timeline.test-kit.ts";
 
-/** Revision by operation. */
+/** The revision that each write operation created. */
 export type Authors = ReadonlyMap<Operation, number>;
 
 export function attributeAcknowledged(

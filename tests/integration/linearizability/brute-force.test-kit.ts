@@ -1,6 +1,6 @@
 /**
- * Linearizability by trying every order (Wing and Gong 1993): for tiny histories only. Shares
- * nothing with the checker but the form of a history, and is what the checker is compared with.
+ * Checks linearizability by trying every order (Wing and Gong 1993), so it only suits tiny
+ * histories. It's the reference for the real checker, and shares only the history format with it.
  */
 import { isDeepStrictEqual } from "node:util";
 import { ModelStore } from "./model-store.test-kit.ts";
@@ -11,7 +11,7 @@ interface Search {
   readonly rest: readonly Operation[];
 }
 
-/** @param history one whose base is empty, of about eight operations */
+/** Checks a history. @param history about eight operations that start from an empty store */
 export function isLinearizable(history: History): boolean {
   const rest = history.operations.filter(({ outcome }) => outcome.type !== "failed");
   return search(history, { store: new ModelStore(), rest });
@@ -44,7 +44,7 @@ function sorted<T extends { readonly key: string }>(changes: readonly T[]): read
   return changes.toSorted((a, b) => (a.key < b.key ? -1 : 1));
 }
 
-/** What was not reported cannot disagree. */
+/** Compares a response with the correct one. Fields that weren't reported always match. */
 function agrees(reported: Response, right: Response): boolean {
   if (reported.type !== right.type) return false;
   return Object.entries(reported).every(([name, value]) => {

@@ -135,7 +135,7 @@ export const authBugs: readonly Mutant[] = [
       },
     ],
     caughtBy: byShapes(
-      "a range that starts inside and ends outside is rejected, to list and to delete",
+      "listing or deleting a range that extends beyond the granted prefix is rejected",
     ),
   },
   {
@@ -148,7 +148,7 @@ export const authBugs: readonly Mutant[] = [
         replace: "ranges: write.operations.slice(0, 1).map(({ key }) => one(key))",
       },
     ],
-    caughtBy: byShapes("a batch with one operation outside is rejected whole, wherever it stands"),
+    caughtBy: byShapes("a batch with one unauthorized operation, at any position, is rejected as a whole"),
   },
   {
     bug: "a foreign issuer's token grants itself rights",

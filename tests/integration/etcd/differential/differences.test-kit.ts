@@ -14,11 +14,11 @@ import {
 export function rangeForEtcd(request: RangeRequest): RangeRequest {
   return {
     ...request,
-    // etcd drops the lease with the value. `rangeFromEtcd` removes the values instead.
+    // With `keysOnly`, etcd also omits leases. So `rangeFromEtcd` removes the values instead.
     keysOnly: false,
     // Without an order, etcd sorts only the first limit + 1 keys.
     sortOrder: request.sortOrder === Order.NONE ? Order.ASCEND : request.sortOrder,
-    // In a transaction, etcd takes a negative revision for a compacted one.
+    // In a transaction, etcd treats a negative revision as a compacted one.
     revision: request.revision < 0n ? 0n : request.revision,
   };
 }
@@ -86,7 +86,7 @@ export function hasMissedDuplicate({ success, failure }: TxnRequest): boolean {
   );
 }
 
-/** etcd's Election service loses the code of an error from the KV service. */
+/** Restores the error code that etcd's Election service drops from errors of the KV service. */
 export function rethrowFromEtcd(error: Error): never {
   throw new Error(error.message.replace(/^2(?=: etcdserver: requested lease not found$)/, "5"));
 }

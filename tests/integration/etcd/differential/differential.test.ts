@@ -17,10 +17,10 @@ import * as differences from "./differences.test-kit.ts";
 import { Requests } from "./requests.test-kit.ts";
 
 const REQUESTS = Number(process.env["REQUESTS"] || (isLong ? 100_000 : 2000));
-/** Each round has its own watches and ends with a compaction. */
+/** The number of requests per round. Each round has its own watches and ends in a compaction. */
 const STEPS_PER_ROUND = 200;
 const TTL = 100_000n;
-/** They differ between any two clusters, so only their presence is compared. */
+/** Header fields that differ between any two clusters, so only their presence is compared. */
 const IDENTIFIERS = new Set(["clusterId", "memberId", "raftTerm"]);
 
 function toJson(message: unknown): string {
@@ -92,7 +92,7 @@ class Watcher {
 }
 
 interface Adapter<M extends keyof Methods> {
-  /** What etcd gets instead of the request. */
+  /** The request that is sent to etcd instead of the original, to avoid a known difference. */
   readonly forEtcd?: Methods[M][0];
   readonly fromEtcd?: (request: Methods[M][0], response: Methods[M][1]) => Methods[M][1];
   /** Removes what isn't deterministic, from both responses. */
@@ -133,7 +133,7 @@ class Comparison {
     if (compacted !== null) this.#requests.compactRevision = revision;
   }
 
-  /** After this linearizable read, the node's serializable reads are current, too. */
+  /** Switches to another node. A linearizable read makes its serializable reads current, too. */
   async #moveTo(node: GrpcClient): Promise<void> {
     this.#node = node;
     await this.#both("Range", rangeOf("\0", { rangeEnd: bytes("\0") }));
@@ -197,7 +197,7 @@ class Comparison {
     }
   }
 
-  /** Returns the response, or null if both stores returned the same error. */
+  /** Sends a request to both stores. Returns the response, or null if both fail the same way. */
   async #both<M extends keyof Methods>(
     method: M,
     request: Methods[M][0],
@@ -239,7 +239,7 @@ test(
       t.diagnostic(`${requests} requests, ${errors} of them rejected by both; ${events} events`);
       assert.ok(errors < requests / 3 && events > requests / 3, "the requests do too little");
     },
-    // Small pages, so that most ranges have several.
+    // Use small pages, so that most ranges span several.
     { servesEtcd: true, settings: { limits: { pageItemsMax: 3 } } },
   ),
 );

@@ -1,4 +1,4 @@
-/** Random requests of etcd's API, on so few keys and leases that they keep meeting. */
+/** Generates random etcd requests on so few keys and leases that they often conflict. */
 import {
   type Compare,
   Compare_CompareResult,
@@ -19,7 +19,7 @@ function toBytes(text: string): Uint8Array {
 }
 
 const LONGEST = "b".repeat(4096);
-/** With an election's key, they're 12. Beyond that, etcd's sort leaves equal keys in any order. */
+/** With an election's key, there are 12 keys. With more, etcd's sort is no longer stable. */
 const KEYS = ["\0", "a", "a\0", "a/1", "a/2", "a0", "b", LONGEST, "c", "\xff", "\xff\xff"].map(
   toBytes,
 );
@@ -29,7 +29,7 @@ const LEASES = [1n, 2n, -1n, 2n ** 63n - 1n, -(2n ** 63n)];
 const NONE = toBytes("");
 
 export class Requests {
-  /** The stores' revisions, so that requests are near them. */
+  /** The stores' current revision, so that requests can use revisions near it. */
   revision = 1n;
   compactRevision = 0n;
   readonly #random: Random;
@@ -105,7 +105,7 @@ export class Requests {
     return { compare: some(2, () => this.#compare()), success: branch(), failure: branch() };
   }
 
-  /** Its ID is chosen by the store, or is 1, or is `freeId`. */
+  /** Returns a random watch request. Its ID is 1, `freeId`, or chosen by the store. */
   watch(freeId: bigint): WatchRequest {
     const random = this.#random;
     const start = random.chance(0.5) ? this.someRevision() : 0n;
@@ -148,7 +148,7 @@ export class Requests {
       ...this.#span(0.3),
       result: random.pick(Object.values(Compare_CompareResult)),
       target,
-      // Sometimes the operand is missing, or is that of another target.
+      // Sometimes the operand is missing, or belongs to another comparison target.
       targetUnion: operands[random.chance(0.9) ? target : random.integer(0, operands.length)],
     };
   }

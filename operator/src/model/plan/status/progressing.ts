@@ -1,4 +1,4 @@
-/** The condition Progressing: what the operator is doing or waiting for. */
+/** Computes the condition Progressing: what the operator is doing or waiting for. */
 
 import type { Facts } from "../facts/facts.ts";
 import { describeInstance } from "../facts/instances.ts";

@@ -1,7 +1,7 @@
 /**
- * The condition Stalled, as kstatus defines it: the controller has hit an error or makes
+ * Computes the condition Stalled as kstatus defines it: the controller has hit an error or makes
  * insufficient progress (kubernetes-sigs/cli-utils, pkg/kstatus). Helm 4 and Flux fail a release as
- * soon as it is True, so every cause has to last first, and a new spec gets its own grace period.
+ * soon as it is True, so each cause has a grace period, which restarts with a new spec.
  */
 import type { KVClusterStatus } from "../../api/types.ts";
 import { stableHash } from "../../desired/stable-hash.ts";
@@ -41,7 +41,7 @@ export function findStalled(obstacles: readonly Obstacle[], history: StallHistor
   const symptomOf = ({ reason, stallsAfterMs: ms, attempt }: Obstacle): string =>
     `Stalled/${generation}/${attempt ?? reason}/${ms / 1000}s`;
   const before = conditionOf(live, "Stalled");
-  // One cause often turns into another, such as PodFailing into RollFailing.
+  // Stalled stays True if one cause turns into another, such as PodFailing into RollFailing.
   const wasStalled = before?.status === "True" && before.observedGeneration === generation;
   const lasting = obstacles.find((obstacle) =>
     hasLasted(history, { symptom: symptomOf(obstacle), ms: obstacle.stallsAfterMs }),
@@ -109,7 +109,7 @@ export function withFailedAction(
   };
 }
 
-/** Most steps are blocked by members that are down, and a machine takes minutes to reboot. */
+/** Returns a blocked step's grace period, which allows for the minutes that a reboot takes. */
 function patienceWith(event: EventReason): number {
   const isRestore = event === "RestoreFailed" || event === "RestoreBlocked";
   return isRestore ? stallsAfterMs.rejected : stallsAfterMs.slow;

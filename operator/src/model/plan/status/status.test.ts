@@ -313,7 +313,7 @@ test("a recreated KVCluster inherits the state of its own store only", () => {
     ...{ image, recoveredFrom, replacements },
   });
   const nothing = { image: "kv:0", recoveredFrom: undefined, replacements: undefined };
-  // The status is first written before any node responds.
+  // The status is first written before any node has responded.
   const starting = statusAfter({}, { nodes: all("starting") }, "earlier");
   assert.deepEqual(inheritedBy(statusAfter(starting, {}, CLUSTER_ID)), saved);
   assert.deepEqual(inheritedBy(statusAfter(starting, {}, "earlier")), nothing);

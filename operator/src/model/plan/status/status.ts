@@ -157,9 +157,7 @@ function toMemberStatus({ cluster }: Facts, member: MemberFact): MemberStatus {
   };
 }
 
-/**
- * Records how long a member has been missing. A lost quorum resets the time, so nodes can start.
- */
+/** Records since when a member is missing. A lost quorum resets that, so nodes can restart. */
 function toMissing(
   facts: Facts,
   member: MemberFact,

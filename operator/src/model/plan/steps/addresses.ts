@@ -9,7 +9,7 @@ export const addresses: Step = ({ leaderView, members, cluster }) => {
   if (leaderView === null) return null;
   const { name: clusterName } = cluster.metadata;
   for (const { name, nodeId, instance, addresses: known } of members) {
-    // Only an existing pod shows whether its port uses TLS.
+    // Skip members without a pod, because only the pod shows whether its port uses TLS.
     if (ordinalOf(clusterName, name) === null || known === null || instance?.pod == null) continue;
     const { scheme = "http" } = instance.pod;
     const { peerAddress, clientAddress } = memberAddresses(cluster.metadata, name, scheme);

@@ -59,7 +59,7 @@ export const bootstrap: Step = (facts) => {
   };
 };
 
-/** This KVCluster has no store yet, so it restores its archive as soon as the claims are gone. */
+/** Advises how to restore. This KVCluster has no store yet, so deleting the claims starts that. */
 function restoreClaims({ cluster }: Facts): string {
   if (cluster.spec.backup === undefined) return "restore a backup";
   return (

@@ -1,7 +1,7 @@
 /**
  * Moves members to `spec.storage.storageClassName` by replacing them one at a time, the leader
- * last. A voter is retired only while all others are caught up, including the extra member on the
- * new class (storage-move.ts). The steps for removed nodes and scaling bring it back.
+ * last. A voter is removed only while all others are caught up, including the extra member on the
+ * new class (storage-move.ts). The steps for removed nodes and scaling then add its node again.
  */
 import { requestedClassOf } from "../../desired/stateful-set.ts";
 import { membersMax } from "../../desired/tls.ts";
@@ -62,7 +62,7 @@ function hasUnusedClaim(facts: Facts, instance: Instance): boolean {
   return isOurs && isStuck(pod, facts.now);
 }
 
-/** Without a leader to confirm that a claim is unused, the operator doesn't delete it. */
+/** Reports unbound claims. The operator deletes none unless a leader confirms that it's unused. */
 function explainUnboundClaims({ cluster }: Facts, unused: readonly Instance[]): StepResult | null {
   const unbound = unused.filter(({ claim }) => claim?.phase === "Pending");
   if (unbound.length === 0) return null;

@@ -14,9 +14,9 @@ export function deletePod({ now }: Facts, { pod }: Instance, why: string): reado
 }
 
 /**
- * Evicts a healthy node, so that restarts and drains share one disruption budget. Other pods are
- * deleted: one that isn't ready already counts against the budget. So is any pod if the budget is
- * used up, because the rolling update has to continue.
+ * Evicts a healthy node, so that restarts and drains share one disruption budget. A pod that isn't
+ * ready already counts against the budget, so it's deleted instead. If the budget is used up, any
+ * pod is deleted, because the rolling update has to continue.
  */
 export function restartPod(
   facts: Facts,

@@ -167,7 +167,7 @@ function whyDiscarded(facts: Facts, instance: Instance): string | null {
   // An interrupted pass or a user began the deletion. No member may use this claim.
   if (claim?.isDeleting === true) return "its claim is being deleted";
   if (hasOversizedClaim(facts, instance)) return "its unbound claim is larger than the spec";
-  // An unbound claim blocks nothing.
+  // Keep an unbound claim, since it holds no data that keeps the node from joining.
   if (claim === null || claim.phase === "Pending") return null;
   const why = whyUnreachable(facts, instance);
   return why === null || !isLasting(facts, instance) ? null : why;

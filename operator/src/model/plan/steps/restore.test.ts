@@ -34,8 +34,8 @@ function actionsFor(scene: Scene): readonly string[] {
     if (action.type === "deletePod") return [`delete ${action.pod}`];
     if (action.type !== "apply") return action.type === "bootstrap" ? ["bootstrap"] : [];
     const { kind, metadata } = action.object;
-    const isReported = ["PersistentVolumeClaim", "Pod", "StatefulSet"].includes(kind);
-    return isReported ? [`${kind} ${metadata.name}`] : [];
+    const isListed = ["PersistentVolumeClaim", "Pod", "StatefulSet"].includes(kind);
+    return isListed ? [`${kind} ${metadata.name}`] : [];
   });
 }
 

@@ -78,9 +78,7 @@ function isToStay({ replicas }: Facts, { pod, ordinal }: Instance): boolean {
   return ordinal < replicas && pod?.deletingUntil === null;
 }
 
-/**
- * Explains why too few other voters remain to risk restarting a member. Null if there are enough.
- */
+/** Explains why too few other voters remain to risk a restart. Null if there are enough. */
 function whyIndispensable(facts: Facts, member: MemberFact): string | null {
   const { name, isVoter, isHeard, instance } = member;
   const { quorum, spec } = facts;
@@ -107,7 +105,7 @@ function isFailedUpdate(facts: Facts, instance: Instance): boolean {
   if (memberAt(facts, instance) === null) return false;
   if (pod.isReady || instance.state === "blank") return false;
   if (instance.state === "joined") {
-    // Time in which the node was catching up, or had no leader, doesn't count.
+    // Time that the node spent catching up or without a leader doesn't count toward the deadline.
     const grace = { symptom: podNotReady(instance.name), ms: ROLL_READY_WITHIN_MS };
     return hasLasted({ live: facts.cluster.status, now: facts.now }, grace);
   }
@@ -128,9 +126,7 @@ function unstartable({ startErrors }: Facts, task: string): StepResult {
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
-/**
- * Reports whether the leader can transfer its leadership. If not, its restart costs an election.
- */
+/** Reports whether the leader can transfer leadership. If not, its restart costs an election. */
 function canTransferLeadership({ cluster, now }: Facts, { instance }: MemberFact): boolean {
   // A blocked audit log rejects the operator's requests, too.
   if (isAuditBlocked(instance)) return false;

@@ -99,9 +99,7 @@ function deletion({ spec }: Facts, leftover: readonly Instance[]): StepResult | 
   };
 }
 
-/**
- * Reports the scale-down as running until the cleanup ends, since users may wait to scale again.
- */
+/** Reports a scale-down as running until its cleanup ends, since users may be waiting for it. */
 function awaitEnd(leftover: readonly Instance[]): StepResult | null {
   const terminating = leftover.flatMap(({ name, pod, claim }) => {
     if (pod !== null) return [name];

@@ -53,9 +53,8 @@ function isIdle(facts: Facts, instance: Instance): boolean {
 }
 
 /**
- * Whether an old pod is replaced although a pod of the new revision is stuck. One that is too old
- * for its data never recovers. One that crashes may hold the resources that the new pod is waiting
- * for.
+ * Reports whether to replace an old pod although an updated pod is stuck. A pod that is too old for
+ * its data never recovers. A crashing pod may hold resources that the new pod is waiting for.
  */
 function isBeyondHarm(facts: Facts, { pod, state }: Instance): boolean {
   if (state === "incompatible") return true;
