@@ -104,12 +104,10 @@ export async function compareEtcdctl(): Promise<readonly Result[]> {
   const results: Result[] = [];
   for (const name of commands) {
     const expected = await run(name, theirs);
-    const startedAt = performance.now();
     const actual = await run(name, ours);
-    const seconds = Math.round((performance.now() - startedAt) / 10) / 100;
     console.log(`$ ${name}\n${actual}`);
     if (actual !== expected) console.log(`--- FAIL: with etcd, the output is\n${expected}`);
-    results.push({ name, outcome: actual === expected ? "PASS" : "FAIL", seconds });
+    results.push({ name, outcome: actual === expected ? "PASS" : "FAIL" });
   }
   return results;
 }

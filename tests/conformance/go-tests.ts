@@ -10,7 +10,6 @@ export const cache: string = join(import.meta.dirname, "../../node_modules/.cach
 export interface Result {
   readonly name: string;
   readonly outcome: string;
-  readonly seconds: number;
 }
 
 export function go(args: readonly string[], cwd: string): string {
@@ -36,8 +35,8 @@ export function buildOnce(name: string, sources: string, make: (path: string) =>
 }
 
 function readResults(output: string): readonly Result[] {
-  return [...output.matchAll(/^ *--- (PASS|FAIL|SKIP): (\S+) \((.+)s\)$/gm)].map(
-    ([, outcome = "", name = "", seconds]) => ({ name, outcome, seconds: Number(seconds) }),
+  return [...output.matchAll(/^ *--- (PASS|FAIL|SKIP): (\S+) \(.+s\)$/gm)].map(
+    ([, outcome = "", name = ""]) => ({ name, outcome }),
   );
 }
 

@@ -20,14 +20,13 @@ function build(): string {
   });
 }
 
-const TEST_CASE = /<testcase package="(.*?)" classname="(.*?)" time="(.*?)">(.*?)<\/testcase>/gs;
+const TEST_CASE = /<testcase package="(.*?)" classname="(.*?)" time=".*?">(.*?)<\/testcase>/gs;
 
-function toResult([, section, name = "", seconds, inner = ""]: RegExpExecArray): Result {
+function toResult([, section, name = "", inner = ""]: RegExpExecArray): Result {
   const notPassed = inner.includes("<skipped") ? "SKIP" : "FAIL";
   return {
     name: `${section}: ${name.replaceAll("&#34;", '"').replaceAll("&#39;", "'")}`,
     outcome: inner.trim() === "" ? "PASS" : notPassed,
-    seconds: Number(Number(seconds).toFixed(2)),
   };
 }
 

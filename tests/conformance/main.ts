@@ -25,7 +25,7 @@ const suites: readonly Suite[] = [
   {
     name: "storage",
     title: "How the API server of Kubernetes uses its store",
-    about: `\`${storageSuite}\`. Each test has a new store, whose start is part of its time.
+    about: `\`${storageSuite}\`. Each test has a new store.
 
 Changed: \`TestCompact\` waits up to 5 s for a compaction instead of 100 ms. That limit is for one
 etcd in the test's process that doesn't sync its disk. Three new nodes on a busy machine exceed it.
@@ -40,7 +40,7 @@ watch cache, and this package doesn't run it against etcd either.`,
     about:
       `\`${robustnessSuite}\`: clients write, read, watch and compact as etcd's users do\n` +
       "and as Kubernetes does. Meanwhile the leader is killed, paused or cut off, or all nodes " +
-      "are killed.\nThen etcd's judges compare what the clients have seen with the log of a node." +
+      "are killed.\nThen etcd's checkers compare what the clients have seen with a node's log." +
       "\n`TestMovingPartition` runs on two shards, " +
       "[with some changes](../correctness.md#shards-of-real-processes).",
     run: runRobustnessTests,
@@ -75,21 +75,13 @@ function passed(results: readonly Result[]): string {
   return `${passed.length} of ${results.length} passed`;
 }
 
-function toRow({ name, outcome, seconds }: Result): string {
-  return `| \`${name.replaceAll("|", "\\|")}\` | ${outcome} | ${seconds} |`;
-}
-
+/** Renders a suite's chapter of the report. It names only the tests that didn't pass. */
 function describe({ title, about }: Suite, results: readonly Result[]): string {
-  return `## ${title}
-
-${about}
-
-${passed(results)}.
-
-| Test | Result | Seconds |
-| --- | --- | ---: |
-${results.map(toRow).join("\n")}
-`;
+  const others = results
+    .filter(({ outcome }) => outcome !== "PASS")
+    .map(({ name, outcome }) => `- ${outcome}: \`${name}\``);
+  const paragraphs = [`## ${title}`, about, `${passed(results)}.`, others.join("\n")];
+  return `${paragraphs.filter(Boolean).join("\n\n")}\n`;
 }
 
 const { values, positionals: chosen } = parseArgs({
@@ -127,7 +119,7 @@ for (const suite of suites) {
 const INTRODUCTION = `# Conformance
 
 Made by \`make test-long SUITE=conformance WRITE=1\`; do not edit.
-These tests were written for etcd. They run against three nodes, over [etcd's API](etcd.md).
+These tests were written for etcd. They run against three nodes, over [etcd's API](../etcd.md).
 `;
 const report = [INTRODUCTION, ...chapters].filter(Boolean).join("\n");
 if (values.write && values.only === "") writeFileSync(reportFile, report);

@@ -2,7 +2,6 @@
  * Writes the measurements of earlier runs to docs/reports/e2e.md. If a scenario ran more than once,
  * its last run counts.
  */
-import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
@@ -32,21 +31,20 @@ function section(area: string, measures: readonly Measure[]): string {
 
 const measures = readMeasures();
 const areas = [...new Set(measures.map(({ area }) => area))];
-const commit = execFileSync("git", ["rev-parse", "--short", "HEAD"], { cwd: root }).toString();
+const day = new Date().toISOString().slice(0, 10);
 const machine = `${availableParallelism()} cores, ${Math.round(totalmem() / GIB)} GiB`;
 const report = [
   "# End-to-end report",
   "",
-  "Written by `tests/kubernetes/harness/write-report.ts`. What each scenario does is in the",
-  "test of the same name under `tests/kubernetes/e2e/` and `tests/kubernetes/e2e-full/`.",
+  "Written by `node tests/kubernetes/harness/write-report.ts` after " +
+    "`make test-long SUITE=e2e-full`.",
   "",
-  `Commit ${commit.trim()}, ${new Date().toISOString().slice(0, 10)}, ${machine}; Kubernetes, its`,
-  "nodes, the stores and their clients share this machine.",
+  `Measured on ${day}. Kubernetes, the stores and their clients share ${machine}.`,
   "",
-  "*Write unavailability* is what a client beside the store felt through its Service: the sum",
-  "of all pauses of more than 250 ms between two acknowledged writes of six writers. *Elections*",
-  "is by how much the term grew. An *unknown outcome* is a write that was cut off: it may be there",
-  "or not. Every *acknowledged* write was read back with its value and revision.",
+  "- *Write unavailability* is the sum of all pauses of more than 250 ms between acknowledged " +
+    "writes.",
+  "- *Elections* is how much the Raft term grew.",
+  "- An *unknown outcome* is a write that got no response, and may or may not have taken effect.",
   "",
   ...areas.map((area) =>
     section(

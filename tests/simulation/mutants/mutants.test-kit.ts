@@ -1,4 +1,4 @@
-/** Every mutant there is, in the order of the table in docs/correctness.md. */
+/** Lists every mutant: a known bug that a test must catch when it's put into the source. */
 import { archiveBugs } from "./archive-bugs.test-kit.ts";
 import { authBugs } from "./auth-bugs.test-kit.ts";
 import { clientBugs } from "./client-bugs.test-kit.ts";

@@ -25,7 +25,7 @@ function oneLine(text: string): string {
 
 /** Returns a page's inline code, code blocks and block quotes, each as one line. */
 function quotesIn(page: string): readonly string[] {
-  const blocks = [...page.matchAll(/^```\n(.*?)^```$/gms)].map(([, text = ""]) => text);
+  const blocks = [...page.matchAll(/^```\w*\n(.*?)^```$/gms)].map(([, text = ""]) => text);
   const paragraphs = [...page.matchAll(/(?:^> .*\n)+/gm)].map(([text]) =>
     text.replaceAll("> ", ""),
   );

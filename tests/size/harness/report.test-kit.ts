@@ -3,14 +3,11 @@ import assert from "node:assert/strict";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
-import { commitMeasured } from "../../../bench/compare/publish.ts";
 import { writesReports } from "../../budget.test-kit.ts";
 import { type LineChart, lineChart } from "./line-chart.test-kit.ts";
 
 const REPORTS = join(import.meta.dirname, "../../../docs/reports");
 const [BEGIN, END] = ["<!-- begin measurements -->", "<!-- end measurements -->"];
-/** The measured commit. It's read at the start, because a run takes hours. */
-const commit = commitMeasured();
 const directory = writesReports ? REPORTS : mkdtempSync(join(tmpdir(), "kvcluster-report-"));
 
 export interface Report {
@@ -44,7 +41,7 @@ export function writeReport({ suite, variables, markdown, charts }: Report): str
   );
   const command = ["make test-long", `SUITE=${suite}`, ...set, "WRITE=1"].join(" ");
   const day = new Date().toISOString().slice(0, 10);
-  const source = `\`${command}\` at commit ${commit}, ${day}, on ${availableParallelism()} cores.`;
+  const source = `\`${command}\` on ${day}, on ${availableParallelism()} cores.`;
   const measured = [BEGIN, source, markdown.trim(), ...images, ""].join("\n\n");
   const path = join(directory, `${suite}.md`);
   writeFileSync(path, page.slice(0, from) + measured + page.slice(to));
