@@ -59,7 +59,7 @@ e2e: install ## The operator and a store on Kubernetes (kind, or see tests/kuber
 test-long: install ## Everything, with every case and a new seed (hours; SUITE, SEED, MINUTES)
 	@exec node scripts/test.ts --tier test-long $(SUITE)
 
-bench: build ## Measure against etcd on this machine (ONLY=all or peak,pages; QUICK=1, WRITE=1)
+bench: build ## Measure against etcd on this machine (ONLY=all or failover,million; QUICK=1, WRITE=1)
 	@exec node bench/main.ts $(if $(ONLY),--only $(ONLY)) $(if $(QUICK),--quick) \
 	  $(if $(WRITE),--write)
 

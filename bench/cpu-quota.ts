@@ -6,7 +6,7 @@ const PERIOD_MICROS = 20_000;
 const isVersion1 = existsSync("/sys/fs/cgroup/cpu/cpu.cfs_quota_us");
 const root = isVersion1 ? "/sys/fs/cgroup/cpu" : "/sys/fs/cgroup";
 
-/** Disposing of the result returns the process to its cgroup. */
+/** Limits a process's CPU time until the result is disposed of. */
 export function limitCpu(pid: number, cores: number): Disposable {
   const entry = isVersion1 ? /^\d+:cpu(?:,cpuacct)?:(.*)$/m : /^0::(.*)$/m;
   const home = join(root, entry.exec(readFileSync(`/proc/${pid}/cgroup`, "utf8"))?.[1] ?? "");

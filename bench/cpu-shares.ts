@@ -1,31 +1,26 @@
 /**
- * Where the CPU of one request goes: three nodes under one load, CPU per request by kind of thread
- * and, from V8's sampling profiles of all threads that run JavaScript, by source directory and by
- * function. CPU seconds are counted, so the numbers bear other work on the machine better than a
- * rate does. `node bench/cpu-shares.ts --mix put --connections 256 --seconds 8 [--profile]`
- * With `--go http` or `--go grpc`, puts or gets come from that client of bench/go-client.
+ * Shows where three nodes spend the CPU time of a request: by thread and, with `--profile`, by
+ * source directory and function. Other work on the machine affects CPU time less than a rate.
+ *
+ *   node bench/cpu-shares.ts --load "http get" --inFlight 256 --seconds 8 --profile
  */
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { batchCounts } from "./compare/batch-counts.ts";
-import { fill } from "./compare/fill.ts";
 import { startKvCluster } from "./compare/kvcluster-system.ts";
-import { toMix } from "./compare/load-order.ts";
 import { buildGoClient, runLoad } from "./compare/parts/go-client.ts";
 import { profileShares } from "./compare/profile-shares.ts";
-import { measure } from "./compare/run-load.ts";
 import { type ThreadTimes, threadSeconds } from "./compare/thread-times.ts";
 
 const { values: flags } = parseArgs({
   options: {
-    mix: { type: "string", default: "put" },
-    connections: { type: "string", default: "256" },
+    load: { type: "string", default: "grpc put" },
+    inFlight: { type: "string", default: "256" },
     seconds: { type: "string", default: "8" },
     warmup: { type: "string", default: "3" },
     keys: { type: "string", default: "100000" },
-    go: { type: "string" },
     top: { type: "string", default: "40" },
     profile: { type: "boolean", default: false },
   },
@@ -53,48 +48,26 @@ if (flags.profile) {
   process.env["NODE_OPTIONS"] = `--cpu-prof --cpu-prof-interval=500 --cpu-prof-dir=${profiles}`;
 }
 try {
-  if (flags.go !== undefined) await buildGoClient({ directory });
+  await buildGoClient({ directory });
   const running = await startKvCluster(join(directory, "data"));
   delete process.env["NODE_OPTIONS"];
-  const order = {
-    system: "kvcluster",
-    mix: toMix(flags.mix),
-    connections: Number(flags.connections),
-    seconds: Number(flags.seconds),
-    warmUpSeconds: 0,
-    keys: Number(flags.keys),
-    valueBytes: 256,
-  } as const;
-  const goOrder = { ...order, inFlight: order.connections };
-  const play = async (seconds: number) => {
-    if (flags.go !== undefined) {
-      const load = `${flags.go} ${order.mix}`;
-      return {
-        ...(await runLoad({ directory }, running, { ...goOrder, load, seconds })),
-        errors: 0,
-      };
-    }
-    const result = await measure(running, { ...order, seconds });
-    return { ...result, operations: result.perSecond * result.seconds };
-  };
+  const data = { inFlight: Number(flags.inFlight), keys: Number(flags.keys), valueBytes: 256 };
+  const run = (load: string, seconds: number) =>
+    runLoad({ directory }, running, { ...data, load, seconds });
   let requests = 0;
   const window = { from: 0, to: 0 };
   try {
-    // Otherwise gets would find nothing.
-    await (flags.go === undefined
-      ? fill(running.target, { ...order, from: 0, to: order.keys, secondsMax: 60 })
-      : runLoad({ directory }, running, { ...goOrder, load: "grpc fill", seconds: 0 }));
-    await play(Number(flags.warmup));
+    // Writes the keys first, so that gets find them.
+    await runLoad({ directory }, running, { ...data, load: "grpc fill-batches", inFlight: 8 });
+    await run(flags.load, Number(flags.warmup));
     const counts = await batchCounts();
     const before = sumOf(running.pids().map(threadSeconds));
     window.from = monotonicMicros();
-    const result = await play(order.seconds);
+    const result = await run(flags.load, Number(flags.seconds));
     window.to = monotonicMicros();
     const after = sumOf(running.pids().map(threadSeconds));
     requests = result.operations;
-    say(
-      `${Math.round(result.perSecond)}/s, p50 ${result.p50.toFixed(2)} ms, ${result.errors} errors`,
-    );
+    say(`${Math.round(result.perSecond)}/s, p50 ${result.p50.toFixed(2)} ms`);
     say(
       `generator ${((result.generatorCpuSeconds / requests) * 1e6).toFixed(1)} µs of CPU a request`,
     );

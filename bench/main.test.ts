@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 // The compiler accepts some code that Node's type stripping rejects, and CI runs no benchmark.
-test("the benchmark loads all its parts, and names them", () => {
+test("the benchmark program loads, and lists its benchmarks when given an unknown name", () => {
   const args = [join(import.meta.dirname, "main.ts"), "--alone", "--only", "nothing"];
   const { stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });
-  assert.match(stderr, /--only takes throughput, .*, go; not nothing/);
+  assert.match(stderr, /--only takes go, .*, restore; not nothing/);
 });

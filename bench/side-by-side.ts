@@ -37,7 +37,7 @@ const OTHER_PORT_OFFSET = 500;
 
 type Pair = readonly [first: Result, other: Result];
 
-/** Both medians, and the median and range of the rounds' ratios. */
+/** Formats a metric's median for both clusters, and the median and range of their ratio. */
 function compare(rounds: readonly Pair[], metric: keyof Result): string {
   const medians = ([0, 1] as const).map((at) => median(rounds.map((pair) => pair[at][metric])));
   const ratios = rounds.map(([first, other]) => other[metric] / first[metric]);

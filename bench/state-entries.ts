@@ -3,17 +3,17 @@ import { encodeCommand, type Revision } from "../node/src/kv/index.ts";
 import { type Entry, toLogIndex, toTerm } from "../node/src/raft/index.ts";
 
 const VALUE_BYTES = 256;
-/** Keys come in an order that has nothing to do with their own, as hashes do. */
+/** A multiplier that scatters key numbers, so that keys aren't written in sorted order. */
 const SCATTER = 2_654_435_761;
 
 const value = new Uint8Array(VALUE_BYTES).map((_, at) => (at * 97 + 13) % 256);
 
-/** The key with this number. */
+/** Returns the benchmark key with the given number. */
 export function keyOf(n: number): Uint8Array {
   return Buffer.from(`bench/${((n * SCATTER) % 2 ** 32).toString(16).padStart(8, "0")}`);
 }
 
-/** A put for each key, from the log index `index` on. */
+/** Returns a log entry with a put for each key, starting at the given log index. */
 export function putEntries(index: number, keys: readonly Uint8Array[]): Entry[] {
   return keys.map((key, at) => ({
     index: toLogIndex(index + at),

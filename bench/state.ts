@@ -1,6 +1,6 @@
 /**
- * What the replicated state costs by itself, without consensus or network: CPU per applied put,
- * reads, reopening and memory. Each size runs in processes of its own.
+ * Measures the state machine and RocksDB without consensus or a network: CPU time per applied put,
+ * reads, reopening and memory. Each number of keys runs in new processes.
  *
  *   node_modules/.bin/node bench/state.ts [keys …]      default: 100000 1000000
  */
@@ -30,7 +30,7 @@ interface Measured {
   readonly cpuUs: number;
 }
 
-/** Per operation; CPU includes RocksDB's background threads. */
+/** Returns the wall and CPU time per operation. CPU time includes RocksDB's threads. */
 async function measure(operations: number, run: () => unknown): Promise<Measured> {
   const cpu = process.cpuUsage();
   const start = process.hrtime.bigint();
@@ -53,7 +53,7 @@ function showMemory(what: string): void {
   console.log(`${what.padEnd(45)} ${(process.memoryUsage().rss / MIB).toFixed(0).padStart(8)} MiB`);
 }
 
-/** Entries are made outside of what is measured; the state's own share is wall time in apply. */
+/** Applies a put for each key. Prints the total time, and the time spent in `apply` alone. */
 async function putAll(state: StateMachine, what: string, keys: number): Promise<void> {
   let inApply = 0n;
   const total = await measure(keys, () => {

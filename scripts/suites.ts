@@ -160,7 +160,8 @@ export const suites: readonly Suite[] = [
     fileMinutesMax: 240,
     findObstacle: () =>
       whyNoSpace(Math.ceil(Number(process.env["KEYS"] || 20_000_000) * 3.2e-6)) ??
-      whyNoControlGroups(),
+      whyNoControlGroups() ??
+      needs("go")(),
   },
   {
     name: "large-kubernetes",

@@ -1,4 +1,4 @@
-/** The API server of Kubernetes as a process, on any store that has etcd's API and TLS. */
+/** Runs kube-apiserver as a process, on any store that serves etcd's API with TLS. */
 import { type ChildProcess, spawn } from "node:child_process";
 import { generateKeyPairSync, randomBytes } from "node:crypto";
 import { once } from "node:events";
@@ -9,7 +9,7 @@ import { waitFor } from "./running-system.ts";
 
 const START_MS = 180_000;
 
-/** The common name of the API server's certificate is 127.0.0.1. */
+/** Policies that give kube-apiserver full access. Its certificate's common name is 127.0.0.1. */
 export const apiServerPolicies: string = JSON.stringify({
   policies: [
     {
@@ -23,11 +23,11 @@ export const apiServerPolicies: string = JSON.stringify({
 interface Setup {
   readonly endpoints: readonly string[];
   readonly storeCaFile: string;
-  /** Its certificate, as a server and as a client. Its other files go into the same directory. */
+  /** The API server's server and client certificate. Its other files go into that directory. */
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFile: string;
-  /** Where to look for kube-apiserver. Default: PATH. */
+  /** The directories to search for kube-apiserver. The default is PATH. */
   readonly path?: string;
 }
 
@@ -81,7 +81,7 @@ export class ApiServer implements Disposable {
     closeSync(log);
   }
 
-  /** Resolves when it's ready and has created its namespaces. */
+  /** Starts kube-apiserver, and waits until it's ready and has created its namespaces. */
   static async start(setup: Setup, port: number): Promise<ApiServer> {
     const server = new ApiServer(setup, port);
     const namespaces = ["default", "kube-public"].map((name) => `/api/v1/namespaces/${name}`);

@@ -1,4 +1,4 @@
-/** How much work shares a sync, a batch and a message: counts of all nodes, from their metrics. */
+/** Reads counters of syncs, applies and messages, which show how well the nodes batch requests. */
 import { NODES } from "./kvcluster-system.ts";
 
 const METRICS_PORT_BASE = 28_000;
@@ -9,7 +9,7 @@ const counted: ReadonlyMap<string, string> = new Map([
   ["kvcluster_peer_sent_messages_total", "messages to peers"],
 ]);
 
-/** Name to count since start, over all nodes. */
+/** Returns each counter's total since the nodes started, summed over all nodes. */
 export async function batchCounts(): Promise<ReadonlyMap<string, number>> {
   const counts = new Map<string, number>();
   for (const id of NODES) {

@@ -1,53 +1,47 @@
-/** What every part of the benchmark is given, and what it gives back. */
+/** The types and helpers that all benchmarks share: their settings, reports and clusters. */
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { startEtcd } from "./etcd-system.ts";
-import type { Measurement } from "./goals.ts";
 import { startKvCluster } from "./kvcluster-system.ts";
-import type { System } from "./protocol.ts";
-import { warmUp } from "./run-load.ts";
-import type { RunningSystem } from "./running-system.ts";
+import type { RunningSystem, System } from "./running-system.ts";
 import type { Sizes } from "./sizes.ts";
 
 export interface BenchContext {
-  /** For data; each system's is removed when it has been measured. */
+  /** The directory for the stores' data, which is removed after each benchmark. */
   readonly directory: string;
-  /** The binary; null: only KVCluster is measured. */
+  /** The path of the etcd binary, or null to measure only KVCluster. */
   readonly etcd: string | null;
-  /** Clients and members of both use TLS; otherwise each has its defaults. */
+  /** Whether both stores use TLS for clients and between members, instead of their defaults. */
   readonly isSecure?: boolean;
-  /** Settings of KVCluster's nodes. */
+  /** Environment variables for KVCluster's nodes. */
   readonly env?: Readonly<Record<string, string>>;
   readonly sizes: Sizes;
-  /** Progress, a line. */
+  /** Prints a line of progress. */
   readonly say: (text: string) => void;
 }
 
 export interface PartReport {
-  /** Markdown: what was done, and its tables. */
+  /** The benchmark's description and result tables, in Markdown. */
   readonly text: string;
-  /** An SVG file. */
+  /** A chart of the results, as SVG. */
   readonly chart?: string;
-  /** For the table of goals. */
-  readonly measurements: readonly Measurement[];
 }
 
 export interface Part {
   readonly name: string;
-  /** Heading of its section. */
+  /** The heading that is printed above the benchmark's results. */
   readonly title: string;
   run(context: BenchContext): Promise<PartReport>;
 }
 
 export interface Both<T> {
   readonly kvcluster: T;
-  /** null where no etcd was found. */
+  /** The value for etcd, or null if etcd isn't measured. */
   readonly etcd: T | null;
 }
 
 export const VALUE_BYTES = 256;
-export const KEYS = 100_000;
 
 export function mebibytes(bytes: number): string {
   return String(Math.round(bytes / 1024 ** 2));
@@ -65,18 +59,12 @@ export function count(number: number): string {
   return number.toLocaleString("en-US");
 }
 
-export function elapsed(seconds: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, seconds * 1000);
-  });
-}
-
-/** The middle one; of an even number the lower. NaN of none. */
+/** Returns the median: the lower middle value of an even count, and NaN for an empty list. */
 export function median(values: readonly number[]): number {
   return [...values].sort((a, b) => a - b)[(values.length - 1) >> 1] ?? Number.NaN;
 }
 
-/** Rejects at Ctrl-C, so that the benchmark ends the processes that it has started. */
+/** Rejects on SIGINT or SIGTERM, so that the benchmark stops the processes that it started. */
 async function stopRequested(signal: AbortSignal): Promise<never> {
   const names = ["SIGINT", "SIGTERM"] as const;
   const name = await Promise.race(
@@ -88,7 +76,7 @@ async function stopRequested(signal: AbortSignal): Promise<never> {
   throw new Error(`ended by ${name}`);
 }
 
-/** Starts a system on an empty directory, uses it, stops it and removes what it wrote. */
+/** Starts a store in an empty directory, runs a function on it, and stops and deletes the store. */
 export async function withSystem<T>(
   context: BenchContext,
   system: System,
@@ -112,7 +100,7 @@ export async function withSystem<T>(
   }
 }
 
-/** The same with both systems, one after the other. */
+/** Runs a function on a new KVCluster cluster, and afterwards on a new etcd cluster. */
 export async function onBoth<T>(
   context: BenchContext,
   use: (running: RunningSystem) => Promise<T>,
@@ -122,8 +110,8 @@ export async function onBoth<T>(
 }
 
 /**
- * Both at once, for loads that take turns: a machine that grows slower or faster for a while, or a
- * disk that is still busy, then meets both.
+ * Runs a function while KVCluster and etcd are both up. Their loads can then alternate, so that
+ * changes in the machine's speed affect both.
  */
 export function withBoth<T>(
   context: BenchContext,
@@ -136,16 +124,7 @@ export function withBoth<T>(
   );
 }
 
-/** A mixed load on each before the first measured one: servers run for long. */
-export async function warmUpBoth(
-  { kvcluster, etcd }: Both<RunningSystem>,
-  { sizes }: BenchContext,
-): Promise<void> {
-  await warmUp(kvcluster, sizes.firstSeconds);
-  if (etcd !== null) await warmUp(etcd, sizes.firstSeconds);
-}
-
-/** Ours divided by etcd's; null without etcd. */
+/** Returns KVCluster's value divided by etcd's, or null if etcd wasn't measured. */
 export function ratioOf<T>({ kvcluster, etcd }: Both<T>, of: (one: T) => number): number | null {
   return etcd === null ? null : of(kvcluster) / of(etcd);
 }

@@ -1,4 +1,4 @@
-/** Which source file the lines of a bundle are from: esbuild names each above its code. */
+/** Maps a bundle's lines to source files, using the comment that esbuild puts above each file. */
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 
@@ -6,10 +6,10 @@ const BUNDLED = /\/dist\/[\w-]+\.js$/;
 const NAMED = /^\/\/ ([\w@.-]+\/[\w@./+-]+\.[cm]?[jt]s)$/;
 
 export class BundleLines {
-  /** By URL of the bundle: for each line, the file that it's from. */
+  /** The source file of each line, by the bundle's URL. */
   readonly #sources = new Map<string, readonly string[]>();
 
-  /** @param line counted from 0, as in a profile */
+  /** Returns the source file of a bundle's line. Lines count from 0, as in a CPU profile. */
   sourceOf(url: string, line: number): string {
     if (!url.startsWith("file:") || !BUNDLED.test(url)) return url;
     const known = this.#sources.get(url) ?? readSources(url);

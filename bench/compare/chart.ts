@@ -1,4 +1,4 @@
-/** A bar chart of rates relative to etcd's, as an SVG file. */
+/** Draws an SVG bar chart of KVCluster's request rates relative to etcd's. */
 
 export interface Bar {
   readonly title: string;

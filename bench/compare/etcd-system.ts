@@ -1,4 +1,4 @@
-/** Three members of etcd as processes: fsync on, no auth, with TLS or, as by default, without. */
+/** Runs three etcd members as processes, with fsync, without authentication, and optional TLS. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync } from "node:fs";
 import { delimiter, join } from "node:path";
@@ -16,7 +16,7 @@ function nameOf(member: number): string {
 const START_MS = 60_000;
 const STOP_MS = 20_000;
 
-/** From `ETCD`, the PATH, or the lab's binaries; null when there is none. */
+/** Returns the etcd binary from `ETCD`, the PATH or the lab's directory, or null if not found. */
 export function findEtcd(): string | null {
   const lab = process.env["LAB_HOME"] ?? "/var/lib/kvlab";
   const directories = [...(process.env["PATH"] ?? "").split(delimiter), join(lab, "bin")];
@@ -25,16 +25,16 @@ export function findEtcd(): string | null {
   return candidates.find((path) => existsSync(path)) ?? null;
 }
 
-/** For example `etcd Version: 3.7.0`. */
+/** Returns etcd's version line, such as `etcd Version: 3.7.0`. */
 export function etcdVersion(binary: string): string {
   return execFileSync(binary, ["--version"], { encoding: "utf8" }).split("\n")[0] ?? "";
 }
 
-/** How the members are started. */
+/** The binary, data directory and certificates with which the etcd members start. */
 interface Installation {
   readonly binary: string;
   readonly directory: string;
-  /** null: no TLS. */
+  /** The members' certificate files, or null to run without TLS. */
   readonly tls: TlsFiles | null;
 }
 
@@ -65,7 +65,7 @@ function memberArguments(installation: Installation, member: number): string[] {
     ...["--initial-advertise-peer-urls", peer[member] ?? ""],
     ...["--initial-cluster", peer.map((url, at) => `${nameOf(at)}=${url}`).join(",")],
     ...["--initial-cluster-state", "new", "--log-level", "warn"],
-    // A benchmark fills the default quota of 2 GiB.
+    // Raises etcd's quota, because a benchmark would exceed the default of 2 GiB.
     ...["--quota-backend-bytes", String(8 * 1024 ** 3)],
     ...(tls === null ? [] : tlsArguments(tls)),
   ];
@@ -88,7 +88,7 @@ function spawnMember(installation: Installation, member: number): ChildProcess {
   return started;
 }
 
-/** What a member says of itself and of the leader: ids. */
+/** Returns an etcd member's own ID and its leader's ID, or null if the request fails. */
 async function statusOf(url: string): Promise<{ self: string; leader: string } | null> {
   try {
     const response = await fetch(`${url}/v3/maintenance/status`, {
@@ -106,9 +106,9 @@ async function statusOf(url: string): Promise<{ self: string; leader: string } |
 }
 
 async function findLeader(urls: readonly string[]): Promise<number | null> {
-  const said = await Promise.all(urls.map(statusOf));
-  const leader = agreed(said.map((status) => status?.leader ?? null));
-  const at = said.findIndex((status) => status?.self === leader);
+  const statuses = await Promise.all(urls.map(statusOf));
+  const leader = agreed(statuses.map((status) => status?.leader ?? null));
+  const at = statuses.findIndex((status) => status?.self === leader);
   return leader === null || at === -1 ? null : at;
 }
 

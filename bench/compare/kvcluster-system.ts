@@ -1,4 +1,4 @@
-/** KVCluster as a user starts it: `make run`'s launcher on ports and a directory of its own. */
+/** Starts KVCluster with the launcher of `make run`, on separate ports and in its own directory. */
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,21 +7,21 @@ import { agreed, PORT_OFFSET, type RunningSystem, responses, waitFor } from "./r
 import { trustCa } from "./tls-files.ts";
 
 const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
-/** Built by `make bench`, as for `make run`. */
+/** The bundled launcher of `make run`, which `make bench` builds first. */
 const LAUNCHER = "local/dist/main.js";
 const START_MS = 120_000;
 const STOP_MS = 30_000;
 export const NODES: readonly number[] = [1, 2, 3];
 
-/** Which build runs, where and how; by default this checkout's on the usual ports. */
+/** Options for a benchmark cluster. By default, this checkout's build runs on the usual ports. */
 export interface KvClusterChoice {
-  /** Directory of a checkout that `make build` was run in. */
+  /** The checkout whose build runs. `make build` must have been run there. */
   readonly checkout?: string;
-  /** Added to every port. */
+  /** An offset for every port of the cluster. */
   readonly portOffset?: number;
-  /** Settings of the nodes. */
+  /** Environment variables for the nodes. */
   readonly env?: Readonly<Record<string, string>>;
-  /** Clients use TLS. */
+  /** Whether clients connect with TLS. */
   readonly isSecure?: boolean;
 }
 
@@ -38,11 +38,11 @@ function portsAt(offset: number): Readonly<Record<string, string>> {
   };
 }
 
-export function nodePid(directory: string, id: number): number {
+function nodePid(directory: string, id: number): number {
   return Number(readFileSync(join(directory, `node-${id}`, "pid"), "latin1").split(/\s/)[0]);
 }
 
-/** The position of the node that a node takes for the leader; null when it knows none. */
+/** Returns the index of the leader that a node reports, or null if it reports none. */
 async function leaderAccordingTo(url: string, token: string): Promise<number | null> {
   try {
     const response = await fetch(`${url}/v1/cluster`, {
@@ -57,7 +57,7 @@ async function leaderAccordingTo(url: string, token: string): Promise<number | n
   }
 }
 
-/** @param directory where data and secrets go; data that is there is found again */
+/** Starts three nodes, which keep their data and secrets in `directory` and reuse existing ones. */
 export async function startKvCluster(
   directory: string,
   choice: KvClusterChoice = {},
@@ -116,7 +116,7 @@ export async function startKvCluster(
         await Promise.all(endpoints.map((one) => leaderAccordingTo(`${scheme}://${one}`, token))),
       ),
     kill: (member) => void process.kill(pidOf(member), "SIGKILL"),
-    // The launcher does it, after a pause.
+    // The launcher itself restarts a killed node, after a pause.
     revive: () => undefined,
     readyUrl,
     stop,

@@ -1,4 +1,4 @@
-/** V8's CPU profiles as shares: by source directory and by function, idle time left out. */
+/** Sums the busy time in V8's CPU profiles by source directory and by function. */
 import { BundleLines } from "./bundle-lines.ts";
 
 interface ProfileNode {
@@ -11,7 +11,7 @@ interface ProfileNode {
 }
 
 interface Profile {
-  /** Microseconds of the monotonic clock. */
+  /** When the profile started, in microseconds of the monotonic clock. */
   readonly startTime: number;
   readonly nodes: readonly ProfileNode[];
   readonly samples: readonly number[];
@@ -20,7 +20,7 @@ interface Profile {
 
 const IDLE: ReadonlySet<string> = new Set(["(idle)", "(root)"]);
 
-/** `node/src/raft/log/log.ts` → `node/raft`; packages and Node's own modules by name. */
+/** Returns the group of a source file in a profile: a directory like `node/raft`, or a package. */
 function directoryOf(url: string): string {
   const ours = /\/(node|client|protocol)\/(?:dist|src)\/(?:([\w-]+)\/)?/.exec(url);
   if (ours !== null) return `${ours[1]}/${ours[2] ?? ""}`;
@@ -32,20 +32,20 @@ function fileOf(url: string): string {
   return url.replace(/^.*\/(?=[^/]+\/[^/]+$)/, "");
 }
 
-/** From when to when, microseconds of the monotonic clock (`process.hrtime`). */
+/** The measured period, in microseconds of the monotonic clock (`process.hrtime`). */
 export interface Window {
   readonly from: number;
   readonly to: number;
 }
 
-/** Microseconds by name; the window's busy time of all threads together. */
+/** The busy microseconds of one kind of thread: by directory, by function and in total. */
 interface Shares {
   readonly directories: Map<string, number>;
   readonly functions: Map<string, number>;
   busy: number;
 }
 
-/** Lines of text: for each kind of thread two tables, in microseconds a request. */
+/** Formats the microseconds per request by directory and by function, for each kind of thread. */
 export function profileShares(
   texts: readonly string[],
   window: Window,

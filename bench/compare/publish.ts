@@ -1,4 +1,4 @@
-/** Puts what was measured into the benchmarks' pages, each part between marks of its own. */
+/** Writes benchmark results into the docs, between each benchmark's begin and end markers. */
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
@@ -13,7 +13,7 @@ export function publishChart(svg: string): void {
   writeFileSync(`${DOCS}images/benchmark.svg`, svg);
 }
 
-/** The part that is simulated has a command of its own. */
+/** Returns the command that writes a section of the benchmark docs. */
 function commandOf(name: string): string {
   return name === "cost" ? "node bench/scale/main.ts" : "make bench";
 }
@@ -26,15 +26,7 @@ function end(name: string): string {
   return `<!-- end ${name} -->`;
 }
 
-/** What stands between the marks of a part; empty when the document has none. */
-export function publishedText(name: string): string {
-  const document = readFileSync(documentOf(name), "utf8");
-  const from = document.indexOf(begin(name));
-  const to = document.indexOf(end(name));
-  return from === -1 || to < from ? "" : document.slice(from + begin(name).length, to).trim();
-}
-
-/** @throws Error when the document has no marks for the part */
+/** Replaces a benchmark's section in the docs. @throws Error if its markers are missing */
 export function publish(name: string, text: string): void {
   const document = readFileSync(documentOf(name), "utf8");
   const from = document.indexOf(begin(name));
@@ -50,7 +42,7 @@ function git(...command: readonly string[]): string {
   return execFileSync("git", command, { encoding: "utf8", cwd: import.meta.dirname }).trim();
 }
 
-/** The commit that is measured, with a plus when product or benchmark differ from it. */
+/** Returns the current commit, with a plus if the product or benchmarks have local changes. */
 export function commitMeasured(): string {
   try {
     const paths = ["node", "client", "cli", "local", "protocol", "bench", "package-lock.json"];

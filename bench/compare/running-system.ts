@@ -1,31 +1,42 @@
-/** A system under test: three members as processes of this machine, and what they use of it. */
+/** A benchmarked cluster of three local processes, and functions that read their CPU and memory. */
 import { readFileSync } from "node:fs";
-import type { Target } from "./protocol.ts";
 
-/** Added to every port, so that two benchmarks can be tried out beside each other. */
+/** An offset for every port, so that two benchmarks can run at the same time. */
 export const PORT_OFFSET: number = Number(process.env["BENCH_PORT_OFFSET"] ?? 0);
+
+export type System = "kvcluster" | "etcd";
+
+export interface Target {
+  readonly system: System;
+  /** The `host:port` of every member's HTTP API. */
+  readonly endpoints: readonly string[];
+  /** The bearer token for KVCluster. etcd runs without authentication. */
+  readonly token: string;
+  /** The CA file for the members' certificates. Without it, clients don't use TLS. */
+  readonly caFile?: string;
+}
 
 export interface RunningSystem {
   readonly target: Target;
-  /** Where the members serve etcd's API. */
+  /** The addresses at which the members serve etcd's API. */
   readonly etcdEndpoints: readonly string[];
-  /** Of the members, not of what watches over them; in the order of the endpoints. */
+  /** Returns the members' process IDs, in the order of their endpoints. */
   readonly pids: () => readonly number[];
-  /** Position of the member that leads; null when they name none or not the same one. */
+  /** Returns the leader's index, or null unless all members report the same leader. */
   leader(): Promise<number | null>;
-  /** `kill -9`, at once. */
+  /** Kills a member with SIGKILL. */
   kill(member: number): void;
-  /** Starts a killed member again, where nothing else does so. */
+  /** Restarts a killed member, unless a supervisor does that. */
   revive(member: number): void;
-  /** Returns 200 when the member serves. */
+  /** Returns a member's readiness URL, which responds with 200 when the member serves. */
   readyUrl(member: number): string;
   stop(): Promise<void>;
 }
 
-/** Clock ticks per second of /proc, which Linux fixes for user space. */
+/** The clock ticks per second in /proc, which are a constant on Linux. */
 const TICKS_PER_SECOND = 100;
 
-/** CPU seconds (user and system) that the processes have used since they began. */
+/** Returns the user and system CPU seconds that the processes have used since they started. */
 export function cpuSeconds(pids: readonly number[]): number {
   let ticks = 0;
   for (const pid of pids) {
@@ -41,17 +52,17 @@ function statusBytes(pid: number, field: "VmRSS" | "RssAnon"): number {
   return Number(new RegExp(`^${field}:\\s+(\\d+) kB`, "m").exec(status)?.[1] ?? 0) * 1024;
 }
 
-/** Resident memory of each process, bytes. */
+/** Returns each process's resident memory in bytes. */
 export function residentBytes(pids: readonly number[]): readonly number[] {
   return pids.map((pid) => statusBytes(pid, "VmRSS"));
 }
 
-/** The part of it that is no page of a file, which the kernel cannot take back: bytes. */
+/** Returns each process's anonymous memory in bytes, which excludes mapped files. */
 export function anonymousBytes(pids: readonly number[]): readonly number[] {
   return pids.map((pid) => statusBytes(pid, "RssAnon"));
 }
 
-/** Milliseconds since a process began, to a hundredth of a second. */
+/** Returns the milliseconds since a process started, with a resolution of 10 ms. */
 export function processAgeMs(pid: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
@@ -59,7 +70,7 @@ export function processAgeMs(pid: number): number {
   return Number(uptime) * 1000 - (Number(fields[19]) / TICKS_PER_SECOND) * 1000;
 }
 
-/** Asks `probe` until it responds with true. @throws Error naming `what` after the deadline. */
+/** Polls until `probe` returns true, and returns the ms waited. @throws Error at the deadline */
 export async function waitFor(
   what: string,
   deadlineMs: number,
@@ -69,13 +80,13 @@ export async function waitFor(
   for (;;) {
     if (await probe()) return performance.now() - startedAt;
     if (performance.now() - startedAt > deadlineMs) {
-      throw new Error(`${what} did not come about within ${deadlineMs} ms`);
+      throw new Error(`waiting for ${what} timed out after ${deadlineMs} ms`);
     }
     await new Promise((resolve) => setTimeout(resolve, 10));
   }
 }
 
-/** True when the address responds to `GET` with a success. */
+/** Reports whether a GET of the URL succeeds within a second. */
 export async function responses(url: string): Promise<boolean> {
   try {
     const response = await fetch(url, { signal: AbortSignal.timeout(1000) });
@@ -86,7 +97,7 @@ export async function responses(url: string): Promise<boolean> {
   }
 }
 
-/** Waits until every member is ready and all name one leader. @returns its position */
+/** Waits until all members are ready and report the same leader. Returns the leader's index. */
 export async function waitForLeader(running: RunningSystem, deadlineMs: number): Promise<number> {
   let leader: number | null = null;
   await waitFor("one leader and all members ready", deadlineMs, async () => {
@@ -94,12 +105,12 @@ export async function waitForLeader(running: RunningSystem, deadlineMs: number):
     leader = (await Promise.all(members)).every(Boolean) ? await running.leader() : null;
     return leader !== null;
   });
-  if (leader === null) throw new Error("no member leads");
+  if (leader === null) throw new Error("there is no leader");
   return leader;
 }
 
-/** What all say, when they say the same. */
-export function agreed<T>(said: readonly (T | null)[]): T | null {
-  const [first = null] = said;
-  return first !== null && said.every((one) => one === first) ? first : null;
+/** Returns the value that all members report, or null if they disagree. */
+export function agreed<T>(reports: readonly (T | null)[]): T | null {
+  const [first = null] = reports;
+  return first !== null && reports.every((one) => one === first) ? first : null;
 }

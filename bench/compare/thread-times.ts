@@ -1,12 +1,12 @@
-/** CPU time of the threads of a process by name, from Linux' /proc. */
+/** Reads the CPU time of a process's threads from Linux's /proc. */
 import { readdirSync, readFileSync } from "node:fs";
 
-/** CPU seconds (user and system) by name of thread; threads of one name are added up. */
+/** User and system CPU seconds by thread name, summed over the threads that share a name. */
 export type ThreadTimes = ReadonlyMap<string, number>;
 
 const TICKS_PER_SECOND = 100;
 
-/** Threads that ended meanwhile are left out. */
+/** Returns a process's CPU seconds by thread name, without the threads that have exited. */
 export function threadSeconds(pid: number): ThreadTimes {
   const times = new Map<string, number>();
   for (const thread of readdirSync(`/proc/${pid}/task`)) {

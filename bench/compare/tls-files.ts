@@ -1,10 +1,10 @@
-/** Certificates for the members of etcd, and trust in those of both systems. */
+/** Creates certificates for etcd's members, and makes the benchmark trust a store's CA. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { createCa, issueCertificate, validForDays } from "@kvcluster/certificates";
 
-/** This process trusts it from now on. */
+/** Adds a CA file to the certificates that this process trusts. */
 export function trustCa(path: string): void {
   setDefaultCACertificates([...getCACertificates("default"), readFileSync(path, "utf8")]);
 }
@@ -15,7 +15,7 @@ export interface TlsFiles {
   readonly keyFile: string;
 }
 
-/** One certificate for all members, which are on this machine. */
+/** Creates a CA and one certificate for 127.0.0.1, which all members share. */
 export async function createTlsFiles(directory: string): Promise<TlsFiles> {
   const validity = validForDays(1);
   const ca = await createCa("Benchmark", validity);

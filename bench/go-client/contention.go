@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// together runs the task once in each worker, all at once, and returns how many failed.
+// together runs the task once in each worker, concurrently, and returns how many failed.
 func together(workers int, task func(worker int) error) int64 {
 	var failed atomic.Int64
 	var group sync.WaitGroup
@@ -26,10 +26,10 @@ func together(workers int, task func(worker int) error) int64 {
 	return failed.Load()
 }
 
-// A contest returns its number of operations and of failures.
+// A contest is a contention load. It returns its numbers of operations and failures.
 type contest func() (operations, failed int64)
 
-// mutex lets each worker take one concurrency.Mutex, again and again for order.Seconds.
+// mutex has all workers lock and unlock the same concurrency.Mutex for order.Seconds.
 func mutex(client *etcd.Client) contest {
 	sessions := make([]*concurrency.Session, order.InFlight)
 	for i := range sessions {
@@ -55,7 +55,7 @@ func mutex(client *etcd.Client) contest {
 	}
 }
 
-// swap lets each worker put one key five times, and ask for its previous value.
+// swap has each worker put the same key five times, requesting its previous value.
 func swap(client *etcd.Client) contest {
 	const puts = 5
 	return func() (int64, int64) {
@@ -92,7 +92,7 @@ func keepAlive(client *etcd.Client) contest {
 	}
 }
 
-// contend runs one contest and prints its rate, its failures and its log entries as JSON.
+// contend runs a contention load, and prints its rate, failures and log entries as JSON.
 func contend(load string) {
 	config := etcd.Config{Endpoints: order.Endpoints, Token: order.Token}
 	client := must(etcd.New(config))

@@ -13,13 +13,13 @@ import (
 	"go.uber.org/zap"
 )
 
-// The quiet user pauses this long between its requests.
+// The user whose latency is measured beside a flood pauses this long between requests.
 const quietPause = 10 * time.Millisecond
 
-// A request of the quiet user that takes longer has failed.
+// A request that is measured beside a flood counts as failed after this time.
 const quietTimeout = 5 * time.Second
 
-// Each watch of a flood replays this many revisions.
+// In a flood of watches, each watch replays this many revisions.
 const replayedRevisions = 100
 
 func logIn() *etcd.Client {
@@ -58,7 +58,8 @@ func floodRequest(kind string, client *etcd.Client) func(context.Context) error 
 		for range replayedRevisions {
 			last = must(client.Put(ctx, anyKey(), value)).Header.Revision
 		}
-		// The client opens a stream, and logs in, whenever it has had no watch.
+		// Keeps one watch open. Otherwise the client would open a new stream and log in for each
+		// watch.
 		client.Watch(ctx, "unused")
 		return func(ctx context.Context) error {
 			from := etcd.WithRev(last - replayedRevisions + 1)
@@ -101,7 +102,8 @@ func flood(kind string) {
 	check(json.NewEncoder(os.Stdout).Encode(map[string]any{"perSecond": rate}))
 }
 
-// quiet puts and gets its own key in turn, and prints the latencies and failures as JSON.
+// quiet is the measured user beside a flood. It alternately puts and gets its own key, and prints
+// the latencies and failures as JSON.
 func quiet() {
 	client := logIn()
 	requests := []func(context.Context) error{

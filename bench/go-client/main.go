@@ -1,9 +1,9 @@
-// Command go-client runs one load in a closed loop and prints its rate and latency as JSON.
-// Its only argument is the order, also JSON. Any failed request ends it.
+// Command go-client is the benchmarks' load generator. It takes a load's settings as one JSON
+// argument, runs the load, and prints its measurements as JSON. In a throughput load, each worker
+// sends its next request when the last one completes, and any failed request ends the program.
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -22,11 +23,12 @@ import (
 )
 
 var order struct {
-	Load, Token                string
-	User, Password             string
-	Endpoints                  []string
-	InFlight, ValueBytes, Keys int
-	WarmUpSeconds, Seconds     float64
+	Load, Token                 string
+	User, Password              string
+	Endpoints                   []string
+	InFlight, ValueBytes, Keys  int
+	KeysPerDirectory, LeaderPid int
+	WarmUpSeconds, Seconds      float64
 }
 
 const watches, pageKeys, batchKeys = 1000, 500, 128
@@ -47,9 +49,16 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-func prefix() string   { return fmt.Sprintf("bench/%d/", order.ValueBytes) }
-func key(n int) string { return fmt.Sprintf("%s%06d", prefix(), n) }
-func anyKey() string   { return key(rand.IntN(order.Keys)) }
+func prefix() string { return fmt.Sprintf("bench/%d/", order.ValueBytes) }
+func anyKey() string { return key(rand.IntN(order.Keys)) }
+
+func key(n int) string {
+	if order.KeysPerDirectory > 0 {
+		// The large-store test expects its keys in this format.
+		return fmt.Sprintf("data/%d/%09d", n/order.KeysPerDirectory, n)
+	}
+	return fmt.Sprintf("%s%06d", prefix(), n)
+}
 
 // fill divides the keys among the workers.
 func fill(write func(n int)) operation {
@@ -65,6 +74,8 @@ func overGRPC(load, value string) operation {
 	switch load {
 	case "fill":
 		return fill(func(n int) { must(client.Put(ctx, key(n), value)) })
+	case "fill-batches":
+		return fillBatches(client, value)
 	case "put":
 		return func(int) { must(client.Put(ctx, anyKey(), value)) }
 	case "get":
@@ -72,10 +83,10 @@ func overGRPC(load, value string) operation {
 	case "update":
 		return update(client, value)
 	case "batch":
-		return func(int) { batch(client, value) }
+		return func(int) { batch(client, value, rand.IntN(order.Keys), batchKeys) }
 	case "list":
 		return func(int) {
-			// Each list has its own revision, as in a store that is in use.
+			// A put before each list gives it a new revision, as in a store that is in use.
 			must(client.Put(ctx, anyKey(), value))
 			list(client)
 		}
@@ -100,8 +111,19 @@ func update(client *etcd.Client, value string) operation {
 	}
 }
 
-func batch(client *etcd.Client, value string) {
-	first, puts := rand.IntN(order.Keys), make([]etcd.Op, batchKeys)
+// fillBatches writes every key once, in ascending order, with many puts in each transaction.
+func fillBatches(client *etcd.Client, value string) operation {
+	var taken atomic.Int64
+	next := func() int { return int(taken.Add(batchKeys)) - batchKeys }
+	return func(int) {
+		for first := next(); first < order.Keys; first = next() {
+			batch(client, value, first, min(batchKeys, order.Keys-first))
+		}
+	}
+}
+
+func batch(client *etcd.Client, value string, first, count int) {
+	puts := make([]etcd.Op, count)
 	for i := range puts {
 		puts[i] = etcd.OpPut(key((first+i)%order.Keys), value)
 	}
@@ -133,20 +155,15 @@ func watch(client *etcd.Client, value string) operation {
 	}
 }
 
-func open(method, url, body string) io.ReadCloser {
+func send(method, url, body string) {
 	request := must(http.NewRequest(method, url, strings.NewReader(body)))
 	request.Header.Set("Authorization", "Bearer "+order.Token)
 	resp := must(http.DefaultClient.Do(request))
 	if resp.StatusCode >= 300 {
 		log.Fatalf("%s %s: %s", method, url, must(io.ReadAll(resp.Body)))
 	}
-	return resp.Body
-}
-
-func send(method, url, body string) {
-	resp := open(method, url, body)
-	must(io.Copy(io.Discard, resp))
-	check(resp.Close())
+	must(io.Copy(io.Discard, resp.Body))
+	check(resp.Body.Close())
 }
 
 func overHTTP(load, value string) operation {
@@ -160,27 +177,17 @@ func overHTTP(load, value string) operation {
 }
 
 func throughAPIServer(load, value string) operation {
-	url := func(namespace string) string {
-		return order.Endpoints[0] + "/api/v1/namespaces/" + namespace + "/configmaps"
-	}
 	label := fmt.Sprint(os.Getpid())
 	create := func(namespace string) {
 		const object = `{"metadata":{"name":"%x","labels":{"run":%q}},"data":{"text":%q}}`
-		send("POST", url(namespace), fmt.Sprintf(object, rand.Uint64(), label, value))
+		url := order.Endpoints[0] + "/api/v1/namespaces/" + namespace + "/configmaps"
+		send("POST", url, fmt.Sprintf(object, rand.Uint64(), label, value))
 	}
 	switch load {
 	case "fill":
 		return fill(func(int) { create("kube-public") })
-	case "list":
-		return func(int) { send("GET", url("kube-public"), "") }
 	case "create":
 		return func(int) { create("default") }
-	case "watch":
-		events := bufio.NewReader(open("GET", url("default")+"?watch=1&labelSelector=run="+label, ""))
-		return func(int) {
-			create("default")
-			must(events.ReadBytes('\n'))
-		}
 	}
 	panic("unknown load " + load)
 }
@@ -207,10 +214,11 @@ func main() {
 	http.DefaultClient.Transport = &http.Transport{MaxIdleConnsPerHost: order.InFlight}
 	api, load, _ := strings.Cut(order.Load, " ")
 	if run, found := map[string]func(string){
-		"contend": contend,
-		"flood":   flood,
-		"quiet":   func(string) { quiet() },
-		"users":   func(string) { enableUsers() },
+		"contend":  contend,
+		"failover": func(string) { failover() },
+		"flood":    flood,
+		"quiet":    func(string) { quiet() },
+		"users":    func(string) { enableUsers() },
 	}[api]; found {
 		run(load)
 		return

@@ -1,4 +1,4 @@
-/** What will happen, by simulated time in µs and then in order of scheduling: a binary heap. */
+/** A simulation's event queue: a binary heap, ordered by time and then by order of scheduling. */
 
 export interface ScheduledEvent {
   atUs: number;
@@ -10,7 +10,7 @@ function isBefore(a: ScheduledEvent, b: ScheduledEvent): boolean {
   return a.atUs < b.atUs || (a.atUs === b.atUs && a.order < b.order);
 }
 
-/** The driver's promises chain so deep at most between two events. */
+/** The microtask turns after each event, enough for the replica's longest promise chain. */
 const MICROTASK_TURNS = 8;
 
 export class EventQueue {
@@ -20,24 +20,24 @@ export class EventQueue {
   #leaptUs = 0;
   #steps = 0;
 
-  /** Simulated time since the start, µs. */
+  /** The simulated time since the start, in µs. */
   get nowUs(): number {
     return this.#nowUs;
   }
 
-  /** Simulated time that was leapt over, µs; part of `nowUs`. */
+  /** The simulated µs that `leap` has skipped. `nowUs` includes them. */
   get leaptUs(): number {
     return this.#leaptUs;
   }
 
-  /** Events so far. */
+  /** The number of events that have run. */
   get steps(): number {
     return this.#steps;
   }
 
   /**
-   * Time passes in which nothing happens: all that is scheduled stays as far ahead as it is. Only
-   * for a system at rest, whose next minute is like the last one.
+   * Advances the clock and postpones all scheduled events by the same time. Use it only on an idle
+   * system, whose behavior doesn't change over time.
    */
   leap(byUs: number): void {
     this.#nowUs += byUs;
@@ -45,7 +45,7 @@ export class EventQueue {
     for (const event of this.#heap) event.atUs += byUs;
   }
 
-  /** @returns a function that cancels it */
+  /** Schedules an event after a delay, and returns a function that cancels the event. */
   schedule(delayUs: number, run: () => void): () => void {
     const atUs = this.#nowUs + Math.max(0, Math.round(delayUs));
     const event: ScheduledEvent = { atUs, order: this.#order, run };
@@ -56,13 +56,13 @@ export class EventQueue {
     };
   }
 
-  /** Time of the next event; null when there is none. */
+  /** Returns the time of the next event, or null if none is scheduled. */
   nextAtUs(): number | null {
     while (this.#heap[0]?.run === null) this.#pop();
     return this.#heap[0]?.atUs ?? null;
   }
 
-  /** Runs the next event. False: there is none. */
+  /** Runs the next event. Returns false if none is scheduled. */
   step(): boolean {
     if (this.nextAtUs() === null) return false;
     const event = this.#pop();
@@ -73,7 +73,7 @@ export class EventQueue {
     return true;
   }
 
-  /** Lets things happen until `isDone`. @throws Error when it takes longer than `forUs` */
+  /** Runs events until `isDone` returns true. @throws Error if that takes longer than `forUs` */
   async runUntil(isDone: () => boolean, forUs: number): Promise<void> {
     const endUs = this.#nowUs + forUs;
     while (!isDone()) {
@@ -85,7 +85,7 @@ export class EventQueue {
     }
   }
 
-  /** Lets so much time pass. */
+  /** Advances the simulated time, and runs the events that become due. */
   async pass(forUs: number): Promise<void> {
     const endUs = this.#nowUs + forUs;
     while ((this.nextAtUs() ?? Number.POSITIVE_INFINITY) <= endUs) await this.#stepAndSettle();

@@ -1,8 +1,7 @@
 /**
- * Runs the shipped driver, core, store and frames in simulated time, with 3, 5 and 7
- * nodes and round trips of 0.1, 1 and 30 ms. What a processor takes is not simulated. The same seed
- * gives the same numbers, on any machine. `--write` puts the tables into
- * docs/reports/benchmarks.md.
+ * Measures the real replica, Raft and storage code in simulated time, with 3, 5 and 7 nodes and
+ * round trips of 0.1, 1 and 30 ms. CPU time isn't simulated. A seed gives the same numbers on any
+ * machine. `--write` puts the tables into docs/reports/benchmarks.md.
  */
 import { parseArgs } from "node:util";
 import { milliseconds, rate } from "../compare/bench-context.ts";
@@ -31,7 +30,7 @@ function numbers(text: string): readonly number[] {
 const nodes = numbers(flags.nodes);
 const roundTripsMs = numbers(flags.roundTrips);
 const inFlight = numbers(flags.inFlight);
-/** Elections are tried at both ends of the sizes. */
+/** Elections are measured only for the smallest and the largest cluster. */
 const electionNodes = [...new Set([nodes[0] ?? 3, nodes.at(-1) ?? 3])];
 const LONE_PUTS = 300;
 const WARM_UP_PUTS = 50;
@@ -145,22 +144,23 @@ async function electionTable(): Promise<string> {
 
 const startedAt = performance.now();
 const report = [
-  "### A lone put",
-  `A sync takes ${SYNC_US / 1000} ms and a byte of the log 1/${DISK_BYTES_PER_US} µs, an apply ` +
-    `${APPLY_US} µs, a node sends 1 Gbit/s. Round trips are the median's difference to the same ` +
-    "cluster without any way between its nodes, in round trips.",
+  "### A single put",
+  `A sync takes ${SYNC_US / 1000} ms, the disk writes ${DISK_BYTES_PER_US} MB/s, applying a put ` +
+    `takes ${APPLY_US} µs, and a node sends 1 Gbit/s. "Round trips" is the latency that the ` +
+    "network adds to the median, divided by the round-trip time.",
   await loneTable(),
   "### Many puts at once",
-  "256-byte values, a closed loop of so many puts over all nodes in turn. Messages and bytes are " +
-    "those of all nodes to each other, heartbeats left out.",
+  "Puts of 256 bytes are spread over all nodes. Messages and bytes count the traffic between " +
+    "nodes, without heartbeats.",
   await pipelineTable(),
   "### Elections",
-  `The leader ends ${flags.elections} times each way; a put begins every 10 ms at the others. ` +
-    "Worst is the 99th percentile of so many.",
+  `The leader fails ${flags.elections} times in each of two ways, and the table shows the time ` +
+    'until a put succeeds again. "Worst" is the 99th percentile.',
   await electionTable(),
 ].join("\n\n");
 const seconds = Math.round((performance.now() - startedAt) / 1000);
 process.stdout.write(`${report}\n\n(simulated in ${seconds} s, seed ${flags.seed})\n`);
 if (flags.write) {
-  publish("cost", `Simulated at ${commitMeasured()}, seed ${flags.seed}.\n\n${report}`);
+  const source = `<!-- commit ${commitMeasured()} -->\n\nSimulated with seed ${flags.seed}.`;
+  publish("cost", `${source}\n\n${report}`);
 }

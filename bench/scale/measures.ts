@@ -1,10 +1,10 @@
-/** What is measured in a simulated cluster: lone puts, many puts at once, and elections. */
+/** Measures single puts, concurrent puts and elections in a simulated cluster. */
 import { type Model, seeded } from "./model.ts";
 import { VirtualCluster } from "./virtual-cluster.ts";
 
 const VALUE_BYTES = 256;
 const KEYS = 10_000;
-/** Simulated time that nothing here may take, µs. */
+/** The time limit for a measurement, in simulated µs. */
 const PATIENCE_US = 600_000_000;
 
 const value = new Uint8Array(VALUE_BYTES).fill(7);
@@ -18,7 +18,7 @@ export interface Spread {
   readonly p99: number;
 }
 
-/** @param values at least one */
+/** Returns the median and the 99th percentile of a list that isn't empty. */
 export function spreadOf(values: readonly number[]): Spread {
   const sorted = [...values].sort((a, b) => a - b);
   const at = (share: number): number =>
@@ -26,28 +26,28 @@ export function spreadOf(values: readonly number[]): Spread {
   return { p50: at(0.5), p99: at(0.99) };
 }
 
-/** Where a put comes in. */
+/** The kind of node that receives the client's puts. */
 export type Entrance = "leader" | "follower" | "any";
 
 export interface LoadModel extends Model {
   readonly entrance: Entrance;
-  /** Puts under way, each followed by the next. */
+  /** The number of concurrent puts. A new put starts whenever one completes. */
   readonly inFlight: number;
   readonly puts: number;
-  /** Puts before those that count. */
+  /** The number of puts that run before the measurement starts. */
   readonly warmUpPuts: number;
 }
 
 export interface LoadMeasure {
-  /** Of a put, ms. */
+  /** The latency of a put, in ms. */
   readonly latency: Spread;
   readonly perSecond: number;
-  /** Between nodes, heartbeats left out. */
+  /** The messages between nodes for each put, without heartbeats. */
   readonly messagesPerPut: number;
   readonly bytesPerPut: number;
-  /** Of all nodes' logs together. */
+  /** The log syncs for each put, summed over all nodes. */
   readonly syncsPerPut: number;
-  /** Events of the simulation. */
+  /** The number of events that the simulation ran. */
   readonly steps: number;
 }
 
@@ -66,7 +66,7 @@ function countersOf({ time, network, syncs }: VirtualCluster): Counters {
   };
 }
 
-/** A closed loop of puts of 256 bytes. */
+/** Measures puts of 256 bytes, with a fixed number of them in flight. */
 export async function measureLoad(model: LoadModel): Promise<LoadMeasure> {
   const { entrance, inFlight, puts, warmUpPuts, nodes } = model;
   const cluster = new VirtualCluster(model);
@@ -108,11 +108,11 @@ export async function measureLoad(model: LoadModel): Promise<LoadMeasure> {
 const PROBE_EVERY_US = 10_000;
 const UNDISTURBED_US = 60_000_000;
 
-/** @returns ms from the end of the leader to the next put that a living node acknowledges */
+/** Kills the leader, and returns the ms until another node acknowledges a put. */
 async function killLeader(model: Model, isNoticed: boolean): Promise<number> {
   const cluster = new VirtualCluster(model);
   const leader = await cluster.elect();
-  // At any point of the leader's heartbeats.
+  // Waits a random time, so that the leader dies at any point between two heartbeats.
   await cluster.time.pass(1_000_000 + cluster.random() * model.options.tickMs * 10_000);
   const killedUs = cluster.time.nowUs;
   cluster.kill(leader, isNoticed);
@@ -126,7 +126,7 @@ async function killLeader(model: Model, isNoticed: boolean): Promise<number> {
       () => {
         if (state.acknowledgedUs === 0) state.acknowledgedUs = cluster.time.nowUs;
       },
-      // Sent to the leader that ended, its outcome is unknown: one of the next ones counts.
+      // A put that was forwarded to the dead leader fails, and a later put succeeds instead.
       () => undefined,
     );
     cluster.time.schedule(PROBE_EVERY_US, probe);
@@ -137,15 +137,15 @@ async function killLeader(model: Model, isNoticed: boolean): Promise<number> {
 }
 
 export interface ElectionMeasure {
-  /** Process ended, connections broke: ms until a put succeeds again. */
+  /** The ms until a put succeeds after the leader's process exits and its connections close. */
   readonly ended: Spread;
-  /** Machine gone, nothing but silence. */
+  /** The ms until a put succeeds after the leader's machine silently stops responding. */
   readonly silent: Spread;
-  /** Changes of the term in a minute in which nothing happened. */
+  /** The number of term changes in a minute without any faults. */
   readonly needless: number;
 }
 
-/** @param runs leaders ended, each way */
+/** Measures failover times, killing the leader `runs` times for each kind of failure. */
 export async function measureElections(model: Model, runs: number): Promise<ElectionMeasure> {
   const draw = seeded(model.seed);
   const times = async (isNoticed: boolean): Promise<Spread> => {

@@ -1,43 +1,43 @@
-/** What is simulated, and what it is assumed to take. Everything else is the code that ships. */
+/** The simulated cluster's settings, and the assumed speeds of its network, disks and threads. */
 import type { NodeId } from "../../node/src/raft/index.ts";
 import type { ReplicaOptions, SealingKeys } from "../../node/src/replica/index.ts";
 import { STORAGE_DEFAULTS, type StorageOptions } from "../../node/src/storage/options.ts";
 
 export interface Model {
   readonly nodes: number;
-  /** There and back between any two nodes, µs, without what a message takes to send. */
+  /** The round-trip time between any two nodes in µs, without the time to transmit a message. */
   readonly roundTripUs: number;
-  /** Without `origin`, which each node draws. */
+  /** The replicas' options, except for `origin`, which each node picks at random. */
   readonly options: Omit<ReplicaOptions, "origin">;
-  /** Left out: `STORAGE`. */
+  /** The nodes' storage options. The default is `STORAGE`. */
   readonly storage?: StorageOptions;
-  /** Left out: no node encrypts anything. */
+  /** Returns a node's encryption keys. By default, the nodes encrypt nothing. */
   readonly keys?: (id: NodeId) => SealingKeys;
   readonly seed: number;
 }
 
-/** Each way takes longer than half a round trip by so much of it on average (exponential). */
+/** The mean of a message's exponentially distributed extra delay, as a share of the round trip. */
 export const JITTER = 0.02;
-/** Of each node's sending, shared by all its messages: 1 Gbit/s. */
+/** Each node's outgoing bandwidth, which all its messages share: 1 Gbit/s. */
 export const BYTES_PER_US = 125;
-/** One write and fdatasync of the log, and its bytes at 200 MB/s. */
+/** The time for one write and fdatasync of the log. Its bytes are written at 200 MB/s on top. */
 export const SYNC_US = 500;
 export const DISK_BYTES_PER_US = 200;
-/** The writer thread, for each entry applied: `bench/state.ts`. */
+/** The writer thread's time to apply one entry, as measured by `bench/state.ts`. */
 export const APPLY_US = 25;
-/** From one thread of a node to the other. */
+/** The time that a message takes between two threads of a node. */
 export const HOP_US = 15;
-/** From a callback to the loop's next turn. */
+/** The time from a callback to the next turn of the event loop. */
 export const TURN_US = 20;
 
-/** As shipped, but files are made no larger than a short run needs. */
+/** The default storage options, with smaller files and caches for short simulations. */
 export const STORAGE: StorageOptions = {
   ...STORAGE_DEFAULTS,
   zeroFillBytes: 64 * 1024,
   recordCacheBytes: 64 * 1024,
 };
 
-/** A small generator of the splitmix family: one seed, one run. */
+/** Returns a deterministic splitmix generator of random numbers in [0, 1). */
 export function seeded(seed: number): () => number {
   let state = seed >>> 0;
   return () => {

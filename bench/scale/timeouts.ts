@@ -1,4 +1,4 @@
-/** The driver's options as a node of `make run` has them, with other times for elections. */
+/** Builds a simulated replica's options from a node's defaults and chosen election timeouts. */
 import { loadConfig } from "../../node/src/config/index.ts";
 import { replicaOptions } from "../../node/src/server/replica-settings.ts";
 import type { Model } from "./model.ts";
@@ -9,7 +9,7 @@ export interface Timeouts {
   readonly heartbeatIntervalMs: number;
 }
 
-/** What must be named and has no meaning here. */
+/** Placeholders for the settings that a node requires but the simulation doesn't use. */
 const REQUIRED: readonly string[] = [
   ...["--name", "node-1", "--dataDir", "/data", "--keyRingFile", "/ring"],
   ...["--peers.secretFile", "/secret"],
@@ -35,9 +35,9 @@ function configWith(flags: readonly string[], tuning = {}): ReturnType<typeof lo
 
 export const DEFAULT_TIMEOUTS: Timeouts = configWith([]).raft;
 
-/** Ten round trips of 30 ms, and a heartbeat for each. */
+/** Timeouts for a round trip of 30 ms: a heartbeat per round trip, and an election after ten. */
 const FIT_FOR_30_MS: Timeouts = { tickMs: 10, electionTimeoutMs: 300, heartbeatIntervalMs: 30 };
-/** For one building, not for 30 ms: what goes wrong there shows in the last column. */
+/** Timeouts for a single data center. They are too short for a round trip of 30 ms. */
 const FIT_FOR_1_MS: Timeouts = { tickMs: 10, electionTimeoutMs: 100, heartbeatIntervalMs: 20 };
 
 export const TIMEOUTS: readonly Timeouts[] = [DEFAULT_TIMEOUTS, FIT_FOR_30_MS, FIT_FOR_1_MS];

@@ -1,7 +1,7 @@
 /**
- * A cluster in simulated time: the driver, the core, the store and the frames that ship, over the
- * model's network, disk and clock. All members are voters from the first entry on. Nothing goes
- * wrong but what the caller does: faults at random are played in tests/simulation.
+ * Runs the real replica, Raft and storage code on a simulated network, disk and clock. All members
+ * are voters from the start. Faults happen only when the caller injects them; tests/simulation has
+ * the simulator with random faults.
  */
 import {
   type Configuration,
@@ -39,11 +39,11 @@ import {
 import { VirtualNetwork } from "./virtual-network.ts";
 
 const CLUSTER_ID = toClusterId("0123456789abcdef0123456789abcdef");
-/** Wall clocks begin here: what they show does not matter. */
+/** The arbitrary time at which the simulated wall clocks start. */
 const EPOCH_MS = 1_800_000_000_000;
 const ELECTION_US_MAX = 120_000_000;
 const ORIGIN_MAX = 2 ** 48 - 1;
-/** Long enough that nothing here fails for want of time. */
+/** A request deadline that is long enough for no simulated put to time out. */
 const DEADLINE_MS = 120_000;
 
 const NO_KEYS: SealingKeys = {
@@ -59,7 +59,7 @@ const NO_KEYS: SealingKeys = {
 interface Process {
   readonly replica: Replica;
   readonly storage: SimulatedStorage["storage"];
-  /** Ends its storage: nothing more reaches the disk. */
+  /** Stops the node's storage, so that no more writes reach the disk. */
   readonly endStorage: () => void;
 }
 
@@ -98,12 +98,12 @@ export class VirtualCluster {
     return this.#model.storage ?? STORAGE;
   }
 
-  /** Syncs of all logs since the start. */
+  /** The number of log syncs since the start, summed over all nodes. */
   get syncs(): number {
     return this.#syncs;
   }
 
-  /** Random numbers in [0, 1) of this run. */
+  /** The simulation's seeded generator of random numbers in [0, 1). */
   get random(): () => number {
     return this.#random;
   }
@@ -112,7 +112,7 @@ export class VirtualCluster {
     return this.#nodes.flatMap(({ isUp }, at) => (isUp ? [at] : []));
   }
 
-  /** Position of the node that leads in the latest term, if one does. */
+  /** Returns the index of the running leader with the highest term, or null if there is none. */
   leader(): number | null {
     let best: { readonly at: number; readonly term: number } | null = null;
     for (const [at, { isUp, process }] of this.#nodes.entries()) {
@@ -123,12 +123,12 @@ export class VirtualCluster {
     return best?.at ?? null;
   }
 
-  /** The latest term of any node that is up. */
+  /** Returns the highest term of any running node. */
   term(): number {
     return Math.max(...this.living.map((at) => this.replica(at).status().raft.term));
   }
 
-  /** Waits until there is a leader whom all follow. @returns its position */
+  /** Waits until all running nodes follow one leader, and returns the leader's index. */
   async elect(): Promise<number> {
     await this.time.runUntil(() => {
       const leader = this.leader();
@@ -144,7 +144,7 @@ export class VirtualCluster {
     return leader;
   }
 
-  /** Puts a value at a node; settles once that node has applied it. */
+  /** Sends a put to a node, and resolves when that node has applied it. */
   async put(at: number, key: string, value: Uint8Array): Promise<void> {
     const result = await this.replica(at).propose(
       { type: "put", key: Buffer.from(key), value, condition: { type: "none" } },
@@ -153,7 +153,7 @@ export class VirtualCluster {
     if (result.type !== "put") throw new Error(`a put came to ${result.type}`);
   }
 
-  /** So many puts at once at the leader. */
+  /** Sends the given number of concurrent puts to the leader, and waits for all of them. */
   async write(puts: number): Promise<void> {
     const leader = this.leader();
     if (leader === null) throw new Error("there is no leader");
@@ -174,13 +174,13 @@ export class VirtualCluster {
     return this.#node(at).process.replica;
   }
 
-  /** For code that runs beside a node's replica. */
+  /** Returns a node's replica, storage and runtime, for components that run beside them. */
   partsOf(at: number): Pick<Process, "replica" | "storage"> & { readonly runtime: Runtime } {
     const { process, random } = this.#node(at);
     return { ...process, runtime: this.#runtime(random) };
   }
 
-  /** Ends a node's process. @param isNoticed as for VirtualNetwork.end @returns its disk */
+  /** Kills a node, and returns its disk. If `isNoticed`, its peers see the connections close. */
   kill(at: number, isNoticed: boolean): SimulatedDisk {
     const node = this.#node(at);
     node.isUp = false;
@@ -190,7 +190,7 @@ export class VirtualCluster {
     return node.disk;
   }
 
-  /** Starts a process on what is on the disk of a node that ended. */
+  /** Restarts a killed node from the data on its disk. */
   restart(at: number): void {
     const node = this.#node(at);
     node.process = this.#open(node);
@@ -282,7 +282,7 @@ export class VirtualCluster {
     });
   }
 
-  /** What the work behind responses takes: syncs that were waited for, and applies. */
+  /** Returns the simulated µs that the writer thread spent on the given syncs and applies. */
   #workUs(responses: readonly WriterResponse[]): number {
     let us = 0;
     for (const response of responses) {
@@ -298,7 +298,7 @@ export class VirtualCluster {
 
   #runtime(random: () => number): Runtime {
     const { time } = this;
-    // Ticks of the nodes are not in step.
+    // A random phase keeps the nodes' timers from firing at the same moment.
     const phaseMs = random() * this.#model.options.tickMs;
     return {
       defer: (task) => void time.schedule(TURN_US, task),

@@ -1,8 +1,8 @@
 /**
- * The ways between nodes: each message takes half a round trip and some jitter, after what its node
- * sent before it, and none overtakes another of the same pair. Frames are encoded by the transport
- * that ships, for their size. Nothing is lost but what was sent to or by a node that ended.
- * Snapshots have connections of their own and take a second at least, while the cluster works on.
+ * A simulated network. A message takes half a round trip plus jitter, after its sender's earlier
+ * messages, and messages between two nodes stay in order. The real transport's encoding gives their
+ * size. Only messages of dead or cut-off nodes are lost. Snapshots use separate connections, and
+ * take at least a second while the cluster keeps working.
  */
 import type { ClusterId, Member, NodeId } from "../../node/src/raft/index.ts";
 import type {
@@ -19,7 +19,7 @@ import { BYTES_PER_US, JITTER } from "./model.ts";
 /** The authentication tag of a TLS record, assuming one record for each frame. */
 const TAG_BYTES = 16;
 
-/** A snapshot has four of them at least. */
+/** The time to transfer one chunk of a snapshot. A snapshot has at least four chunks. */
 const CHUNK_US = 250_000;
 
 export interface Traffic {
@@ -27,7 +27,7 @@ export interface Traffic {
   bytes: number;
 }
 
-export interface Ways {
+export interface NetworkOptions {
   readonly time: EventQueue;
   readonly roundTripUs: number;
   readonly random: () => number;
@@ -37,11 +37,11 @@ export interface Ways {
 interface Station {
   handlers: TransportHandlers | null;
   isUp: boolean;
-  /** Until then it sends what it was given before. */
+  /** The time until which the node's link is busy with earlier messages. */
   busyUntilUs: number;
 }
 
-/** Heartbeats go at their own pace, whatever is written: they are not counted. */
+/** Reports whether a message is a heartbeat or its response, which traffic counts leave out. */
 function isBackground(message: PeerMessage): boolean {
   return (
     message.type === "raft" &&
@@ -50,20 +50,20 @@ function isBackground(message: PeerMessage): boolean {
 }
 
 export class VirtualNetwork {
-  /** Everything but heartbeats, by all nodes. */
+  /** The messages and bytes that all nodes have sent, without heartbeats. */
   readonly traffic: Traffic = { messages: 0, bytes: 0 };
-  /** These nodes run, but all messages to and from them are lost. */
+  /** The nodes that keep running while all messages to and from them are lost. */
   readonly cutOff: Set<NodeId> = new Set();
-  readonly #ways: Ways;
+  readonly #options: NetworkOptions;
   readonly #stations = new Map<NodeId, Station>();
-  /** By `from>to`: when the last message of the pair arrives. */
+  /** The arrival time of the last message between two nodes, keyed by `from>to`. */
   readonly #lastUs = new Map<string, number>();
 
-  constructor(ways: Ways) {
-    this.#ways = ways;
+  constructor(options: NetworkOptions) {
+    this.#options = options;
   }
 
-  /** The transport of a node that starts now. */
+  /** Connects a starting node to the network, and returns its transport. */
   plugIn(id: NodeId): Transport {
     const station: Station = { handlers: null, isUp: true, busyUntilUs: 0 };
     this.#stations.set(id, station);
@@ -76,7 +76,7 @@ export class VirtualNetwork {
       reaches: (peer) => this.#stations.get(peer)?.isUp === true,
       sendSnapshot: (...[to, term, source, done]) => {
         const end = (isDelivered: boolean): void => {
-          this.#ways.time.schedule(this.#wayUs(), () => done(isDelivered));
+          this.#options.time.schedule(this.#delayUs(), () => done(isDelivered));
         };
         const receiver = this.#stations.get(to);
         if (receiver?.isUp !== true) return end(false);
@@ -92,20 +92,20 @@ export class VirtualNetwork {
     };
   }
 
-  /** @param isNoticed its process ended and connections broke; else the machine is just silent */
+  /** Disconnects a node. If `isNoticed`, its peers see the connections close, not silence. */
   end(id: NodeId, isNoticed: boolean): void {
     const station = this.#stations.get(id);
     if (station !== undefined) station.isUp = false;
     if (!isNoticed) return;
     for (const [other, { handlers, isUp }] of this.#stations) {
       if (isUp && other !== id) {
-        this.#ways.time.schedule(this.#wayUs(), () => handlers?.onUnreachable(id));
+        this.#options.time.schedule(this.#delayUs(), () => handlers?.onUnreachable(id));
       }
     }
   }
 
   #send(from: { id: NodeId; station: Station }, to: NodeId, message: PeerMessage): void {
-    const { time, clusterId } = this.#ways;
+    const { time, clusterId } = this.#options;
     const receiver = this.#stations.get(to);
     if (!from.station.isUp || receiver === undefined) return;
     if (this.cutOff.has(from.id) || this.cutOff.has(to)) return;
@@ -121,7 +121,7 @@ export class VirtualNetwork {
       Math.max(time.nowUs, from.station.busyUntilUs) + bytes / BYTES_PER_US;
     const pair = `${from.id}>${to}`;
     const earliest = this.#lastUs.get(pair) ?? 0;
-    const atUs = Math.max(earliest, from.station.busyUntilUs + this.#wayUs());
+    const atUs = Math.max(earliest, from.station.busyUntilUs + this.#delayUs());
     this.#lastUs.set(pair, atUs);
     time.schedule(atUs - time.nowUs, () => {
       if (receiver.isUp) receiver.handlers?.onMessage(from.id, copy);
@@ -135,17 +135,17 @@ export class VirtualNetwork {
   ): void {
     const next = (): void => this.#carryChunks(source, onChunk, onAborted);
     source.next((chunk) => {
-      this.#ways.time.schedule(CHUNK_US, () => onChunk(chunk, next));
+      this.#options.time.schedule(CHUNK_US, () => onChunk(chunk, next));
     }, onAborted);
   }
 
-  #wayUs(): number {
-    const { roundTripUs, random } = this.#ways;
+  #delayUs(): number {
+    const { roundTripUs, random } = this.#options;
     return roundTripUs / 2 - Math.log(1 - random()) * roundTripUs * JITTER;
   }
 }
 
-/** Bytes that a sender may still stamp are not shared with the receiver. */
+/** Copies forwarded proposals, because the sender may still modify their bytes. */
 function copied(message: PeerMessage): PeerMessage {
   return message.type === "forward"
     ? {

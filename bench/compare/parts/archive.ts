@@ -1,4 +1,4 @@
-/** Continuous backups on SeaweedFS: what archiving costs, and how long a restore takes. */
+/** Measures continuous backups on SeaweedFS: how much they slow puts, and the time to restore. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
@@ -19,23 +19,22 @@ import {
   withSystem,
 } from "../bench-context.ts";
 import { etcdVersion } from "../etcd-system.ts";
-import { fill } from "../fill.ts";
 import { startKvCluster } from "../kvcluster-system.ts";
 import { PORT_OFFSET, type RunningSystem, responses, waitFor } from "../running-system.ts";
 import { table } from "../table.ts";
-import { buildGoClient, KEYS, type Result, runLoad } from "./go-client.ts";
+import { fillManyKeys, KEYS, type Result, runLoad } from "./go-client.ts";
 
 const execute = promisify(execFile);
 const WAIT_MS = 600_000;
 const NODE_DIST = join(import.meta.dirname, "../../../node/dist");
-/** As the operator and the image set them for 256 MiB. */
+/** The environment that the operator and the image give a node with 256 MiB of memory. */
 const SMALLEST_POD = {
   KVCLUSTER_MEMORY_BYTES: String(256 * 1024 ** 2),
   NODE_OPTIONS: "--max-old-space-size=96 --max-semi-space-size=4",
   MALLOC_ARENA_MAX: "2",
   MALLOC_MMAP_THRESHOLD_: "262144",
 };
-/** Prints a process's peak memory, in KiB, as its last line. */
+/** A module for `--import` that prints the process's peak memory in KiB when it exits. */
 const REPORT_PEAK =
   'data:text/javascript,process.on("exit",()=>console.log(process.resourceUsage().maxRSS))';
 
@@ -50,7 +49,7 @@ async function backupStatus({ target }: RunningSystem, action = "") {
   return shard;
 }
 
-/** Also proves that the archive has kept up, without a gap. */
+/** Waits until the archive has every revision without a gap, and returns the latest revision. */
 async function awaitArchived(running: RunningSystem): Promise<number> {
   const { revision } = await backupStatus(running);
   await waitFor("a complete archive", WAIT_MS, async () => {
@@ -62,7 +61,10 @@ async function awaitArchived(running: RunningSystem): Promise<number> {
 
 type Pair = readonly [plain: Result, archived: Result];
 
-/** Both run at the same time, because the machine's speed drifts by more than they differ. */
+/**
+ * Measures puts with and without archiving. Both clusters run at the same time, because the
+ * machine's speed drifts by more than they differ.
+ */
 async function measurePuts(context: BenchContext, url: string): Promise<readonly Pair[]> {
   await using cleanup = new AsyncDisposableStack();
   const { path } = cleanup.use(mkdtempDisposableSync(join(context.directory, "puts-")));
@@ -97,7 +99,7 @@ function putsTable(pairs: readonly Pair[]): string {
   return table(
     ["", "Without", "With archiving", "Median ratio", `Range of ${pairs.length} rounds`],
     [
-      row("Puts a second (goal: 0.95)", "perSecond"),
+      row("Puts a second", "perSecond"),
       row("CPU µs of all nodes for a put", "cpuMicros"),
       row("p99 ms", "p99"),
     ],
@@ -106,7 +108,7 @@ function putsTable(pairs: readonly Pair[]): string {
 
 interface Restore {
   readonly title: string;
-  /** Both get a new data directory. */
+  /** Returns the command that restores a backup into a new data directory. */
   readonly restore: (dataDir: string) => readonly [string, ...string[]];
   readonly start: (dataDir: string) => readonly [string, ...string[]];
   readonly readyUrl: string;
@@ -136,16 +138,6 @@ async function timeRestore({ directory }: BenchContext, { restore, start, readyU
   }
 }
 
-async function fillAll({ sizes }: BenchContext, { target }: RunningSystem): Promise<void> {
-  const { to } = await fill(target, {
-    from: 0,
-    to: sizes.manyKeys,
-    valueBytes: VALUE_BYTES,
-    secondsMax: WAIT_MS / 1000,
-  });
-  if (to < sizes.manyKeys) throw new Error(`${target.system} took only ${to} keys`);
-}
-
 async function prepareEtcd(context: BenchContext, etcd: string): Promise<Restore> {
   const { directory } = context;
   const file = join(directory, "etcd.db");
@@ -157,7 +149,7 @@ async function prepareEtcd(context: BenchContext, etcd: string): Promise<Restore
   });
   await execute("go", ["build", "-o", "etcdutl", module], { cwd: directory });
   const url = await withSystem(context, "etcd", async (running) => {
-    await fillAll(context, running);
+    await fillManyKeys(context, running);
     const endpoint = `http://${running.etcdEndpoints[0]}`;
     await execute(join(dirname(etcd), "etcdctl"), [
       "--endpoints",
@@ -193,7 +185,7 @@ async function prepareArchive(context: BenchContext, url: string): Promise<reado
   await using cleanup = new AsyncDisposableStack();
   const running = await startKvCluster(directory, { env: { ARCHIVE: url } });
   cleanup.defer(running.stop);
-  await fillAll(context, running);
+  await fillManyKeys(context, running);
   await backupStatus(running, "/full");
   const revision = await awaitArchived(running);
   const newRing = join(directory, "new-ring.json");
@@ -251,7 +243,7 @@ async function measureRestores(context: BenchContext, url: string): Promise<stri
   }
   const etcdSeconds = median(rows[ours.length]?.seconds ?? []);
   return table(
-    ["Restore", "Seconds", "× etcd (goal: 2)", "Peak MiB resident (goal: 256)"],
+    ["Restore", "Seconds", "× etcd", "Peak MiB resident"],
     rows.map(({ restore, seconds, peakBytes }) => [
       restore.title,
       median(seconds).toFixed(1),
@@ -264,24 +256,23 @@ async function measureRestores(context: BenchContext, url: string): Promise<stri
 async function withS3(
   measure: (url: (prefix: string) => string) => Promise<string[]>,
 ): Promise<PartReport> {
-  // Only now, because it installs signal handlers.
+  // The S3 test server is imported late, because its module installs signal handlers.
   const { startS3Server } = await import(
     "../../../tests/integration/harness/s3-server.test-kit.ts"
   );
   const s3 = await startS3Server();
   try {
     const url = (prefix: string) => s3.url(prefix, { endpoint: s3.directEndpoint });
-    return { text: (await measure(url)).join("\n\n"), measurements: [] };
+    return { text: (await measure(url)).join("\n\n") };
   } finally {
     await s3.stop();
   }
 }
 
-async function runPuts(context: BenchContext): Promise<PartReport> {
-  await buildGoClient(context);
-  return await withS3(async (url) => {
+function runPuts(context: BenchContext): Promise<PartReport> {
+  return withS3(async (url) => {
     const pairs: Pair[] = [];
-    // Two starts of the same cluster differ by a few percent, so each pair is started anew.
+    // Two starts of the same cluster differ by a few percent, so each round starts new clusters.
     for (let start = 0; start < context.sizes.rounds; start += 1)
       pairs.push(...(await measurePuts(context, url(`puts-${start}`))));
     return [

@@ -1,4 +1,4 @@
-/** Locks, one busy key and many leases, with etcd's Go client on both systems. */
+/** Measures contended locks, one busy key and many leases on KVCluster and etcd. */
 import {
   type BenchContext,
   type Both,
@@ -12,7 +12,7 @@ import {
 import { inRounds } from "../rounds.ts";
 import type { RunningSystem } from "../running-system.ts";
 import { table } from "../table.ts";
-import { buildGoClient, type Load, type Result, runLoad } from "./go-client.ts";
+import { type Load, type Result, runLoad } from "./go-client.ts";
 
 const KEEP_ALIVE_SECONDS = 60;
 
@@ -62,16 +62,14 @@ async function measure(context: BenchContext, both: Both<RunningSystem>): Promis
 }
 
 const about = `One Go client of etcd knows all three members. Each row shows the median round, but
-our failures are those of all rounds. The leases are renewed for ${KEEP_ALIVE_SECONDS} s at the
-client's own pace, and a lost lease is a failure. \`make test-long SUITE=go-contention\` also
-renews them at a follower, with 5 ms between the nodes.`;
+KVCluster's failures are summed over all rounds. The leases are renewed for ${KEEP_ALIVE_SECONDS} s,
+and a lost lease counts as a failure.`;
 
 async function run(context: BenchContext): Promise<PartReport> {
-  await buildGoClient(context);
   const rows = await withBoth(context, (both) => measure(context, both));
   const head = ["/s", "failed", "log entries each"];
   const header = ["", ...head, ...head.map((name) => `etcd ${name}`), "ratio /s"];
-  return { text: `${about}\n\n${table(header, rows)}`, measurements: [] };
+  return { text: `${about}\n\n${table(header, rows)}` };
 }
 
 export const contentionPart: Part = { name: "contention", title: "Contention", run };

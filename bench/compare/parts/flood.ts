@@ -1,4 +1,4 @@
-/** Whether a client keeps its latency beside another one that floods its node, without limits. */
+/** Measures a client's latency while another client floods the same node, without rate limits. */
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
@@ -19,14 +19,14 @@ import {
 } from "../bench-context.ts";
 import type { RunningSystem } from "../running-system.ts";
 import { table } from "../table.ts";
-import { buildGoClient, KEYS, programOf, type Result, runLoad } from "./go-client.ts";
+import { KEYS, programOf, type Result, runLoad } from "./go-client.ts";
 
 const execute = promisify(execFile);
 
 const FLOODS = ["puts", "lists", "watches", "logins"] as const;
 const FLOOD_IN_FLIGHT = 256;
 
-/** What both clients need to reach the flooded member. */
+/** The flooded member's address, and the password of the quiet and the flooding user. */
 interface Target {
   readonly endpoints: readonly string[];
   readonly password: string;
@@ -106,7 +106,6 @@ function cellsOf(rounds: readonly Round[]): string[] {
 }
 
 async function run(context: BenchContext): Promise<PartReport> {
-  await buildGoClient(context);
   const { path, password } = await writePolicies(context.directory);
   const measure = (running: RunningSystem) => measureSystem(context, running, password);
   const env = { KVCLUSTER_AUTH_POLICIES_FILE: path };
@@ -123,7 +122,7 @@ async function run(context: BenchContext): Promise<PartReport> {
     "keys, watches that replay 100 revisions, or logins. " +
     `No limits are configured. Medians of ${context.sizes.rounds} rounds; etcd is in parentheses.`;
   const cells = table([...head, "Failed requests", "The flood's requests a second"], rows);
-  return { text: `${about}\n\n${cells}`, measurements: [] };
+  return { text: `${about}\n\n${cells}` };
 }
 
 export const floodPart: Part = { name: "flood", title: "A client beside a flood", run };

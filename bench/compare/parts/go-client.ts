@@ -1,4 +1,6 @@
-/** Both systems under their real clients: etcd's Go client, and the API server of Kubernetes. */
+/**
+ * Runs loads with etcd's Go client and with kube-apiserver, and builds the main benchmark table.
+ */
 import { execFile } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -14,6 +16,7 @@ import {
   rate,
   ratioOf,
   showRatio,
+  VALUE_BYTES,
   withBoth,
 } from "../bench-context.ts";
 import { ratioChart } from "../chart.ts";
@@ -24,20 +27,29 @@ import { createTlsFiles } from "../tls-files.ts";
 
 const execute = promisify(execFile);
 
-/** What bench/go-client does. */
+/** A load for the load generator in bench/go-client. */
 export interface Load {
   readonly load: string;
   readonly inFlight: number;
   readonly valueBytes: number;
   readonly keys: number;
   readonly warmUpSeconds?: number;
-  /** Left out: each worker does its operation once. */
+  /** The duration of the load. Without it, each worker runs its operation once. */
   readonly seconds?: number;
+  /** The time limit for the whole load. The default is two minutes. */
+  readonly timeoutMs?: number;
+  /** Selects the large-store test's key format, with this many keys in each directory. */
+  readonly keysPerDirectory?: number;
+  /** The process that the load `failover` kills. */
+  readonly leaderPid?: number;
 }
 
 type Metric = "operations" | "perSecond" | "p50" | "p99" | "cpuMicros" | "generatorCpuSeconds";
-/** Only contests count `failed` and `entries`, and they have no latencies. */
-export type Result = Readonly<Record<Metric | "failed" | "entries", number>>;
+/**
+ * A load's measurements. Contention loads report `failed` and `entries` instead of latencies, and
+ * the failover load reports only `failoverMs`.
+ */
+export type Result = Readonly<Record<Metric | "failed" | "entries" | "failoverMs", number>>;
 type BuildDirectory = Pick<BenchContext, "directory">;
 
 const API_SERVER_PORTS = { kvcluster: 25_401, etcd: 25_402 };
@@ -59,22 +71,27 @@ export async function buildGoClient(context: BuildDirectory): Promise<void> {
 export async function runLoad(
   context: BuildDirectory,
   on: Pick<RunningSystem, "target" | "etcdEndpoints" | "pids">,
-  asked: Load,
+  requested: Load,
 ): Promise<Result> {
   const { system, token, caFile } = on.target;
-  const load = system === "etcd" ? asked.load.replace("http", "grpc") : asked.load;
-  const endpoints = /^(grpc|contend)/.test(load) ? on.etcdEndpoints : on.target.endpoints;
-  const order = JSON.stringify({ ...asked, load, endpoints, token });
+  const load = system === "etcd" ? requested.load.replace("http", "grpc") : requested.load;
+  const endpoints = /^(grpc|contend|failover)/.test(load) ? on.etcdEndpoints : on.target.endpoints;
+  const order = JSON.stringify({ ...requested, load, endpoints, token });
   const before = cpuSeconds(on.pids());
-  const options = { env: { SSL_CERT_FILE: caFile }, timeout: LOAD_MS_MAX };
+  const options = { env: { SSL_CERT_FILE: caFile }, timeout: requested.timeoutMs ?? LOAD_MS_MAX };
   const result = JSON.parse((await execute(programOf(context), [order], options)).stdout);
   return { ...result, cpuMicros: ((cpuSeconds(on.pids()) - before) * 1e6) / result.operations };
 }
 
-/** A load, and the ratios to etcd's rate that it must and should reach. */
+/** Writes the keys of the benchmarks `million` and `restore`, in transactions of 128 puts. */
+export async function fillManyKeys(context: BenchContext, on: RunningSystem): Promise<void> {
+  const load = { load: "grpc fill-batches", inFlight: 8, valueBytes: VALUE_BYTES };
+  await runLoad(context, on, { ...load, keys: context.sizes.manyKeys, timeoutMs: 600_000 });
+}
+
+/** A load that has a row in the main benchmark table. */
 export interface Row extends Omit<Load, "keys"> {
   readonly title: string;
-  readonly goal: readonly [floor: number, target: number];
 }
 
 type Measured = Row & Both<Result>;
@@ -82,27 +99,21 @@ type Measured = Row & Both<Result>;
 const small = { inFlight: 256, valueBytes: 256 };
 const object = { inFlight: 1, valueBytes: 2048 };
 export const clientRows: readonly Row[] = [
-  { ...small, title: "Puts", load: "grpc put", goal: [1.5, 2] },
-  { ...small, title: "Linearizable gets", load: "grpc get", goal: [1.8, 2.5] },
-  {
-    ...object,
-    title: "Update transactions, 2 KiB",
-    load: "grpc update",
-    inFlight: 256,
-    goal: [1.6, 2],
-  },
-  { ...object, title: "Lists of 10,000 values of 2 KiB", load: "grpc list", goal: [1.1, 1.5] },
-  { ...small, title: "One put at a time", load: "grpc put", inFlight: 1, goal: [0.9, 1.15] },
-  { ...small, title: "Transactions of 128 puts", load: "grpc batch", inFlight: 16, goal: [1, 1.2] },
-  { title: "Puts of 4 KiB", load: "grpc put", inFlight: 64, valueBytes: 4096, goal: [1.1, 1.3] },
-  { ...small, title: "Puts, our HTTP API", load: "http put", goal: [1.4, 1.8] },
-  { ...small, title: "Gets, our HTTP API", load: "http get", goal: [1.4, 1.8] },
+  { ...small, title: "Puts", load: "grpc put" },
+  { ...small, title: "Linearizable gets", load: "grpc get" },
+  { ...object, title: "Update transactions, 2 KiB", load: "grpc update", inFlight: 256 },
+  { ...object, title: "Lists of 10,000 values of 2 KiB", load: "grpc list" },
+  { ...small, title: "One put at a time", load: "grpc put", inFlight: 1 },
+  { ...small, title: "Transactions of 128 puts", load: "grpc batch", inFlight: 16 },
+  { title: "Puts of 4 KiB", load: "grpc put", inFlight: 64, valueBytes: 4096 },
+  { ...small, title: "One put to 1,000 watchers", load: "grpc watch", inFlight: 1 },
+  { ...small, title: "Puts, our HTTP API", load: "http put" },
+  { ...small, title: "Gets, our HTTP API", load: "http get" },
 ];
 const apiServerRow: Row = {
   ...object,
   title: "kube-apiserver, one create at a time",
   load: "kubernetes create",
-  goal: [0.9, 1.1],
 };
 export const KEYS = 10_000;
 
@@ -119,7 +130,7 @@ async function compare(
   const load = { ...row, keys: KEYS };
   // V8 compiles the code for each kind of load while it runs, which takes longer than a round.
   await runOnBoth(context, both, { ...load, seconds: 2 * warmUpSeconds });
-  // There are many rows, so each round is shorter than in the other parts.
+  // The main table has many rows, so its rounds are shorter than those of other benchmarks.
   const round = { ...load, seconds: seconds / 4, warmUpSeconds: warmUpSeconds / 4 };
   const measure = (on: RunningSystem): Promise<Result> => runLoad(context, on, round);
   const measured = { ...row, ...(await inRounds(both, { rounds, by: rateOf, measure })) };
@@ -171,22 +182,22 @@ async function measureApiServers(context: BenchContext): Promise<Measured> {
     const fill = { load: "kubernetes fill", inFlight: 16, keys: 500, valueBytes: 2048 };
     await runOnBoth(context, { kvcluster, etcd }, fill);
     const measured = await compare(context, { kvcluster, etcd }, apiServerRow);
-    // A store that stops would wait for their watches.
+    // Stops the API servers first, because a store's shutdown would wait for their watches.
     servers.dispose();
     return measured;
   });
 }
 
-const HEAD = ["Load", "In flight", "× etcd", "Floor", "Target", "Per second", "p99 ms", "CPU µs"];
+const HEAD = ["Load", "In flight", "× etcd", "Per second", "p99 ms", "CPU µs"];
 
 function cellsOf(row: Measured): string[] {
-  const [floor, target] = row.goal;
   const ratio = ratioOf(row, rateOf);
   const pair = (show: (one: Result) => string): string =>
     `${show(row.kvcluster)} (${row.etcd === null ? "–" : show(row.etcd)})`;
   return [
-    ...[row.title, `${row.inFlight}`, `**${showRatio(ratio)}**`],
-    ...[ratio !== null && ratio < floor ? `${floor}, missed` : `${floor}`, `${target}`],
+    row.title,
+    `${row.inFlight}`,
+    `**${showRatio(ratio)}**`,
     pair(({ perSecond }) => (perSecond < 100 ? perSecond.toFixed(1) : rate(perSecond))),
     pair(({ p99 }) => milliseconds(p99)),
     pair(({ cpuMicros }) => rate(cpuMicros)),
@@ -194,14 +205,13 @@ function cellsOf(row: Measured): string[] {
 }
 
 async function run(context: BenchContext): Promise<PartReport> {
-  await buildGoClient(context);
   const { rows, resident } = await withBoth(context, (both) => measureClients(context, both));
   rows.push(await measureApiServers(context));
   const [ours, etcd = "–"] = resident;
-  const memory = `Afterwards, a node has up to ${ours} MiB resident (${etcd}). Our goal is 360.`;
+  const memory = `Afterwards, a node has up to ${ours} MiB resident (${etcd}).`;
   const text = `${table(HEAD, rows.map(cellsOf))}\n\netcd's numbers are in parentheses. ${memory}`;
   const bars = rows.map((row) => ({ title: row.title, ratio: ratioOf(row, rateOf) ?? 0 }));
-  return { text, chart: ratioChart(bars), measurements: [] };
+  return { text, chart: ratioChart(bars) };
 }
 
 export const goClientPart: Part = { name: "go", title: "Go clients and Kubernetes", run };

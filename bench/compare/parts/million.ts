@@ -1,8 +1,8 @@
-/** A node with a million keys: its memory at rest, and its restart until it is ready. */
+/** Measures the idle memory and the restart time of a node with a million keys. */
+import { setTimeout } from "node:timers/promises";
 import {
   type BenchContext,
   count,
-  elapsed,
   mebibytes,
   median,
   onBoth,
@@ -13,8 +13,6 @@ import {
   showRatio,
   VALUE_BYTES,
 } from "../bench-context.ts";
-import { fill } from "../fill.ts";
-import { measure } from "../run-load.ts";
 import {
   anonymousBytes,
   processAgeMs,
@@ -25,28 +23,27 @@ import {
   waitForLeader,
 } from "../running-system.ts";
 import { table } from "../table.ts";
+import { fillManyKeys, runLoad } from "./go-client.ts";
 
-const FILL_SECONDS_MAX = 400;
 const RESTART_MS_MAX = 120_000;
 /**
- * Single puts after the batches, so that neither holds the fill's large log entries any more: both
- * keep the last 5,000 to 10,000 entries.
+ * The number of single puts after the fill. Both stores keep their last 5,000 to 10,000 log
+ * entries, so these puts displace the fill's large entries.
  */
 const SINGLE_PUTS = 20_000;
-const SINGLE_PUTS_RATE = 1_000;
 
 interface ManyKeys {
   readonly keys: number;
   readonly fillSeconds: number;
-  /** Before the first key. */
+  /** Each member's resident bytes before the first key is written. */
   readonly residentEmpty: readonly number[];
   readonly resident: readonly number[];
   readonly anonymous: readonly number[];
-  /** From the start of the process to its first 200, ms. */
+  /** The ms from process start to readiness, for each restart. */
   readonly restarts: readonly number[];
 }
 
-/** Kills a follower, so that no election is part of it. @returns ms from its start to ready */
+/** Restarts a follower, which needs no election. Returns the ms from its start until it's ready. */
 async function restart(running: RunningSystem): Promise<number> {
   const leader = await waitForLeader(running, RESTART_MS_MAX);
   const member = (leader + 1) % running.target.endpoints.length;
@@ -64,39 +61,29 @@ async function restart(running: RunningSystem): Promise<number> {
   return processAgeMs(pid);
 }
 
-async function explore(running: RunningSystem, context: BenchContext): Promise<ManyKeys> {
+async function measure(running: RunningSystem, context: BenchContext): Promise<ManyKeys> {
   const { sizes, say } = context;
   const { system } = running.target;
-  await elapsed(sizes.restSeconds);
+  await setTimeout(sizes.restSeconds * 1000);
   const residentEmpty = residentBytes(running.pids());
-  const filled = await fill(running.target, {
-    from: 0,
-    to: sizes.manyKeys,
-    valueBytes: VALUE_BYTES,
-    secondsMax: FILL_SECONDS_MAX,
-  });
-  say(`  ${system}: ${count(filled.to)} keys in ${filled.seconds.toFixed(0)} s`);
-  await measure(running, {
-    mix: "put",
-    connections: 64,
-    rate: SINGLE_PUTS_RATE,
-    seconds: Math.min(sizes.manyKeys, SINGLE_PUTS) / SINGLE_PUTS_RATE,
-    warmUpSeconds: 0,
-    keys: filled.to,
-    valueBytes: VALUE_BYTES,
-  });
-  await elapsed(sizes.restSeconds);
+  const keys = sizes.manyKeys;
+  const startedAt = performance.now();
+  await fillManyKeys(context, running);
+  const fillSeconds = (performance.now() - startedAt) / 1000;
+  say(`  ${system}: ${count(keys)} keys in ${fillSeconds.toFixed(0)} s`);
+  const puts = { load: "grpc fill", inFlight: 4, valueBytes: VALUE_BYTES };
+  await runLoad(context, running, { ...puts, keys: Math.min(keys, SINGLE_PUTS) });
+  await setTimeout(sizes.restSeconds * 1000);
   const resident = residentBytes(running.pids());
   const anonymous = anonymousBytes(running.pids());
   const restarts: number[] = [];
   for (let n = 0; n < sizes.restarts; n += 1) restarts.push(await restart(running));
   const ready = median(restarts);
   say(`  ${system}: ${resident.map(mebibytes).join(", ")} MiB; ready after ${rate(ready)} ms`);
-  const { to: keys, seconds: fillSeconds } = filled;
   return { keys, fillSeconds, residentEmpty, resident, anonymous, restarts };
 }
 
-/** Of the largest member. */
+/** Returns the resident bytes of the member that uses the most memory. */
 function residentOf({ resident }: ManyKeys): number {
   return Math.max(...resident);
 }
@@ -123,40 +110,27 @@ function row(name: string, one: ManyKeys): string[] {
 }
 
 async function run(context: BenchContext): Promise<PartReport> {
-  const both = await onBoth(context, (running) => explore(running, context));
+  const both = await onBoth(context, (running) => measure(running, context));
   const { restSeconds, restarts } = context.sizes;
-  const measured = (of: (one: ManyKeys) => number, show: (value: number) => string) => ({
-    kvcluster: show(of(both.kvcluster)),
-    etcd: both.etcd === null ? "–" : show(of(both.etcd)),
-    ratio: ratioOf(both, of),
-  });
   const header = [
     ...["", "keys", "MiB resident, empty", "filled, keys/s", "MiB resident", "MiB anonymous"],
     ...["start → ready, ms (median)", "worst"],
   ];
-  return {
-    text: [
-      `${restSeconds} s of rest without a key, then filled in batches of 128 puts of ` +
-        `${VALUE_BYTES} bytes, then ${count(SINGLE_PUTS)} single puts, then ${restSeconds} s of ` +
-        "rest. Resident memory holds pages of files that the kernel can take back (etcd maps its " +
-        "database); anonymous memory does not. Then a " +
-        `follower is killed ${restarts} times (kill -9); the time runs from the start of its ` +
-        "next process to the first 200 of its `/readyz` (etcd: `/health`).",
-      table(header, [
-        row("KVCluster", both.kvcluster),
-        ...(both.etcd === null ? [] : [row("etcd", both.etcd)]),
-        [
-          ...["ratio", "", "", "", showRatio(ratioOf(both, residentOf))],
-          ...[showRatio(ratioOf(both, anonymousOf)), showRatio(ratioOf(both, readyMsOf)), ""],
-        ],
-      ]),
-    ].join("\n\n"),
-    measurements: [
-      { goal: "memory", ...measured(residentOf, mebibytes) },
-      { goal: "anonymousMemory", ...measured(anonymousOf, mebibytes) },
-      { goal: "restart", ...measured(readyMsOf, rate) },
+  const about =
+    `The store is filled in batches of 128 puts of ${VALUE_BYTES} bytes, followed by ` +
+    `${count(SINGLE_PUTS)} single puts. Memory is measured before and afterwards, each time ` +
+    `after ${restSeconds} idle seconds. Resident memory includes mapped files, such as etcd's ` +
+    `database, and anonymous memory doesn't. Then a follower is killed ${restarts} times, and ` +
+    "timed from the start of its new process until it's ready.";
+  const rows = [
+    row("KVCluster", both.kvcluster),
+    ...(both.etcd === null ? [] : [row("etcd", both.etcd)]),
+    [
+      ...["ratio", "", "", "", showRatio(ratioOf(both, residentOf))],
+      ...[showRatio(ratioOf(both, anonymousOf)), showRatio(ratioOf(both, readyMsOf)), ""],
     ],
-  };
+  ];
+  return { text: `${about}\n\n${table(header, rows)}` };
 }
 
 export const millionPart: Part = { name: "million", title: "A million keys at rest", run };

@@ -1,6 +1,6 @@
 /**
- * What sharding gains and costs. More processes can't be faster on the same cores, so each node
- * gets the same CPU quota, which stands in for a machine of its own.
+ * Measures the gains and costs of sharding. More processes can't be faster on the same cores, so
+ * each node gets the same CPU quota, which stands in for a machine of its own.
  */
 import { join } from "node:path";
 import { environmentWith } from "../../../tests/integration/harness/memory-limit.test-kit.ts";
@@ -16,11 +16,11 @@ import {
   rate,
 } from "../bench-context.ts";
 import { table } from "../table.ts";
-import { buildGoClient, type Load, type Result, runLoad } from "./go-client.ts";
+import { type Load, type Result, runLoad } from "./go-client.ts";
 
-/** Nine nodes and the baseline then leave half a core of two to the load generators. */
+/** Each node's CPU quota. Twelve nodes leave half a core of two to the load generators. */
 const CORES_PER_NODE = 0.12;
-/** The Go client's keys are this prefix and six digits. Each thousand is a block. */
+/** The Go client's keys are this prefix and six digits. They move in blocks of 1,000. */
 const PREFIX = "bench/256/";
 const BLOCKS = 6;
 const IN_FLIGHT_PER_NODE = 128;
@@ -45,7 +45,7 @@ class Subject {
   readonly #context: BenchContext;
 
   constructor(context: BenchContext, { shards, nodes }: (typeof LAYOUTS)[number]) {
-    // The tests check their files 20 times as often, which would take much of a quota.
+    // Test nodes reload their key files 20 times as often, which would use much of a CPU quota.
     const settings = { auth: { reloadMs: 2000 }, sharding: shards === 1 ? { shard: -1 } : {} };
     const environment = environmentWith(1024);
     this.store = new ShardedStore(shards, {
@@ -67,7 +67,7 @@ class Subject {
       await store.move(`${PREFIX}00${block}`, Math.floor((block * count) / BLOCKS));
     }
     await this.run({ load: "grpc fill" });
-    // V8 compiles in every process, which would use up a quota.
+    // Warms up without CPU quotas, because V8's compilation in every process would use them up.
     await this.run({
       load: "grpc put",
       seconds: (this.#context.sizes.firstSeconds * store.nodes.length) / 2,
@@ -99,7 +99,7 @@ class Subject {
     return await this.run({ load: "grpc put", seconds, warmUpSeconds: warmUpSeconds / 2 });
   }
 
-  /** CPU of all nodes per get of a key on shard 0: through its own nodes, and through shard 1's. */
+  /** Compares the CPU time of a get through the key's own shard and through another shard. */
   async compareGets(): Promise<string> {
     const { rounds, seconds } = this.#context.sizes;
     const load = { load: "grpc get", keys: 1000, seconds: seconds / 2 };
@@ -114,10 +114,10 @@ class Subject {
     const both =
       `${rate(local)} µs of CPU through a node of its own shard, ` +
       `and ${rate(remote)} µs through another`;
-    return `A get costs ${both}: ${(remote / local).toFixed(2)} × (goal: at most 1.6).`;
+    return `A get costs ${both}: ${(remote / local).toFixed(2)} ×.`;
   }
 
-  /** The slowest write to a range during each of its moves, which is at least the pause. */
+  /** Measures the slowest write during each range move, an upper bound for the move's pause. */
   async measurePauses(): Promise<string> {
     const { store } = this;
     const slowest = [0];
@@ -144,14 +144,13 @@ class Subject {
     await Promise.all([move(), write()]);
     return (
       `In ${slowest.length} moves of 1,000 keys under one writer, ` +
-      `a move's slowest write took ${describeTimes(slowest)} (goal: below 100). ` +
+      `a move's slowest write took ${describeTimes(slowest)}. ` +
       `All writes took ${describeTimes(all)}.`
     );
   }
 }
 
 async function run(context: BenchContext): Promise<PartReport> {
-  await buildGoClient(context);
   const rows: string[][] = [];
   const notes: string[] = [];
   // The machine's speed drifts, so the baseline runs during the same seconds as each layout.
@@ -188,7 +187,7 @@ async function run(context: BenchContext): Promise<PartReport> {
     `Each node has a quota of ${CORES_PER_NODE} cores, ` +
     `and ${IN_FLIGHT_PER_NODE} puts in flight. ` +
     "The unsharded nodes (in parentheses) run at the same time. Without quotas:";
-  return { text: `${table(head, rows)}\n\n${setup}\n\n- ${notes.join("\n- ")}`, measurements: [] };
+  return { text: `${table(head, rows)}\n\n${setup}\n\n- ${notes.join("\n- ")}` };
 }
 
 export const shardsPart: Part = { name: "shards", title: "Shards", run };

@@ -41,6 +41,7 @@ export class Site implements AsyncDisposable {
     const names = [1, 2, 3].map((number) => `${options.namePrefix ?? ""}node-${number}`);
     const cluster = new TestCluster({
       ...options,
+      servesEtcd: true,
       settings: { ...SETTINGS, ...options.settings },
       hosts: Object.fromEntries(names.map((name) => [name, this.addHost()])),
       environment: environmentWith(MEMORY_MIB),
