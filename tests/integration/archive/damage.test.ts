@@ -1,32 +1,6 @@
-/** Archives with missing or damaged objects, or with two writers. */
+/** A restore from an archive with damaged objects. */
 import assert from "node:assert/strict";
-import { cpSync, renameSync, rmSync } from "node:fs";
-import { eventually } from "../harness/polling.test-kit.ts";
 import { contentsOf, flipBit, scenario, wipe } from "./archive.test-kit.ts";
-
-scenario(
-  "scenario 7: damage fails the test and shrinks the period; retention goes on",
-  async (archive) => {
-    const site = await archive.start();
-    const [good, bad] = [await site.save("a"), await site.save("b")];
-    await site.save("c");
-    flipBit(archive.segmentOf(bad));
-    await assert.rejects(archive.run("test"), /ARCHIVE_DAMAGED/);
-    const status = await site.until("a new period begins", ({ periods }) => periods.length === 2);
-    assert.equal(status.periods[0]?.to.revision, good);
-    await site.until("it's reported", ({ lastTest }) => lastTest?.error === "ARCHIVE_DAMAGED");
-    const lost = await site.save("d");
-    await site.save("e");
-    await site.node.kill();
-    rmSync(archive.segmentOf(lost));
-    await assert.rejects(archive.run("test"), /ARCHIVE_GAP/);
-    await site.restart({ backup: { retentionMs: 0, fullBackupsMin: 1, graceMs: 0, scanMs: 500 } });
-    await site.save("f");
-    await eventually("old backups are deleted", () => archive.files("*/parts/*/*").length === 1);
-    assert.partialDeepStrictEqual(await archive.run("test"), { keys: 6, recordError: "" });
-    await site.until("it's reported", ({ lastTest }) => lastTest?.error === "");
-  },
-);
 
 scenario("a restore works around damage, or names the last good revision", async (archive) => {
   const site = await archive.start();
@@ -50,35 +24,4 @@ scenario("a restore works around damage, or names the last good revision", async
   assert.deepEqual(archive.files("*/markers/damaged-*"), []);
   await archive.restore(site);
   assert.deepEqual(await contentsOf(site.client), { a: "", b: "" });
-});
-
-scenario("the histories of cloned volumes are never mixed", async (archive) => {
-  const site = await archive.start();
-  const { dataDir } = site.node;
-  const common = await site.save("common");
-  await site.node.terminate();
-  cpSync(dataDir, `${dataDir}.clone`, { recursive: true });
-  // Archive no later entries, so that the original's last segment ends at its full backup.
-  await site.restart({ backup: { intervalMs: 3_600_000, checkpointMs: 3_600_000 } });
-  for (let count = 0; count < 30; count += 1) await site.client.put("original", "");
-  await site.fullBackup();
-  await wipe(site.node);
-  renameSync(`${dataDir}.clone`, dataDir);
-  await site.restart({ backup: { checkpointMs: 3_600_000 } });
-  await Promise.all(Array.from({ length: 60 }, () => site.client.put("clone", "")));
-  await site.save("last");
-  assert.deepEqual(await archive.dump(), { clone: "", common: "", last: "" });
-  assert.deepEqual(await archive.dump(common + 10), { common: "", original: "" });
-  await assert.rejects(archive.dump(common + 45), /ARCHIVE_GAP/);
-  assert.deepEqual(await archive.dump(common), { common: "" });
-});
-
-scenario("a cluster that began blank doesn't hide the real data", async (archive) => {
-  const site = await archive.start();
-  await site.save("real");
-  const { timeline } = await site.client.admin.backupStatus();
-  await site.node.kill();
-  await archive.start();
-  await assert.rejects(archive.dump(), new RegExp(`TIMELINE_AMBIGUOUS.*${timeline}`));
-  assert.deepEqual(await archive.dump("latest", "--timeline", timeline), { real: "" });
 });

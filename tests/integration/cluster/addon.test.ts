@@ -1,4 +1,5 @@
 /** Runs the cipher's and engine's contract tests with each build of the add-on, and without it. */
+
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempDisposableSync } from "node:fs";
@@ -8,6 +9,7 @@ import { test } from "node:test";
 import { addon } from "../../../node/src/native/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../../../node/src/storage/engine/rocksdb.ts";
 import { buildAddon } from "../../../scripts/addon.ts";
+import { isLong } from "../../budget.test-kit.ts";
 
 const cwd = join(import.meta.dirname, "../../../node/src");
 const SUITES = [
@@ -67,14 +69,16 @@ test("the cipher's and engine's contract tests pass without the native add-on", 
   assertContracts({ KV_ADDON: "./missing.node" }, /Cannot find module/);
 });
 
-test("the native add-on passes the contract tests under AddressSanitizer", () => {
-  using directory = mkdtempDisposableSync(join(tmpdir(), "kvcluster-addon-"));
-  const flags = ["-O1", "-g", "-fsanitize=address"];
-  const env = {
-    KV_ADDON: buildAddon(process.arch, join(directory.path, "addon.node"), flags),
-    LD_PRELOAD: `${execFileSync("g++", ["-print-file-name=libasan.so"])}`.trim(),
-    // Node doesn't free everything before it exits.
-    ASAN_OPTIONS: "detect_leaks=0",
-  };
-  assertContracts(env, /^$/);
-});
+if (isLong) {
+  test("the native add-on passes the contract tests under AddressSanitizer", () => {
+    using directory = mkdtempDisposableSync(join(tmpdir(), "kvcluster-addon-"));
+    const flags = ["-O1", "-g", "-fsanitize=address"];
+    const env = {
+      KV_ADDON: buildAddon(process.arch, join(directory.path, "addon.node"), flags),
+      LD_PRELOAD: `${execFileSync("g++", ["-print-file-name=libasan.so"])}`.trim(),
+      // Node doesn't free everything before it exits.
+      ASAN_OPTIONS: "detect_leaks=0",
+    };
+    assertContracts(env, /^$/);
+  });
+}

@@ -1,9 +1,11 @@
 /** Transactions, locks and watches of many clients at all nodes of a restored cluster. */
+
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { after, test } from "node:test";
 import { type KVStoreClient, mintToken } from "@kvcluster/client";
+import { isLong } from "../../budget.test-kit.ts";
 import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { lockWithEtcd } from "../harness/etcd-lock.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
@@ -155,47 +157,52 @@ test(
   }),
 );
 
-test(
-  "caches and lock waiters leave a partitioned node, whose stale reads never go back in time",
-  DEADLINE,
-  onShared(async (cluster) => {
-    const leader = await cluster.leader();
-    const [victim = assert.fail()] = cluster.others(leader);
-    const admin = cluster.client([leader]);
-    await admin.put("flag", "old");
-    const held = await admin.lock("cut", { ttlMs: TTL_MS });
-    const trapped = await cluster.client([victim]).cache({ prefix: "flag" });
-    // Clients pick their nodes at random. With this many, at least one uses the partitioned node.
-    const clients = Array.from({ length: 12 }, () => cluster.client());
-    const caches = await Promise.all(clients.map((client) => client.cache({ prefix: "flag" })));
-    const waiters = clients.map(async (client) =>
-      (await client.lock("cut", { ttlMs: TTL_MS })).release(),
-    );
-    await queued(admin, "cut", 13);
-    for (const { name } of cluster.others(victim)) {
-      network.set(name, victim.name, { type: "held" });
-      network.set(victim.name, name, { type: "held" });
-    }
-    await admin.put("flag", "new");
-    await held.release();
-    await Promise.all(waiters);
-    await eventually("all caches are current", () =>
-      caches.every((one) => one.get("flag")?.text() === "new"),
-    );
-    await eventually("the cache knows", () => trapped.interruption?.code === "STALENESS_EXCEEDED");
-    const stale = () => cluster.at(victim).get("flag", { consistency: "stale", timeoutMs: 1000 });
-    assert.equal((await stale())?.text(), "old");
-    await victim.kill();
-    victim.start();
-    const served = await eventually("the node has started", () =>
-      stale().then(
-        (entry) => entry?.text() ?? "nothing",
-        ({ code }) => (code === "STALENESS_EXCEEDED" ? "an error" : false),
-      ),
-    );
-    assert.match(String(served), /old|an error/);
-    network.heal();
-    await eventually("the cache has resumed", () => trapped.get("flag")?.text() === "new");
-    assert.equal(trapped.interruption, null);
-  }),
-);
+if (isLong) {
+  test(
+    "caches and lock waiters leave a partitioned node, whose stale reads never go back in time",
+    DEADLINE,
+    onShared(async (cluster) => {
+      const leader = await cluster.leader();
+      const [victim = assert.fail()] = cluster.others(leader);
+      const admin = cluster.client([leader]);
+      await admin.put("flag", "old");
+      const held = await admin.lock("cut", { ttlMs: TTL_MS });
+      const trapped = await cluster.client([victim]).cache({ prefix: "flag" });
+      // Clients pick their nodes at random. With this many, at least one uses the partitioned node.
+      const clients = Array.from({ length: 12 }, () => cluster.client());
+      const caches = await Promise.all(clients.map((client) => client.cache({ prefix: "flag" })));
+      const waiters = clients.map(async (client) =>
+        (await client.lock("cut", { ttlMs: TTL_MS })).release(),
+      );
+      await queued(admin, "cut", 13);
+      for (const { name } of cluster.others(victim)) {
+        network.set(name, victim.name, { type: "held" });
+        network.set(victim.name, name, { type: "held" });
+      }
+      await admin.put("flag", "new");
+      await held.release();
+      await Promise.all(waiters);
+      await eventually("all caches are current", () =>
+        caches.every((one) => one.get("flag")?.text() === "new"),
+      );
+      await eventually(
+        "the cache knows",
+        () => trapped.interruption?.code === "STALENESS_EXCEEDED",
+      );
+      const stale = () => cluster.at(victim).get("flag", { consistency: "stale", timeoutMs: 1000 });
+      assert.equal((await stale())?.text(), "old");
+      await victim.kill();
+      victim.start();
+      const served = await eventually("the node has started", () =>
+        stale().then(
+          (entry) => entry?.text() ?? "nothing",
+          ({ code }) => (code === "STALENESS_EXCEEDED" ? "an error" : false),
+        ),
+      );
+      assert.match(String(served), /old|an error/);
+      network.heal();
+      await eventually("the cache has resumed", () => trapped.get("flag")?.text() === "new");
+      assert.equal(trapped.interruption, null);
+    }),
+  );
+}

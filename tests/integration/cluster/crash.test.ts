@@ -1,32 +1,36 @@
 /** Tests kill -9 under load: no acknowledged write is lost, and the other nodes keep serving. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import { DEADLINE, shareCluster } from "../harness/cluster.test-kit.ts";
 import { failures, readFrom, startLoad, verify } from "../harness/load.test-kit.ts";
 import { WAIT_MS } from "../harness/polling.test-kit.ts";
 
 const onShared = shareCluster();
 
-const ROUNDS = 2;
+const ROUNDS = isLong ? 2 : 1;
 /** Allow one election, and two more in case the votes are split. */
 const ELECTIONS_MAX = 3;
 
-test(
-  "kill -9 of each node in turn under load loses nothing",
-  DEADLINE,
-  onShared(async (cluster, t) => {
-    const load = await startLoad(cluster);
-    await load.progresses();
-    for (const node of [...cluster.nodes]) {
-      await node.kill();
+if (isLong) {
+  test(
+    "kill -9 of each node in turn under load loses nothing",
+    DEADLINE,
+    onShared(async (cluster, t) => {
+      const load = await startLoad(cluster);
       await load.progresses();
-      node.start();
-      await cluster.isReady(node);
-      await load.progresses();
-    }
-    t.diagnostic(await verify(cluster, load));
-  }),
-);
+      for (const node of [...cluster.nodes]) {
+        await node.kill();
+        await load.progresses();
+        node.start();
+        await cluster.isReady(node);
+        await load.progresses();
+      }
+      t.diagnostic(await verify(cluster, load));
+    }),
+  );
+}
 
 // How long the election takes is tested on the simulated clock: tests/simulation/failover.test.ts.
 test(

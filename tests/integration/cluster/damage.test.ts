@@ -1,4 +1,5 @@
 /** Tests disk damage: a node serves no damaged data, and it recovers from a torn log tail. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import {
@@ -12,6 +13,7 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import {
   DEADLINE,
   onCluster,
@@ -115,25 +117,27 @@ test(
   }),
 );
 
-test(
-  "a damaged table file is detected and named, and none of its data is served",
-  DEADLINE,
-  onCluster(async (cluster, t) => {
-    const [node, load] = await stopFollower(cluster);
-    // RocksDB writes what it recovers into a table file.
-    node.start();
-    await cluster.isReady(node);
-    await node.terminate();
-    const tables = filesOf(node.dataDir, ".sst");
-    assert.ok(tables.length > 0, "no table file");
-    for (const table of tables) damage(table, 0.3);
-    node.start();
-    const responded = await readUntilCorrupt(cluster, node);
-    assert.equal(responded, 0, "a damaged table was read as if it were whole");
-    await isCorrupt(cluster, node, ".sst");
-    t.diagnostic(await verify(cluster, load));
-  }),
-);
+if (isLong) {
+  test(
+    "a damaged table file is detected and named, and none of its data is served",
+    DEADLINE,
+    onCluster(async (cluster, t) => {
+      const [node, load] = await stopFollower(cluster);
+      // RocksDB writes what it recovers into a table file.
+      node.start();
+      await cluster.isReady(node);
+      await node.terminate();
+      const tables = filesOf(node.dataDir, ".sst");
+      assert.ok(tables.length > 0, "no table file");
+      for (const table of tables) damage(table, 0.3);
+      node.start();
+      const responded = await readUntilCorrupt(cluster, node);
+      assert.equal(responded, 0, "a damaged table was read as if it were whole");
+      await isCorrupt(cluster, node, ".sst");
+      t.diagnostic(await verify(cluster, load));
+    }),
+  );
+}
 
 /**
  * Simulates a write torn by power loss: a later sector of a frame reached the disk, but its header

@@ -2,6 +2,7 @@
  * Tests a node whose disk is full. With a reserve (the default), it rejects writes in time and
  * keeps running. Without one, it exits with a clear message. It recovers once there is space.
  */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, statfsSync, writeFileSync } from "node:fs";
@@ -10,6 +11,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import type { KVStoreClient } from "@kvcluster/client";
 import { ROCKS_DEFAULTS, RocksEngine } from "../../../node/src/storage/engine/rocksdb.ts";
+import { isLong } from "../../budget.test-kit.ts";
 import { runScenario, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { startLoad, verify } from "../harness/load.test-kit.ts";
 import type { Settings, TestNode } from "../harness/node.test-kit.ts";
@@ -178,27 +180,29 @@ diskTest(
   },
 );
 
-diskTest(
-  "a node without space for a snapshot rejects it, lives, and catches up with space",
-  {
-    diskBytes: 160 * MIB,
-    freeBytesMin: 64 * MIB,
-    log: { snapshotCatchupEntries: 50, snapshotCatchupEntriesMax: 100, trimEntries: 20 },
-  },
-  async ({ cluster, node, disk }, t) => {
-    const load = await startLoad(cluster, { mix: "inserts", valueBytes: 36_000 });
-    await load.progresses(300);
-    await node.kill();
-    await load.progresses(300);
-    await load.stop();
-    disk.fill(20 * MIB);
-    node.start();
-    await eventually("it rejects a snapshot", async () => /rejected a snapshot/.test(node.log()));
-    disk.empty();
-    await cluster.isReady(node);
-    t.diagnostic(await verify(cluster, load));
-  },
-);
+if (isLong) {
+  diskTest(
+    "a node without space for a snapshot rejects it, lives, and catches up with space",
+    {
+      diskBytes: 160 * MIB,
+      freeBytesMin: 64 * MIB,
+      log: { snapshotCatchupEntries: 50, snapshotCatchupEntriesMax: 100, trimEntries: 20 },
+    },
+    async ({ cluster, node, disk }, t) => {
+      const load = await startLoad(cluster, { mix: "inserts", valueBytes: 36_000 });
+      await load.progresses(300);
+      await node.kill();
+      await load.progresses(300);
+      await load.stop();
+      disk.fill(20 * MIB);
+      node.start();
+      await eventually("it rejects a snapshot", async () => /rejected a snapshot/.test(node.log()));
+      disk.empty();
+      await cluster.isReady(node);
+      t.diagnostic(await verify(cluster, load));
+    },
+  );
+}
 
 test("a bulk load that fills the disk reports the error, and frees its space afterwards", async (t) => {
   if (process.getuid?.() !== 0) {

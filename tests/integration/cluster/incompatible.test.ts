@@ -1,8 +1,10 @@
 /** Tests nodes that are older than their data: they keep running, report why, and lose nothing. */
+
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import { withMutatedCopy } from "../../simulation/mutants/mutated-copy.test-kit.ts";
 import { hastyCommands, NEXT_VERSION } from "../../simulation/upgrade/next-releases.test-kit.ts";
 import { DEADLINE, onCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
@@ -24,41 +26,43 @@ async function isIncompatible(cluster: TestCluster, node: TestNode, why: RegExp)
   assert.match(metrics, /^kvcluster_incompatible(\{.*\})? 1$/m);
 }
 
-test(
-  "a node halts at a command of a newer release, and continues once it is upgraded",
-  DEADLINE,
-  (t) =>
-    withMutatedCopy(hastyCommands, "tested", async (root) => {
-      const newer = await bundleNode(root);
-      await onCluster(
-        async (cluster) => {
-          const old = cluster.others(await cluster.leader())[0];
-          assert.ok(old !== undefined);
-          const [upgraded] = cluster.others(old);
-          assert.ok(upgraded !== undefined);
-          await upgraded.terminate();
-          upgraded.start({}, newer);
-          await cluster.isReady(upgraded);
-          await cluster.change("hand over", (admin) => admin.transferLeader(upgraded.name));
-          await cluster.leader([upgraded]);
-          const versions = `${NEXT_VERSION}, this version supports ${NEXT_VERSION - 1}`;
-          const why = new RegExp(`log entry \\d+ needs feature version ${versions}: upgrade`);
-          // The write isn't acknowledged if the old node halts before it has confirmed the commit.
-          const written = cluster.client([upgraded]).set("k", "written by the newer release");
-          await Promise.all([written.catch(() => undefined), isIncompatible(cluster, old, why)]);
-          assert.deepEqual(await old.terminate(), STOPPED_IN_ORDER, old.logTail());
-          old.start();
-          await isIncompatible(cluster, old, why);
-          assert.deepEqual(await old.terminate(), STOPPED_IN_ORDER, old.logTail());
-          old.start({}, newer);
-          await cluster.areReady();
-          await cluster.client().set("k", "both have the newer release");
-          assert.equal((await cluster.at(old).get("k"))?.text(), "both have the newer release");
-        },
-        { nodes: 2 },
-      )(t);
-    }),
-);
+if (isLong) {
+  test(
+    "a node halts at a command of a newer release, and continues once it is upgraded",
+    DEADLINE,
+    (t) =>
+      withMutatedCopy(hastyCommands, "tested", async (root) => {
+        const newer = await bundleNode(root);
+        await onCluster(
+          async (cluster) => {
+            const old = cluster.others(await cluster.leader())[0];
+            assert.ok(old !== undefined);
+            const [upgraded] = cluster.others(old);
+            assert.ok(upgraded !== undefined);
+            await upgraded.terminate();
+            upgraded.start({}, newer);
+            await cluster.isReady(upgraded);
+            await cluster.change("hand over", (admin) => admin.transferLeader(upgraded.name));
+            await cluster.leader([upgraded]);
+            const versions = `${NEXT_VERSION}, this version supports ${NEXT_VERSION - 1}`;
+            const why = new RegExp(`log entry \\d+ needs feature version ${versions}: upgrade`);
+            // The write isn't acknowledged if the old node halts before it confirms the commit.
+            const written = cluster.client([upgraded]).set("k", "written by the newer release");
+            await Promise.all([written.catch(() => undefined), isIncompatible(cluster, old, why)]);
+            assert.deepEqual(await old.terminate(), STOPPED_IN_ORDER, old.logTail());
+            old.start();
+            await isIncompatible(cluster, old, why);
+            assert.deepEqual(await old.terminate(), STOPPED_IN_ORDER, old.logTail());
+            old.start({}, newer);
+            await cluster.areReady();
+            await cluster.client().set("k", "both have the newer release");
+            assert.equal((await cluster.at(old).get("k"))?.text(), "both have the newer release");
+          },
+          { nodes: 2 },
+        )(t);
+      }),
+  );
+}
 
 test(
   "a node leaves a data directory of a newer format unchanged, and keeps running",

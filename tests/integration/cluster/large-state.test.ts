@@ -1,4 +1,5 @@
 /** Tests behavior that appears only in a large state, at the smallest size that shows it. */
+
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { globSync, mkdtempSync, rmSync, statSync } from "node:fs";
@@ -11,6 +12,7 @@ import { READER_DEFAULTS } from "../../../node/src/mvcc/read/range-scanner.ts";
 import { addon } from "../../../node/src/native/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../../../node/src/storage/engine/rocksdb.ts";
 import { applyAll, bytes, EVERYTHING, put, remove } from "../../../node/testing/mvcc/state.ts";
+import { draw } from "../../budget.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 
 const KEYS = 60_000;
@@ -94,9 +96,10 @@ if (addon.storage !== null) {
     assert.equal(page.type === "page" && page.rows.length, 1);
   });
 
-  for (const [valueBytes, deleteKeys] of [1000, 2000].flatMap((size) =>
+  const deletions = [1000, 2000].flatMap((size) =>
     [deleteAll, deleteEach].map((deletes) => [size, deletes] as const),
-  )) {
+  );
+  for (const [valueBytes, deleteKeys] of draw(deletions, 4)) {
     test(`an idle store frees ${valueBytes}-byte values after ${deleteKeys.name}`, async (t) => {
       const engine = await openEngine(t);
       const state = fill(engine, valueBytes);

@@ -1,8 +1,10 @@
 /** Tests adding and removing members, and members that lose their disks, under load. */
+
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
 import type { ClusterMember, MemberInfo } from "@kvcluster/protocol";
+import { isLong } from "../../budget.test-kit.ts";
 import { DEADLINE, shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { startLoad, verify } from "../harness/load.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
@@ -72,38 +74,40 @@ test(
   }),
 );
 
-test(
-  "a node that lost its data directory is blank and inactive, and rejoins with a new ID",
-  DEADLINE,
-  onShared(async (cluster, t) => {
-    const load = await startLoad(cluster);
-    await load.progresses();
-    const [lost] = cluster.others(await cluster.leader());
-    assert.ok(lost !== undefined);
-    const others = cluster.others(lost);
-    const before = await cluster.client(others).members();
-    const oldId = before.find(({ name }) => name === lost.name)?.id ?? assert.fail("no member");
-    await lost.kill();
-    rmSync(lost.dataDir, { recursive: true });
-    lost.start();
-    assert.equal((await cluster.responses(lost)).phase, "blank");
-    await assert.rejects(cluster.at(lost).get("load/0/p0"), { code: "NOT_BOOTSTRAPPED" });
-    await assert.rejects(cluster.at(lost).set("blank/put", "x"), { code: "NOT_BOOTSTRAPPED" });
-    const { node } = await cluster.at(await cluster.leader(others)).cluster();
-    await load.progresses(200);
-    const later = await cluster.at(await cluster.leader(others)).cluster();
-    assert.equal(later.node.term, node.term, "a blank node disturbs nobody");
-    assert.equal((await cluster.at(lost).readiness()).phase, "blank", "it waits for join");
+if (isLong) {
+  test(
+    "a node that lost its data directory is blank and inactive, and rejoins with a new ID",
+    DEADLINE,
+    onShared(async (cluster, t) => {
+      const load = await startLoad(cluster);
+      await load.progresses();
+      const [lost] = cluster.others(await cluster.leader());
+      assert.ok(lost !== undefined);
+      const others = cluster.others(lost);
+      const before = await cluster.client(others).members();
+      const oldId = before.find(({ name }) => name === lost.name)?.id ?? assert.fail("no member");
+      await lost.kill();
+      rmSync(lost.dataDir, { recursive: true });
+      lost.start();
+      assert.equal((await cluster.responses(lost)).phase, "blank");
+      await assert.rejects(cluster.at(lost).get("load/0/p0"), { code: "NOT_BOOTSTRAPPED" });
+      await assert.rejects(cluster.at(lost).set("blank/put", "x"), { code: "NOT_BOOTSTRAPPED" });
+      const { node } = await cluster.at(await cluster.leader(others)).cluster();
+      await load.progresses(200);
+      const later = await cluster.at(await cluster.leader(others)).cluster();
+      assert.equal(later.node.term, node.term, "a blank node disturbs nobody");
+      assert.equal((await cluster.at(lost).readiness()).phase, "blank", "it waits for join");
 
-    await removeMember(cluster, lost);
-    const newId = await cluster.admit(lost);
-    assert.ok(newId > oldId, `id ${newId} after ${oldId}`);
-    await cluster.isComplete();
-    await load.progresses();
-    t.diagnostic(`member ${oldId} came back as ${newId}`);
-    t.diagnostic(await verify(cluster, load));
-  }),
-);
+      await removeMember(cluster, lost);
+      const newId = await cluster.admit(lost);
+      assert.ok(newId > oldId, `id ${newId} after ${oldId}`);
+      await cluster.isComplete();
+      await load.progresses();
+      t.diagnostic(`member ${oldId} came back as ${newId}`);
+      t.diagnostic(await verify(cluster, load));
+    }),
+  );
+}
 
 test(
   "a repeated join request can't revive a member whose disk was lost",

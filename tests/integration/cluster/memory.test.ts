@@ -17,7 +17,7 @@ import { metric } from "../harness/metric.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 
 /** From 1 GiB on, a node lets its heap grow further before it collects garbage. */
-const MEMORIES_MIB = isLong ? [512, 1024] : [512];
+const MEMORIES_MIB = [512, 1024];
 const SMALLEST_MIB = 256;
 const KEYS = 96;
 const VALUE = Buffer.alloc(defaultLimits.valueBytesMax, "v");
@@ -209,15 +209,17 @@ async function scenario(
   }
 }
 
-for (const memoryMiB of MEMORIES_MIB) {
-  test(
-    `nodes with ${memoryMiB} MiB serve or reject every request at its largest size`,
-    { timeout: 600_000 },
-    onCluster((cluster, t) => scenario(cluster, memoryMiB, (text) => t.diagnostic(text)), {
-      environment: environmentWith(memoryMiB),
-      settings,
-    }),
-  );
+if (isLong) {
+  for (const memoryMiB of MEMORIES_MIB) {
+    test(
+      `nodes with ${memoryMiB} MiB serve or reject every request at its largest size`,
+      { timeout: 600_000 },
+      onCluster((cluster, t) => scenario(cluster, memoryMiB, (text) => t.diagnostic(text)), {
+        environment: environmentWith(memoryMiB),
+        settings,
+      }),
+    );
+  }
 }
 
 /** Has many clients list all keys at once, while the keys are being overwritten. */

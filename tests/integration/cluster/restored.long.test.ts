@@ -3,9 +3,9 @@ import { defaultOptions } from "../harness/cluster.test-kit.ts";
 
 defaultOptions.isRestored = true;
 
-await import("./transactions.test.ts");
-await import("./watches.test.ts");
-await import("./leases.test.ts");
+await import("./transactions.long.test.ts");
+await import("./watches.long.test.ts");
+await import("./leases.long.test.ts");
 await import("./coordination.long.test.ts");
 await import("./recipes.long.test.ts");
 await import("../etcd/etcdctl.test.ts");

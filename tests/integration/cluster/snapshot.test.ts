@@ -1,7 +1,9 @@
 /** A node that needs more than the log that is kept gets a snapshot, also under load. */
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import {
   DEADLINE,
   onCluster,
@@ -56,48 +58,52 @@ test(
   }),
 );
 
-test(
-  "a new node catches up although clients write more during a snapshot than the log keeps",
-  DEADLINE,
-  onShared(async (cluster, t) => {
-    const large = cluster.client();
-    for (let n = 0; n < LARGE_VALUES; n += 1) {
-      await large.set(`large/${n}`, randomBytes(LARGE_VALUE_BYTES));
-    }
-    const load = await startLoad(cluster, { writers: 32 });
-    await load.progresses(500);
-    const before = load.written;
-    const joining = await cluster.addProcess();
-    await cluster.admit(joining);
-    await cluster.isComplete();
-    const snapshots = await metric(joining, "kvcluster_snapshots_installed_total");
-    t.diagnostic(`${load.written - before} writes and ${snapshots} snapshots until it was a voter`);
-    assert.ok(snapshots >= 1, "it caught up without a snapshot");
-    t.diagnostic(await verify(cluster, load));
-  }),
-);
-
-test(
-  "a few large entries are trimmed, but not while a member that is down lacks them",
-  DEADLINE,
-  onCluster(
-    async (cluster) => {
-      const leader = await cluster.leader();
-      const [away = assert.fail(), follower = assert.fail()] = cluster.others(leader);
-      const isTrimmed = (node: TestNode) =>
-        eventually(`${node.name} trims its log`, async () => {
-          return (await metric(node, "kvcluster_log_size_bytes")) < 8 * LARGE_VALUE_BYTES;
-        });
-      await away.kill();
-      for (let n = 0; n < 24; n += 1) {
-        await cluster.at(leader).set("large", randomBytes(LARGE_VALUE_BYTES));
+if (isLong) {
+  test(
+    "a new node catches up although clients write more during a snapshot than the log keeps",
+    DEADLINE,
+    onShared(async (cluster, t) => {
+      const large = cluster.client();
+      for (let n = 0; n < LARGE_VALUES; n += 1) {
+        await large.set(`large/${n}`, randomBytes(LARGE_VALUE_BYTES));
       }
-      await isTrimmed(follower);
-      away.start();
-      await cluster.isReady(away);
-      assert.equal(await metric(away, "kvcluster_snapshots_installed_total"), 0);
-      await isTrimmed(leader);
-    },
-    { settings: { log: { snapshotCatchupBytes: 4 * LARGE_VALUE_BYTES, segmentBytes: 2 ** 21 } } },
-  ),
-);
+      const load = await startLoad(cluster, { writers: 32 });
+      await load.progresses(500);
+      const before = load.written;
+      const joining = await cluster.addProcess();
+      await cluster.admit(joining);
+      await cluster.isComplete();
+      const snapshots = await metric(joining, "kvcluster_snapshots_installed_total");
+      t.diagnostic(
+        `${load.written - before} writes and ${snapshots} snapshots until it was a voter`,
+      );
+      assert.ok(snapshots >= 1, "it caught up without a snapshot");
+      t.diagnostic(await verify(cluster, load));
+    }),
+  );
+
+  test(
+    "a few large entries are trimmed, but not while a member that is down lacks them",
+    DEADLINE,
+    onCluster(
+      async (cluster) => {
+        const leader = await cluster.leader();
+        const [away = assert.fail(), follower = assert.fail()] = cluster.others(leader);
+        const isTrimmed = (node: TestNode) =>
+          eventually(`${node.name} trims its log`, async () => {
+            return (await metric(node, "kvcluster_log_size_bytes")) < 8 * LARGE_VALUE_BYTES;
+          });
+        await away.kill();
+        for (let n = 0; n < 24; n += 1) {
+          await cluster.at(leader).set("large", randomBytes(LARGE_VALUE_BYTES));
+        }
+        await isTrimmed(follower);
+        away.start();
+        await cluster.isReady(away);
+        assert.equal(await metric(away, "kvcluster_snapshots_installed_total"), 0);
+        await isTrimmed(leader);
+      },
+      { settings: { log: { snapshotCatchupBytes: 4 * LARGE_VALUE_BYTES, segmentBytes: 2 ** 21 } } },
+    ),
+  );
+}

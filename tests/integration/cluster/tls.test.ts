@@ -1,4 +1,5 @@
 /** Tests the nodes' client-facing features over TLS. */
+
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
@@ -6,6 +7,7 @@ import { request } from "node:https";
 import { test } from "node:test";
 import { connect } from "node:tls";
 import { mintToken, readSecret } from "@kvcluster/client";
+import { isLong } from "../../budget.test-kit.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { failures, startLoad, verify } from "../harness/load.test-kit.ts";
 import { metric } from "../harness/metric.test-kit.ts";
@@ -55,61 +57,63 @@ test(
   }, options),
 );
 
-test(
-  "certificates are replaced and nodes restart without a failed request",
-  DEADLINE,
-  onCluster(async (cluster, t) => {
-    const secret = await readSecret(cluster.secrets.tokenSecret);
-    const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
-    const token = mintToken({ secret, subject: "tests", ttlSeconds: 3_600, grants });
-    const loops = cluster.nodes.flatMap(({ name, clientAddress: base }) =>
-      [true, false].map((keepAlive) => {
-        const send = viaAgent(
-          { base, token: () => token },
-          { ca, keepAlive, timeoutMs: TIMEOUT_MS },
-        );
-        return OrdinaryClient.start(`loop/${name}/${keepAlive}`, send, { pauseMs: 40 });
-      }),
-    );
-    t.after(() => Promise.all(loops.map((loop) => loop.stop())));
-    const load = await startLoad(cluster, { timeoutMs: TIMEOUT_MS });
-    const watch = cluster.client().watch({ prefix: "last" })[Symbol.asyncIterator]();
-    const event = watch.next();
-    // Ignore this rejection for now, so that an earlier failure is the one that's reported.
-    event.catch(() => undefined);
-    for (let renewal = 0; renewal < 3; renewal += 1) {
-      const next = await files.issue();
-      files.write({ cert: next.cert });
-      // Until the new key is written, the new certificate is paired with the old key.
-      await load.progresses();
-      files.write({ key: next.key });
-      for (const node of cluster.nodes) {
-        const isServed = async (): Promise<boolean> =>
-          (await servedSerial(node)) === serialOf(next.cert);
-        await eventually(`${node.name} has certificate ${renewal}`, isServed);
+if (isLong) {
+  test(
+    "certificates are replaced and nodes restart without a failed request",
+    DEADLINE,
+    onCluster(async (cluster, t) => {
+      const secret = await readSecret(cluster.secrets.tokenSecret);
+      const grants = [{ prefix: "", verbs: ["read", "write"] }] as const;
+      const token = mintToken({ secret, subject: "tests", ttlSeconds: 3_600, grants });
+      const loops = cluster.nodes.flatMap(({ name, clientAddress: base }) =>
+        [true, false].map((keepAlive) => {
+          const send = viaAgent(
+            { base, token: () => token },
+            { ca, keepAlive, timeoutMs: TIMEOUT_MS },
+          );
+          return OrdinaryClient.start(`loop/${name}/${keepAlive}`, send, { pauseMs: 40 });
+        }),
+      );
+      t.after(() => Promise.all(loops.map((loop) => loop.stop())));
+      const load = await startLoad(cluster, { timeoutMs: TIMEOUT_MS });
+      const watch = cluster.client().watch({ prefix: "last" })[Symbol.asyncIterator]();
+      const event = watch.next();
+      // Ignore this rejection for now, so that an earlier failure is the one that's reported.
+      event.catch(() => undefined);
+      for (let renewal = 0; renewal < 3; renewal += 1) {
+        const next = await files.issue();
+        files.write({ cert: next.cert });
+        // Until the new key is written, the new certificate is paired with the old key.
+        await load.progresses();
+        files.write({ key: next.key });
+        for (const node of cluster.nodes) {
+          const isServed = async (): Promise<boolean> =>
+            (await servedSerial(node)) === serialOf(next.cert);
+          await eventually(`${node.name} has certificate ${renewal}`, isServed);
+        }
+        await load.progresses();
       }
-      await load.progresses();
-    }
-    for (const loop of loops) {
-      await loop.stop();
-      assert.deepEqual(loop.failures, []);
-      assert.ok(loop.requests > 0);
-    }
-    for (const node of cluster.nodes) {
-      assert.equal(await metric(node, 'kvcluster_auth_files_stale{source="certificate"}'), 0);
-      await node.terminate();
-      node.start();
-      await cluster.isReady(node);
-      await load.progresses();
-    }
-    t.diagnostic(await verify(cluster, load));
-    assert.deepEqual(failures(load, "failed"), []);
-    await cluster.client().set("last", "value");
-    assert.equal((await event).value?.changes[0]?.entry?.text(), "value");
-    await watch.return?.();
-    const backup = await cluster.at(await cluster.leader()).snapshot();
-    let bytes = 0;
-    for await (const chunk of backup.body) bytes += chunk.length;
-    assert.ok(bytes > 1_000);
-  }, options),
-);
+      for (const loop of loops) {
+        await loop.stop();
+        assert.deepEqual(loop.failures, []);
+        assert.ok(loop.requests > 0);
+      }
+      for (const node of cluster.nodes) {
+        assert.equal(await metric(node, 'kvcluster_auth_files_stale{source="certificate"}'), 0);
+        await node.terminate();
+        node.start();
+        await cluster.isReady(node);
+        await load.progresses();
+      }
+      t.diagnostic(await verify(cluster, load));
+      assert.deepEqual(failures(load, "failed"), []);
+      await cluster.client().set("last", "value");
+      assert.equal((await event).value?.changes[0]?.entry?.text(), "value");
+      await watch.return?.();
+      const backup = await cluster.at(await cluster.leader()).snapshot();
+      let bytes = 0;
+      for await (const chunk of backup.body) bytes += chunk.length;
+      assert.ok(bytes > 1_000);
+    }, options),
+  );
+}

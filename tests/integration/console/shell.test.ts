@@ -1,8 +1,10 @@
 /** Tests what all pages of the console share: signing in, signing out, and navigation. */
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Balancer } from "../../../local/src/balancer/balancer.ts";
 import { ConsoleSignIn } from "../../../local/src/console-sign-in.ts";
+import { isLong } from "../../budget.test-kit.ts";
 import { shareCluster, type TestCluster } from "../harness/cluster.test-kit.ts";
 import { assertAccessible, keepShot, phone, tokenFor, visit } from "./browser.test-kit.ts";
 
@@ -67,23 +69,25 @@ test(
   }),
 );
 
-test(
-  "signing in after a session has expired returns to the same page",
-  scenario(async (cluster, t) => {
-    // The token must last until the page has opened, even on a busy machine.
-    const token = await tokenFor(cluster, { ttlSeconds: 15 });
-    const address = addressOf(cluster);
-    const path = "/console/cluster?range=6h";
-    const page = await visit(t, { address, path, token, expected: REJECTED });
-    await page.getByRole("heading", { name: /members/ }).waitFor();
-    await page.getByRole("alert").getByText("expired").waitFor({ timeout: 60_000 });
-    await keepShot(page, "expired");
-    await page.getByLabel("Token").fill(await tokenFor(cluster));
-    await page.keyboard.press("Enter");
-    await page.getByRole("heading", { name: /members/ }).waitFor();
-    assert.equal(page.url(), `${address}${path}`);
-  }),
-);
+if (isLong) {
+  test(
+    "signing in after a session has expired returns to the same page",
+    scenario(async (cluster, t) => {
+      // The token must last until the page has opened, even on a busy machine.
+      const token = await tokenFor(cluster, { ttlSeconds: 15 });
+      const address = addressOf(cluster);
+      const path = "/console/cluster?range=6h";
+      const page = await visit(t, { address, path, token, expected: REJECTED });
+      await page.getByRole("heading", { name: /members/ }).waitFor();
+      await page.getByRole("alert").getByText("expired").waitFor({ timeout: 60_000 });
+      await keepShot(page, "expired");
+      await page.getByLabel("Token").fill(await tokenFor(cluster));
+      await page.keyboard.press("Enter");
+      await page.getByRole("heading", { name: /members/ }).waitFor();
+      assert.equal(page.url(), `${address}${path}`);
+    }),
+  );
+}
 
 test(
   "pages that a token can't use are not offered",

@@ -1,9 +1,11 @@
 /** `kv copy-etcd` and `kv snapshot import-etcd` from a real etcd. */
+
 import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { listLeases } from "../../../cli/src/copy-etcd/live-source.ts";
+import { isLong } from "../../budget.test-kit.ts";
 import { DEADLINE, onCluster } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import {
@@ -79,60 +81,62 @@ test(
   }, ONE_NODE),
 );
 
-test(
-  "a prefix copied into a store with data keeps the order in which its keys were created",
-  DEADLINE,
-  onCluster(async (cluster, t) => {
-    const { source, target, copy } = await prepareMove(cluster, t);
-    const queueOf = async (store: Store): Promise<readonly string[]> => {
-      const kvs = (await store.list("q/")).toSorted((a, b) =>
-        Number(a.createRevision - b.createRevision),
-      );
-      return kvs.map(({ key, value, lease }) => `${key} ${value} ${lease}`);
-    };
-    await target.write(put("other"), put("q/a"));
-    for (const id of [SESSION, UNUSED]) await source.grant(id);
-    for (const name of "cbac") await source.write(put(`q/${name}`, name, SESSION));
-    await source.fill("q/jobs/", 3);
-    assert.match(await copy("--prefix", "q/", "--keep-revisions").exits(1), /isn't new/);
-    const running = copy("--prefix", "q/", "--follow");
-    await running.prints(/press Ctrl-C/);
-    running.signal("SIGSTOP");
-    await source.write(remove("q/c"));
-    for (const name of "czy") await source.write(put(`q/${name}`));
-    running.signal("SIGCONT");
-    await eventually("the changes are copied", async () => (await target.list("q/y")).length > 0);
-    assert.deepEqual(await queueOf(target), await queueOf(source));
+if (isLong) {
+  test(
+    "a prefix copied into a store with data keeps the order in which its keys were created",
+    DEADLINE,
+    onCluster(async (cluster, t) => {
+      const { source, target, copy } = await prepareMove(cluster, t);
+      const queueOf = async (store: Store): Promise<readonly string[]> => {
+        const kvs = (await store.list("q/")).toSorted((a, b) =>
+          Number(a.createRevision - b.createRevision),
+        );
+        return kvs.map(({ key, value, lease }) => `${key} ${value} ${lease}`);
+      };
+      await target.write(put("other"), put("q/a"));
+      for (const id of [SESSION, UNUSED]) await source.grant(id);
+      for (const name of "cbac") await source.write(put(`q/${name}`, name, SESSION));
+      await source.fill("q/jobs/", 3);
+      assert.match(await copy("--prefix", "q/", "--keep-revisions").exits(1), /isn't new/);
+      const running = copy("--prefix", "q/", "--follow");
+      await running.prints(/press Ctrl-C/);
+      running.signal("SIGSTOP");
+      await source.write(remove("q/c"));
+      for (const name of "czy") await source.write(put(`q/${name}`));
+      running.signal("SIGCONT");
+      await eventually("the changes are copied", async () => (await target.list("q/y")).length > 0);
+      assert.deepEqual(await queueOf(target), await queueOf(source));
 
-    running.signal("SIGSTOP");
-    for (let n = 0; n < 100; n += 1) await source.write(put(`q/late/${n}`));
-    await source.write(remove("q/jobs/"));
-    const finished = running.finish();
-    running.signal("SIGCONT");
-    await finished;
-    assert.deepEqual(await queueOf(target), await queueOf(source));
-    assert.deepEqual(await listLeases(target), [UNUSED, SESSION]);
-    assert.equal((await target.list("other")).length, 1);
-  }, ONE_NODE),
-);
+      running.signal("SIGSTOP");
+      for (let n = 0; n < 100; n += 1) await source.write(put(`q/late/${n}`));
+      await source.write(remove("q/jobs/"));
+      const finished = running.finish();
+      running.signal("SIGCONT");
+      await finished;
+      assert.deepEqual(await queueOf(target), await queueOf(source));
+      assert.deepEqual(await listLeases(target), [UNUSED, SESSION]);
+      assert.equal((await target.list("other")).length, 1);
+    }, ONE_NODE),
+  );
 
-test(
-  "a snapshot file is imported with its history, unless it's damaged",
-  DEADLINE,
-  onCluster(async (cluster, t) => {
-    const move = await prepareMove(cluster, t);
-    const base = await writeHistory(move);
-    const last = await move.source.write(remove("many/1"));
-    await move.etcd.ctl("user", "add", "anna", "--no-password");
-    const file = join(cluster.directory, "etcd.db");
-    await move.etcd.ctl("snapshot", "save", file);
-    await writeFile(`${file}.bad`, (await readFile(file)).fill(0x55, 9000, 9008));
-    const run = (path: string) => startKv(t, cluster, ["snapshot", "import-etcd", path, move.to]);
-    assert.match(await run(`${file}.bad`).exits(1), /SHA-256 is wrong/);
-    assert.match(await run(file).exits(0), /Skipped users: \["anna"\]/);
-    await assertSameHistory(move, base, last);
-    assert.deepEqual(await listLeases(move.target), [UNUSED, SESSION]);
-    assert.equal(await move.application.renew(SESSION), 600n);
-    assert.equal(await move.application.write(put("hot")), last + 1n);
-  }, ONE_NODE),
-);
+  test(
+    "a snapshot file is imported with its history, unless it's damaged",
+    DEADLINE,
+    onCluster(async (cluster, t) => {
+      const move = await prepareMove(cluster, t);
+      const base = await writeHistory(move);
+      const last = await move.source.write(remove("many/1"));
+      await move.etcd.ctl("user", "add", "anna", "--no-password");
+      const file = join(cluster.directory, "etcd.db");
+      await move.etcd.ctl("snapshot", "save", file);
+      await writeFile(`${file}.bad`, (await readFile(file)).fill(0x55, 9000, 9008));
+      const run = (path: string) => startKv(t, cluster, ["snapshot", "import-etcd", path, move.to]);
+      assert.match(await run(`${file}.bad`).exits(1), /SHA-256 is wrong/);
+      assert.match(await run(file).exits(0), /Skipped users: \["anna"\]/);
+      await assertSameHistory(move, base, last);
+      assert.deepEqual(await listLeases(move.target), [UNUSED, SESSION]);
+      assert.equal(await move.application.renew(SESSION), 600n);
+      assert.equal(await move.application.write(put("hot")), last + 1n);
+    }, ONE_NODE),
+  );
+}

@@ -1,25 +1,26 @@
 /**
- * Real nodes under every kind of fault that needs no disk of its own (those are in
- * tests/integration/power-cuts), each once, and the history of concurrent clients checked for
- * linearizability. The short form of `make test-long SUITE=robustness`.
+ * Injects faults into real nodes, each kind once, and checks that the history of concurrent clients
+ * is linearizable. `make test-integration` injects every fourth kind, and `make test-long` all.
+ * Disk faults are in tests/integration/power-cuts.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seed } from "../../budget.test-kit.ts";
+import { draw, seed } from "../../budget.test-kit.ts";
 import { plainFaults } from "./faults.test-kit.ts";
 import { runRobustness } from "./robustness-run.test-kit.ts";
 
 const LIMIT = { timeout: 600_000 } as const;
+const faults = Object.fromEntries(draw(Object.entries(plainFaults), 4));
 
 test(
-  "after every kind of fault, the history is linearizable and the cluster is healthy",
+  "after process and network faults, the history is linearizable and the cluster is healthy",
   LIMIT,
   async (t) => {
     const stats = await runRobustness({
       seed,
-      faults: plainFaults,
+      faults,
       site: { hasPowerLoss: false },
-      faultsOfRound: Object.keys(plainFaults).length,
+      faultsOfRound: Object.keys(faults).length,
       pauseMs: 20,
       goesOn: () => false,
       log: (line) => t.diagnostic(line),

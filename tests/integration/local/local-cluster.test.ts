@@ -1,9 +1,11 @@
 /** Tests `make run` as a new user would: samples, token, curl, kv, kill -9, Ctrl-C, restart. */
+
 import assert from "node:assert/strict";
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { request } from "undici";
+import { isLong } from "../../budget.test-kit.ts";
 import {
   chooseClusterPorts,
   type Environment,
@@ -203,36 +205,38 @@ test("a new user can start, use, crash and restart a local cluster", async (t) =
   });
 });
 
-test("a cluster grows and shrinks with NODES, and keeps its data", async () => {
-  const directory = join(makeDirectory(), "data");
-  const env = { ...(await chooseClusterPorts()), KV_DATA: directory };
-  const namesOf = async (local: LocalRun): Promise<string[]> => {
-    const { body } = await send(local, ["GET", "/v1/cluster"]);
-    const members: { name: string; role: string }[] = JSON.parse(body).members;
-    return members.filter(({ role }) => role === "voter").map(({ name }) => name);
-  };
+if (isLong) {
+  test("a cluster grows and shrinks with NODES, and keeps its data", async () => {
+    const directory = join(makeDirectory(), "data");
+    const env = { ...(await chooseClusterPorts()), KV_DATA: directory };
+    const namesOf = async (local: LocalRun): Promise<string[]> => {
+      const { body } = await send(local, ["GET", "/v1/cluster"]);
+      const members: { name: string; role: string }[] = JSON.parse(body).members;
+      return members.filter(({ role }) => role === "voter").map(({ name }) => name);
+    };
 
-  const one = run({ ...env, NODES: "1" });
-  await one.isUp();
-  assert.deepEqual(await namesOf(one), ["node-1"]);
-  assert.equal((await send(one, ["PUT", "/v1/kv/kept"], { body: "yes" })).status, 201);
-  await one.interrupt();
+    const one = run({ ...env, NODES: "1" });
+    await one.isUp();
+    assert.deepEqual(await namesOf(one), ["node-1"]);
+    assert.equal((await send(one, ["PUT", "/v1/kv/kept"], { body: "yes" })).status, 201);
+    await one.interrupt();
 
-  const three = run({ ...env, NODES: "3" });
-  await three.isUp();
-  assert.deepEqual((await namesOf(three)).sort(), ["node-1", "node-2", "node-3"]);
-  await three.interrupt();
+    const three = run({ ...env, NODES: "3" });
+    await three.isUp();
+    assert.deepEqual((await namesOf(three)).sort(), ["node-1", "node-2", "node-3"]);
+    await three.interrupt();
 
-  const asBefore = run(env);
-  await asBefore.isUp();
-  assert.equal((await namesOf(asBefore)).length, 3, "without NODES it is as many as before");
-  await asBefore.interrupt();
+    const asBefore = run(env);
+    await asBefore.isUp();
+    assert.equal((await namesOf(asBefore)).length, 3, "without NODES it is as many as before");
+    await asBefore.interrupt();
 
-  const shrunk = run({ ...env, NODES: "1" });
-  await shrunk.isUp();
-  assert.deepEqual(await namesOf(shrunk), ["node-1"]);
-  assert.match(shrunk.output, /Removing node-3 \(member \d+\)[\s\S]*Removing node-2/);
-  assert.equal((await send(shrunk, ["GET", "/v1/kv/kept"])).body, "yes");
-  assert.equal(existsSync(join(directory, "node-3")), false);
-  await shrunk.interrupt();
-});
+    const shrunk = run({ ...env, NODES: "1" });
+    await shrunk.isUp();
+    assert.deepEqual(await namesOf(shrunk), ["node-1"]);
+    assert.match(shrunk.output, /Removing node-3 \(member \d+\)[\s\S]*Removing node-2/);
+    assert.equal((await send(shrunk, ["GET", "/v1/kv/kept"])).body, "yes");
+    assert.equal(existsSync(join(directory, "node-3")), false);
+    await shrunk.interrupt();
+  });
+}

@@ -10,12 +10,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
-import { seed } from "../../budget.test-kit.ts";
+import { isLong, seed } from "../../budget.test-kit.ts";
 import { Random } from "../../simulation/random.test-kit.ts";
 import { PowerLossDisk } from "../linearizability/power-loss-disk.test-kit.ts";
 
 const WRITER = join(import.meta.dirname, "state-writer.test-kit.ts");
-const CUTS = Number(process.env["POWER_CUTS"] ?? 6);
+const CUTS = Number(process.env["POWER_CUTS"] ?? (isLong ? 6 : 2));
 /** The minimum entries before a power cut, enough to fill several RocksDB WAL files. */
 const ENTRIES_MIN = 2_000;
 const ENTRIES_MAX = 12_000;
@@ -53,7 +53,7 @@ class Writer {
   }
 }
 
-test("the state has no missing entries after each of many power cuts under load", async (t) => {
+test("the state has no missing entries after each power cut under load", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
   const disk = new PowerLossDisk(directory);
   const random = new Random(seed);

@@ -10,6 +10,7 @@ import { after, afterEach, test } from "node:test";
 import { promisify } from "node:util";
 import { openStore } from "../../../node/src/backup/stores/open-store.ts";
 import { bundleFiles, forNode } from "../../../scripts/bundle.ts";
+import { moment, scenario } from "../archive/archive.test-kit.ts";
 import { choosePort } from "../harness/ports.test-kit.ts";
 import { startS3Server } from "../harness/s3-server.test-kit.ts";
 import { testServer } from "./server-contract.test-kit.ts";
@@ -61,6 +62,19 @@ test("a denied S3 delete and an unknown CA are reported with distinct error code
   await assert.rejects(store.delete("a"), { code: "AccessDenied" });
   const untrusting = openStore(server.url("faults", { caFile: null }));
   await assert.rejects(untrusting.get("a"), { code: "UNABLE_TO_VERIFY_LEAF_SIGNATURE" });
+});
+
+scenario("a node's S3 archive restores to a time during a full backup", async (archive) => {
+  archive.url = server.url("during");
+  const site = await archive.start();
+  proxy.fault = (call, url) => (call === "put" && url.includes("/parts/") ? "lost-response" : null);
+  await site.client.admin.startFullBackup();
+  await site.save("during");
+  const time = await moment();
+  await site.save("after");
+  proxy.fault = null;
+  await site.until("it ends", ({ fullBackups }) => fullBackups.length === 2);
+  assert.deepEqual(await archive.dump(time), { during: "" });
 });
 
 test("the bundle loads the SDK on demand, reads AWS_* and leaves nothing running", async () => {

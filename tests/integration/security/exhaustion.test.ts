@@ -2,9 +2,11 @@
  * Tests clients that tie up connections: they send slowly, send nothing, never read, or are very
  * many. Each must be disconnected within a configured limit, while other clients are served.
  */
+
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { setTimeout as wait } from "node:timers/promises";
+import { isLong } from "../../budget.test-kit.ts";
 import { exchangeRaw, RawConnection, statusesOf } from "./raw-connection.test-kit.ts";
 import { DEADLINE, fetchOnce, quick, startTarget, type Target } from "./target.test-kit.ts";
 
@@ -80,36 +82,39 @@ test(
   },
 );
 
-// This test starts its own node, and may then wait for 50 s.
-test("clients that never read their responses are disconnected", {
-  timeout: 180_000,
-}, async (t) => {
-  const timeouts = {
-    headersMs: 800,
-    bodyMs: 2_000,
-    keepAliveMs: 500,
-    requestDefaultMs: 3_000,
-    requestMaxMs: 3_000,
-  };
-  const own = await startTarget({ timeouts, limits: { memoryBudgetBytes: 32_000_000 } });
-  const value = "v".repeat(1_000_000);
-  assert.equal((await own.send("/v1/kv/big", { method: "PUT", body: value })).status, 201);
-  const get = `GET /v1/kv/big HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${own.token()}\r\n\r\n`;
-  // A paused socket notices a close only when it writes. But a write can count as activity, so the
-  // client writes only after the server has checked the connection twice.
-  const pokeEveryMs = 2.5 * (timeouts.requestMaxMs + timeouts.bodyMs);
-  const running = own.endpoints.flatMap(({ name, url }) =>
-    Array.from({ length: 5 }, async () => {
-      const deaf = await RawConnection.open(t, url);
-      deaf.socket.pause();
-      deaf.write(get.repeat(50));
-      const poke = setInterval(() => deaf.write("\r\n"), pokeEveryMs);
-      await isCut(name, deaf, 4 * pokeEveryMs).finally(() => clearInterval(poke));
-    }),
-  );
-  await Promise.all(running);
-  await own.isUnharmed();
-});
+if (isLong) {
+  // This test starts its own node, and may then wait for 50 s.
+  test("clients that never read their responses are disconnected", {
+    timeout: 180_000,
+  }, async (t) => {
+    const timeouts = {
+      headersMs: 800,
+      bodyMs: 2_000,
+      keepAliveMs: 500,
+      requestDefaultMs: 3_000,
+      requestMaxMs: 3_000,
+    };
+    const own = await startTarget({ timeouts, limits: { memoryBudgetBytes: 32_000_000 } });
+    const value = "v".repeat(1_000_000);
+    assert.equal((await own.send("/v1/kv/big", { method: "PUT", body: value })).status, 201);
+    const token = own.token();
+    const get = `GET /v1/kv/big HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${token}\r\n\r\n`;
+    // A paused socket notices a close only when it writes. But a write can count as activity, so
+    // the client writes only after the server has checked the connection twice.
+    const pokeEveryMs = 2.5 * (timeouts.requestMaxMs + timeouts.bodyMs);
+    const running = own.endpoints.flatMap(({ name, url }) =>
+      Array.from({ length: 5 }, async () => {
+        const deaf = await RawConnection.open(t, url);
+        deaf.socket.pause();
+        deaf.write(get.repeat(50));
+        const poke = setInterval(() => deaf.write("\r\n"), pokeEveryMs);
+        await isCut(name, deaf, 4 * pokeEveryMs).finally(() => clearInterval(poke));
+      }),
+    );
+    await Promise.all(running);
+    await own.isUnharmed();
+  });
+}
 
 test(
   "a thousand silent connections are closed and don't slow down other clients",

@@ -2,6 +2,7 @@
  * Tests the alerts with promtool: the rules are valid, each alert fires once in its scenario and
  * not too early, and nothing fires on a healthy KVCluster or during a rolling update.
  */
+
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
@@ -17,6 +18,7 @@ import {
   operatorRuleGroups,
 } from "../../../operator/src/model/index.ts";
 import { inputsWith } from "../../../operator/testing/model/desired.ts";
+import { draw } from "../../budget.test-kit.ts";
 import { findEngine } from "../harness/kind.test-kit.ts";
 import { mustRun, type Ran, run } from "../harness/kube.test-kit.ts";
 import {
@@ -136,13 +138,13 @@ test("there is a scenario for every alert", () => {
   assert.deepEqual(firing(operatorScenarios), operatorAlerts.map(({ name }) => name).sort());
 });
 
-for (const [i, scenario] of scenarios.entries()) {
+for (const [i, scenario] of draw([...scenarios.entries()], 6)) {
   test(`${scenario.alert} fires on time, and no other alert does (${i + 1})`, async () => {
     await assertFires(rules, healthy, scenario);
   });
 }
 
-for (const scenario of operatorScenarios) {
+for (const scenario of draw(operatorScenarios, 6)) {
   test(`${scenario.alert} fires on time, and no other alert does`, async () => {
     await assertFires(operatorRules, healthyOperator, scenario);
   });
@@ -173,7 +175,7 @@ async function assertPasses(inputs: DesiredInputs, tests: readonly Json[]): Prom
 
 test("each alert fires for a single failing shard, unless that shard hasn't joined the store", async () => {
   const once = [...new Map(scenarios.map((scenario) => [scenario.alert, scenario])).values()];
-  const tests = once.map((scenario) => {
+  const tests = draw(once, 6).map((scenario) => {
     const ill = illSeries(healthy, scenario);
     const series = { ...inShard(0, healthySingle), ...inShard(1, ill) };
     const firing = (...names: readonly string[]): Json =>

@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { readValues, valuesOf } from "../../../scripts/charts/values-reference.ts";
+import { draw, isLong } from "../../budget.test-kit.ts";
 import { deleteDefinitions, mustRun } from "../harness/kube.test-kit.ts";
 import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import {
@@ -93,7 +94,7 @@ for (const helm of helms) {
   }
 
   test(`the API server accepts what ${helm} renders, whatever the options`, async () => {
-    for (const values of options) {
+    for (const values of draw(options, 5)) {
       const text = await render({ helm, chart: operatorChart, namespace, values });
       await kubectl(["apply", "--dry-run=server", "--validate=strict", "-f", "-"], text);
     }
@@ -123,7 +124,7 @@ for (const helm of helms) {
       [clusterChart, "spec.storage.class=fast"],
       [clusterChart, "spec.auth.policies[0].grant=a"],
     ];
-    for (const [chart, value] of wrong) {
+    for (const [chart, value] of draw(wrong, 4)) {
       const said = await rejection(helm, chart, value);
       assert.match(said, /values don't meet the specifications of the schema/, value);
     }
@@ -144,16 +145,18 @@ test("the chart requires image repositories, because there is no public default 
   }
 });
 
-test("the chart's monitoring objects are accepted if their CRDs are installed", async (t) => {
-  if (!(await exists(["crd", "servicemonitors.monitoring.coreos.com"]))) {
-    t.skip("no prometheus-operator here: `lab addon prometheus` brings it");
-    return;
-  }
-  const values = monitoringOptions;
-  const text = await render({ helm: "helm", chart: operatorChart, namespace, values });
-  assert.match(text, /runbook_url: https:\/\/wiki\.example\/runbooks\/KVClusterDegraded\.md/);
-  await kubectl(["apply", "--dry-run=server", "--validate=strict", "-f", "-"], text);
-});
+if (isLong) {
+  test("the chart's monitoring objects are accepted if their CRDs are installed", async (t) => {
+    if (!(await exists(["crd", "servicemonitors.monitoring.coreos.com"]))) {
+      t.skip("no prometheus-operator here: `lab addon prometheus` brings it");
+      return;
+    }
+    const values = monitoringOptions;
+    const text = await render({ helm: "helm", chart: operatorChart, namespace, values });
+    assert.match(text, /runbook_url: https:\/\/wiki\.example\/runbooks\/KVClusterDegraded\.md/);
+    await kubectl(["apply", "--dry-run=server", "--validate=strict", "-f", "-"], text);
+  });
+}
 
 test("the API server accepts the install manifest and every sample", async () => {
   const manifest = readFileSync(join(root, "manifests/install.yaml"), "utf8");

@@ -3,8 +3,10 @@
  * change to the backup, one workload writes to it, and every write is verified at the end.
  * Each step builds on the ones before it.
  */
+
 import assert from "node:assert/strict";
 import { after, type TestContext, test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import { Load } from "../harness/load.test-kit.ts";
 import type { Shell } from "../harness/pods.test-kit.ts";
 import { Prometheus } from "../harness/prometheus.test-kit.ts";
@@ -13,7 +15,7 @@ import { setStage } from "../harness/stage.test-kit.ts";
 import { type Store, TEST_SPEC } from "../harness/store.test-kit.ts";
 import { assertShortLoss, observeChange, type UnderLoad } from "../harness/under-load.test-kit.ts";
 import { timed } from "../harness/waiting.test-kit.ts";
-import { ACCESS_CHECKS } from "./steps/access.test-kit.ts";
+import { ACCESS_CHECKS, checkLogin } from "./steps/access.test-kit.ts";
 import { backUpAndDelete, checkRestored, restoreOf } from "./steps/backup.test-kit.ts";
 import {
   checkHelmTest,
@@ -76,14 +78,20 @@ step("access: pods authenticate with their service-account tokens", async (t) =>
   }
 });
 
-step("scrape: Prometheus finds every pod and evaluates the alerts", async (t) => {
-  // On a new cluster, the CRDs appear only now, and the running operator has to notice them.
-  const prometheus = await Prometheus.install(stage().kube);
-  const { seconds } = await timed(() => checkScraped(prometheus, store));
-  const alerts = await checkAlerts(prometheus, store);
-  stage().measure(t, { "first scrape after s": seconds, alerts });
-  await prometheus.remove();
-});
+if (isLong) {
+  step("login: a user logs in with its Secret, and not a minute after its removal", () =>
+    checkLogin({ stage: stage(), store, app }),
+  );
+
+  step("scrape: Prometheus finds every pod and evaluates the alerts", async (t) => {
+    // On a new cluster, the CRDs appear only now, and the running operator has to notice them.
+    const prometheus = await Prometheus.install(stage().kube);
+    const { seconds } = await timed(() => checkScraped(prometheus, store));
+    const alerts = await checkAlerts(prometheus, store);
+    stage().measure(t, { "first scrape after s": seconds, alerts });
+    await prometheus.remove();
+  });
+}
 
 step("start the workload", async () => {
   load = await Load.start(store, { image: stage().images.client, isPlanned: true });

@@ -81,31 +81,6 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
     assert.equal((await second.curl("", "/v1/kv/load/colour")).status, 403);
   },
 
-  "a user logs in with its Secret, and not a minute after its removal": async ({
-    stage,
-    store,
-    app,
-  }) => {
-    const patience = { withinMs: 60_000 };
-    const before = await store.uids();
-    await store.change({ auth: { users: [{ name: "dns" }] } });
-    const path = `/api/v1/namespaces/${store.namespace}/secrets/${store.name}-user-dns`;
-    const secret = await becomes("the Secret exists", () => stage.kube.text(path), patience);
-    const body = JSON.stringify({ name: "dns", password: atob(JSON.parse(secret).data.password) });
-    const curl = `curl -s -o /dev/null -w '%{http_code}' -H content-type:application/json`;
-    const allRespond = async (status: string): Promise<true | NotYet> => {
-      for (const pod of before.keys()) {
-        const { stdout } = await app.type(`${curl} -d '${body}' ${store.podUrl(pod)}/v1/login`);
-        if (stdout !== status) return new NotYet(`${pod}: ${stdout}`);
-      }
-      return true;
-    };
-    await becomes("every node accepts the password", () => allRespond("200"), patience);
-    await store.change({ auth: { users: [] } });
-    await becomes("every node rejects the password", () => allRespond("401"), patience);
-    assert.deepEqual(await store.uids(), before, "no pod was replaced");
-  },
-
   "no token, no response; and the kubelet's probes need none": async ({ store, app }) => {
     const { url } = store;
     const code = async (path: string): Promise<string> =>
@@ -138,3 +113,25 @@ export const ACCESS_CHECKS: Readonly<Record<string, (access: Access) => Promise<
     assert.match(seen, /^10001$/m);
   },
 };
+
+/** Adds and removes a user. Each change waits until the kubelets update the pods' files. */
+export async function checkLogin({ stage, store, app }: Access): Promise<void> {
+  const patience = { withinMs: 60_000 };
+  const before = await store.uids();
+  await store.change({ auth: { users: [{ name: "dns" }] } });
+  const path = `/api/v1/namespaces/${store.namespace}/secrets/${store.name}-user-dns`;
+  const secret = await becomes("the Secret exists", () => stage.kube.text(path), patience);
+  const body = JSON.stringify({ name: "dns", password: atob(JSON.parse(secret).data.password) });
+  const curl = `curl -s -o /dev/null -w '%{http_code}' -H content-type:application/json`;
+  const allRespond = async (status: string): Promise<true | NotYet> => {
+    for (const pod of before.keys()) {
+      const { stdout } = await app.type(`${curl} -d '${body}' ${store.podUrl(pod)}/v1/login`);
+      if (stdout !== status) return new NotYet(`${pod}: ${stdout}`);
+    }
+    return true;
+  };
+  await becomes("every node accepts the password", () => allRespond("200"), patience);
+  await store.change({ auth: { users: [] } });
+  await becomes("every node rejects the password", () => allRespond("401"), patience);
+  assert.deepEqual(await store.uids(), before, "no pod was replaced");
+}

@@ -7,14 +7,7 @@ import { openStore } from "../../../node/src/backup/stores/open-store.ts";
 import { metric } from "../harness/metric.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { startS3Server } from "../harness/s3-server.test-kit.ts";
-import {
-  archived,
-  contentsOf,
-  moment,
-  SHORT_LOG,
-  type Site,
-  scenario,
-} from "./archive.test-kit.ts";
+import { archived, contentsOf, SHORT_LOG, type Site, scenario } from "./archive.test-kit.ts";
 
 const server = await startS3Server({ tls: true });
 const { proxy } = server;
@@ -31,19 +24,6 @@ function reports(site: Site, cause: RegExp): Promise<unknown> {
     problems.some(({ task, code, message }) => cause.test(`${task} ${code} ${message}`)),
   );
 }
-
-scenario("scenario 5: a time during a full backup", async (archive) => {
-  archive.url = server.url("during");
-  const site = await archive.start();
-  proxy.fault = (call, url) => (call === "put" && url.includes("/parts/") ? "lost-response" : null);
-  await site.client.admin.startFullBackup();
-  await site.save("during");
-  const time = await moment();
-  await site.save("after");
-  proxy.fault = null;
-  await site.until("it ends", ({ fullBackups }) => fullBackups.length === 2);
-  assert.deepEqual(await archive.dump(time), { during: "" });
-});
 
 scenario(
   "scenario 6: retention keeps advertised points, and spares a running restore",
