@@ -32,7 +32,7 @@ export function withSignal<T>(
     session.streams.shell?.stopped,
     timeout === undefined ? undefined : AbortSignal.timeout(parseMs(timeout, "--timeout")),
   ].filter((signal) => signal !== undefined);
-  return withStops(({ isAsked }) => task(AbortSignal.any([isAsked.signal, ...signals])));
+  return withStops(({ interrupt }) => task(AbortSignal.any([interrupt.signal, ...signals])));
 }
 
 /** Runs the backup tool. @returns the JSON document that it prints */

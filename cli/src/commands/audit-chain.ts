@@ -18,7 +18,7 @@ export interface AuditChainOptions {
    * Whether the chain restarts with each start of the node, as on standard output. The first lines
    * may then be missing, because log collectors delete the oldest ones.
    */
-  readonly beginsAnew: boolean;
+  readonly restartsWithNode: boolean;
 }
 
 const TIME_FORM = /^\{"audit":"\w+","time":"([\d:.TZ-]{24})"/;
@@ -83,7 +83,7 @@ export class AuditChain {
     const position = auditPositionOf(text);
     if (type === "start" && position !== null) this.#checkStart(position);
     if (this.#sealed === null) {
-      if (this.#options.beginsAnew) {
+      if (this.#options.restartsWithNode) {
         this.unsealed += 1;
         return;
       }
@@ -118,7 +118,7 @@ export class AuditChain {
   }
 
   #checkSeal(seal: AuditPosition): void {
-    if (this.#sealed === null && this.#options.beginsAnew) {
+    if (this.#sealed === null && this.#options.restartsWithNode) {
       this.deleted = Math.max(0, seal.lines - this.unsealed);
       this.#goOn(seal);
       return;
@@ -140,7 +140,7 @@ export class AuditChain {
   }
 
   #checkStart(start: AuditPosition): void {
-    const isAnew = this.#options.beginsAnew && start.lines === 0;
+    const isAnew = this.#options.restartsWithNode && start.lines === 0;
     if (this.#sealed !== null && !isAnew) {
       const { lines, hash } = this.#sealed;
       if (start.lines === lines && start.hash === hash) return;

@@ -66,7 +66,7 @@ async function readHead(path: string): Promise<AuditPosition> {
 export async function checkAuditFiles(path: string): Promise<AuditChain> {
   // Reads the head file before the log, because the log may grow in the meantime.
   const head = await readHead(path);
-  const chain = new AuditChain({ head, beginsAnew: false });
+  const chain = new AuditChain({ head, restartsWithNode: false });
   for await (const { name, file } of filesOf(path)) {
     chain.beginFile(name);
     for await (const line of linesOf(file.createReadStream())) chain.take(line);
@@ -76,7 +76,7 @@ export async function checkAuditFiles(path: string): Promise<AuditChain> {
 }
 
 async function checkInput({ streams }: Session): Promise<AuditChain> {
-  const chain = new AuditChain({ head: null, beginsAnew: true });
+  const chain = new AuditChain({ head: null, restartsWithNode: true });
   chain.beginFile("standard input");
   for await (const line of linesOf(streams.stdin)) chain.take(line);
   chain.finish();

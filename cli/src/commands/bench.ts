@@ -151,7 +151,7 @@ export async function bench(
   const way = " All of it goes through the API server, which adds latency and gets the same load.";
   await session.note(isTunnelled ? warning + way : warning);
   if (flags.yes !== true) await session.confirm("Continue?");
-  await withStops(async ({ isAsked: { signal } }) => {
+  await withStops(async ({ interrupt: { signal } }) => {
     const measured = await session.withClient((client) => measureAll(client, plan, signal));
     const { clients, size } = plan;
     if (session.wantsDocuments) {

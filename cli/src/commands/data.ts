@@ -88,7 +88,7 @@ function importKeys(
   _words: readonly string[],
   flags: ImportFlags,
 ): Promise<void> {
-  return withStops(async ({ isAsked: { signal } }) => {
+  return withStops(async ({ interrupt: { signal } }) => {
     // On Ctrl-C, the import ends as if its input had failed, and reports where to resume.
     signal.addEventListener("abort", () => session.streams.stdin.destroy(signal.reason));
     await importLines(session, flags);

@@ -42,7 +42,7 @@ async function keepAlive(
   }
   if (once && given === undefined) throw new UsageError("--once needs the ID of a lease");
   const ttlMs = ttl === undefined ? null : parseMs(ttl, "--ttl");
-  await withStops(async ({ isAsked: { signal } }) => {
+  await withStops(async ({ interrupt: { signal } }) => {
     await session.withClient(async (client) => {
       if (given !== undefined)
         return await renewUntil(session, client, { id: parseLeaseId(given), once, signal });

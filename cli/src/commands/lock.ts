@@ -29,9 +29,9 @@ const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT"] as const;
  * exit before the task has cleaned up.
  */
 export async function withStops<T>(task: (stops: Stops) => Promise<T>): Promise<T> {
-  const stops: Stops = { isAsked: new AbortController(), pass: () => undefined };
+  const stops: Stops = { interrupt: new AbortController(), pass: () => undefined };
   const stop = (signal: NodeJS.Signals): void => {
-    stops.isAsked.abort(new Error(`stopped by ${signal}`));
+    stops.interrupt.abort(new Error(`stopped by ${signal}`));
     stops.pass(signal);
   };
   for (const signal of STOP_SIGNALS) process.on(signal, stop);
@@ -44,7 +44,7 @@ export async function withStops<T>(task: (stops: Stops) => Promise<T>): Promise<
 
 export interface Stops {
   /** Aborted when the first termination signal arrives. */
-  readonly isAsked: AbortController;
+  readonly interrupt: AbortController;
   /** Called with each termination signal. */
   pass: (signal: NodeJS.Signals) => void;
 }
@@ -59,7 +59,7 @@ async function runWith(
   // Imported on demand, so that other commands start faster.
   const { Job } = await import("./process-tree.ts");
   // A signal may have arrived just as the wait for the lock ended.
-  stops.isAsked.signal.throwIfAborted();
+  stops.interrupt.signal.throwIfAborted();
   lock.signal.throwIfAborted();
   using job = new Job(command, { ...env, KV_LOCK_TOKEN: String(lock.token) });
   stops.pass = (signal) => job.forward(signal);
@@ -68,7 +68,7 @@ async function runWith(
   lock.signal.addEventListener("abort", kill, { once: true });
   try {
     const [code, signal] = await job.exit;
-    if (lock.signal.aborted || stops.isAsked.signal.aborted) await job.drain(CLEANUP_MS);
+    if (lock.signal.aborted || stops.interrupt.signal.aborted) await job.drain(CLEANUP_MS);
     if (lock.signal.aborted) throw new Error(`the lock was lost, and ${program} was stopped`);
     if (code !== 0) throw new CommandFailedError(`${program} ended with ${code ?? signal}`, code);
   } finally {
@@ -112,7 +112,7 @@ async function takeAndRun(
       const waited = new AbortController();
       // This only prints a hint, so its errors are ignored. The wait reports its own errors.
       explainWait(session, client, { name, signal: waited.signal }).catch(() => undefined);
-      const taking = take(client, { ttlMs, signal: stops.isAsked.signal });
+      const taking = take(client, { ttlMs, signal: stops.interrupt.signal });
       await using lock = await taking.finally(() => waited.abort());
       await runWith(lock, command, { env: session.streams.env, stops });
     });

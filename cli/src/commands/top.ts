@@ -82,7 +82,7 @@ async function top(session: Session, _words: readonly string[], flags: TopFlags)
   const { count } = flags;
   const rounds = count === undefined ? Number.POSITIVE_INFINITY : parseCount(count, "--count");
   const at = givenShard(session) ?? ((await session.withClient(isSharded)) ? { shard: 0 } : {});
-  await withStops(async ({ isAsked: { signal } }) => {
+  await withStops(async ({ interrupt: { signal } }) => {
     let before: Sample | null = null;
     for (let round = 1; !signal.aborted; round += 1) {
       const now = await takeSample(session, at);

@@ -56,7 +56,7 @@ async function openConsole(
     });
   (await connect()).destroy();
   let browser = flags.open && session.isTerminal ? browserOf(session.streams.env) : null;
-  await withStops(async ({ isAsked: { signal } }) => {
+  await withStops(async ({ interrupt: { signal } }) => {
     await using server = new ConsoleServer({
       connect,
       createToken: () => createToken(auth),

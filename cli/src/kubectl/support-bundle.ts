@@ -237,7 +237,7 @@ async function makeBundle(
     "logs/operator.log": () => operatorLogs(collection),
   };
   const about = `kubectl kv ${version()}, ${cluster.namespace}/${name}, ${time}`;
-  await withStops(async ({ isAsked: { signal } }) => {
+  await withStops(async ({ interrupt: { signal } }) => {
     const writing = { session, secrets: secretsOf(auth), signal };
     const missing = await pack(file, title, async (directory) => {
       const lacking = await write(directory, files, writing);

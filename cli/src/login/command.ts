@@ -60,7 +60,7 @@ async function login(
   const name = contextNameOf(session);
   const registration = registrationOf(name, findContext(readContexts(env), name), flags);
   const { signIn } = await import("./provider.ts");
-  await withStops(async ({ isAsked: { signal } }) => {
+  await withStops(async ({ interrupt: { signal } }) => {
     const tokens = await signIn(
       registration,
       ({ url, code }) => session.note(`Open ${url}\nand enter the code ${code}`),

@@ -19,7 +19,7 @@ export class ActionRunner {
   readonly #tried = new Set<string>();
   readonly #done: string[] = [];
   /** The failures that didn't stop the pass. */
-  readonly #passedBy = new Set<Failure>();
+  readonly #nonBlocking = new Set<Failure>();
   /** Which actions are blocked by the failures of this pass. */
   #held: Held = "nothing";
   #hasChangedMuch = false;
@@ -38,12 +38,12 @@ export class ActionRunner {
     return this.#hasChangedMuch;
   }
 
-  hasPassedBy(failure: Failure): boolean {
-    return this.#passedBy.has(failure);
+  isNonBlocking(failure: Failure): boolean {
+    return this.#nonBlocking.has(failure);
   }
 
   /** Returns the actions that this pass hasn't tried yet and that no failure blocks. */
-  open(actions: readonly Action[]): readonly Action[] {
+  remaining(actions: readonly Action[]): readonly Action[] {
     if (this.#held === "everything") return [];
     return actions.filter(
       (action) =>
@@ -55,7 +55,7 @@ export class ActionRunner {
   /** Executes actions in order, and skips those that an earlier failure blocks. */
   async execute(actions: readonly Action[], access: StoreAccess | null): Promise<void> {
     for (const action of actions) {
-      if (this.open([action]).length === 0) continue;
+      if (this.remaining([action]).length === 0) continue;
       this.#tried.add(actionKey(action));
       const what = describeAction(action);
       const failure = await this.#parts.attempts.make(what, () => this.#execute(action, access));
@@ -72,7 +72,7 @@ export class ActionRunner {
   #hold(action: Action, failure: Failure): void {
     const held = heldBy(this.#parts.decision.cluster.metadata.name, action, failure.code);
     if (held !== "nothing") this.#held = held;
-    if (held !== "everything") this.#passedBy.add(failure);
+    if (held !== "everything") this.#nonBlocking.add(failure);
   }
 
   async #execute(action: Action, access: StoreAccess | null): Promise<void> {

@@ -106,7 +106,7 @@ export class Pass {
     const access = await this.#askNodes(seen);
     if (access === null) return decision.drop();
     const { actions } = decision.make(seen, access.nodes);
-    if (runner.open(actions).every(isRepair)) await runner.execute(actions, access);
+    if (runner.remaining(actions).every(isRepair)) await runner.execute(actions, access);
     else await this.#workOnFreshRead(seen, access);
   }
 
@@ -161,7 +161,7 @@ export class Pass {
     if (isRejection(failure)) return true;
     const progressing = conditionOf(this.#decision.plan?.status, "Progressing");
     const isUnderWay = progressing?.status === "True" && progressing.reason !== "Repairing";
-    return isUnderWay && this.#runner.hasPassedBy(failure);
+    return isUnderWay && this.#runner.isNonBlocking(failure);
   }
 }
 

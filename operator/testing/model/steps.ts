@@ -4,7 +4,7 @@ import type { Step } from "../../src/model/plan/steps/step.ts";
 import { factsIn, type Scene } from "./scene.ts";
 
 /** Runs a step and returns its actions (`deletePod demo-1`), `wait …`, `blocked …` or null. */
-export function respond(step: Step, scene: Scene): readonly string[] | string | null {
+export function runStep(step: Step, scene: Scene): readonly string[] | string | null {
   const result = step(factsIn(scene));
   if (result === null) return null;
   if (result.type !== "act") return `${result.type} ${result.reason}: ${result.message}`;

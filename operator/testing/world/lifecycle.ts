@@ -42,7 +42,7 @@ export function condition({ world }: Life, type: Condition["type"]): string {
 }
 
 /** Returns the Events that were recorded since the last call. */
-export function reported({ operator }: Life): readonly string[] {
+export function takeEvents({ operator }: Life): readonly string[] {
   return operator.events.splice(0).map(({ reason, note }) => `${reason}: ${note}`);
 }
 

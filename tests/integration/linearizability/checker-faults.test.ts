@@ -4,7 +4,6 @@ import { test } from "node:test";
 import { check } from "./checker.test-kit.ts";
 import type { History, KeyRecord, Rule } from "./operation.test-kit.ts";
 import {
-  accountOf,
   during,
   failed,
   found,
@@ -15,6 +14,7 @@ import {
   put,
   recordOf,
   remove,
+  revisionsOf,
   unknown,
   written,
 } from "./written-history.test-kit.ts";
@@ -33,7 +33,7 @@ function assertRight(right: History): void {
 
 const a1 = put("a", "1");
 const a2 = put("a", "2");
-const twoWrites = accountOf(a1, a2);
+const twoWrites = revisionsOf(a1, a2);
 const first = recordOf(twoWrites, 1, "a");
 const second = recordOf(twoWrites, 2, "a");
 const bothWrites = [during([1, 2], a1, written(1)), during([3, 4], a2, written(2))] as const;
@@ -57,14 +57,14 @@ test("the checker detects reads that go back in time, even if no acknowledged wr
 });
 
 test("the checker detects a lost write", () => {
-  assertWrong(history(accountOf(a1), ...bothWrites), "a write does what was asked");
-  const other = accountOf(a1, put("b", "3"));
+  assertWrong(history(revisionsOf(a1), ...bothWrites), "a write does what was asked");
+  const other = revisionsOf(a1, put("b", "3"));
   const unasked = history(other, ...bothWrites, during([1, 9], put("b", "3"), unknown));
   assertWrong(unasked, "a write does what was asked");
 });
 
 test("the checker detects a write that takes effect twice", () => {
-  assertWrong(history(accountOf(a1, a2, a1), ...bothWrites), "nothing happens unasked");
+  assertWrong(history(revisionsOf(a1, a2, a1), ...bothWrites), "nothing happens unasked");
 });
 
 test("the checker detects revisions that contradict the real-time order of writes", () => {
@@ -76,7 +76,7 @@ test("the checker detects revisions that contradict the real-time order of write
 
 test("the checker detects two writes with the same revision", () => {
   const twice = [during([1, 2], a1, written(1)), during([1, 4], put("a", "x"), written(1))];
-  const rules = rulesOf(history(accountOf(a1), ...twice));
+  const rules = rulesOf(history(revisionsOf(a1), ...twice));
   assert.ok(rules.includes("one write per revision"));
 });
 
@@ -101,14 +101,14 @@ test("the checker detects a partly applied batch, whether or not it was acknowle
     ],
   } as const;
   for (const outcome of [written(1), unknown]) {
-    assertRight(history(accountOf(batch), during([1, 2], batch, outcome)));
-    const torn = history(accountOf(a1), during([1, 2], batch, outcome));
+    assertRight(history(revisionsOf(batch), during([1, 2], batch, outcome)));
+    const torn = history(revisionsOf(a1), during([1, 2], batch, outcome));
     assertWrong(torn, "a write does what was asked");
   }
 });
 
 test("the checker detects an extra key and a missing key in a range read", () => {
-  const account = accountOf(a1, put("b", "2"));
+  const account = revisionsOf(a1, put("b", "2"));
   const writes = [during([1, 2], a1, written(1)), during([3, 4], put("b", "2"), written(2))];
   const a = { key: "a", ...recordOf(account, 1, "a") };
   const b = { key: "b", ...recordOf(account, 2, "b") };
@@ -124,7 +124,7 @@ test("the checker detects an extra key and a missing key in a range read", () =>
 test("the checker detects a wrongly applied compare-and-set, acknowledged or not", () => {
   const expecting = (revision: number): ReturnType<typeof put> =>
     put("a", "3", { type: "modRevision", revision });
-  const account = accountOf(a1, a2, put("a", "3"));
+  const account = revisionsOf(a1, a2, put("a", "3"));
   for (const outcome of [written(3), unknown]) {
     assertRight(history(account, ...bothWrites, during([5, 6], expecting(2), outcome)));
     const wrong = history(account, ...bothWrites, during([5, 6], expecting(1), outcome));
@@ -146,8 +146,8 @@ test("the checker detects a compare-and-set that wrongly failed or saw stale dat
 test("the checker detects a rejected write that took effect", () => {
   const effective = history(twoWrites, bothWrites[0], during([3, 4], a2, failed));
   assertWrong(effective, "nothing happens unasked");
-  assertRight(history(accountOf(a1), bothWrites[0], during([3, 4], a2, failed)));
-  const removal = accountOf(a1, remove("a"));
+  assertRight(history(revisionsOf(a1), bothWrites[0], during([3, 4], a2, failed)));
+  const removal = revisionsOf(a1, remove("a"));
   const deleted = history(removal, bothWrites[0], during([3, 4], remove("a"), failed));
   assertWrong(deleted, "nothing happens unasked");
 });
@@ -163,7 +163,7 @@ test("the checker detects a read that returns a future write", () => {
 test("a write of unknown outcome may take effect at once, late or never, but not twice", () => {
   const lost = during([1, 2], put("a", "x"), unknown);
   const account = (...writes: readonly ReturnType<typeof put>[]): History =>
-    history(accountOf(...writes), lost, ...bothWritesAt(writes));
+    history(revisionsOf(...writes), lost, ...bothWritesAt(writes));
   assertRight(account(a1, a2));
   assertRight(account(put("a", "x"), a1, a2));
   assertRight(account(a1, a2, put("a", "x")));
@@ -179,7 +179,7 @@ function bothWritesAt(writes: readonly ReturnType<typeof put>[]): History["opera
 }
 
 test("the checker detects a write of unknown outcome that took effect before it was sent", () => {
-  const account = accountOf(put("a", "x"), a1);
+  const account = revisionsOf(put("a", "x"), a1);
   const write = during([1, 2], a1, written(2));
   assertRight(history(account, write, during([1, 9], put("a", "x"), unknown)));
   const late = during([3, 9], put("a", "x"), unknown);
@@ -189,7 +189,7 @@ test("the checker detects a write of unknown outcome that took effect before it 
 test("the checker matches each delete of unknown outcome to at most one revision", () => {
   const b = put("b", "3");
   const again = put("a", "4");
-  const account = accountOf(a1, b, remove("a"), again, remove("a"));
+  const account = revisionsOf(a1, b, remove("a"), again, remove("a"));
   const writes = [
     during([1, 2], a1, written(1)),
     during([3, 4], b, written(2)),
@@ -208,7 +208,7 @@ test("the checker matches each delete of unknown outcome to at most one revision
 });
 
 test("the checker matches deletes of unknown outcome to the revisions they could have made", () => {
-  const account = accountOf(a1, remove("a"), put("ab", "3"), put("a", "4"), remove("a"));
+  const account = revisionsOf(a1, remove("a"), put("ab", "3"), put("a", "4"), remove("a"));
   const writes = [
     during([1, 2], a1, written(1)),
     during([3, 4], put("ab", "3"), written(3)),
@@ -231,7 +231,7 @@ test("the checker detects a batch that reports wrong counts of puts or deletes",
   const batch = { type: "batch", items: [{ key: "a", value: "1" }] } as const;
   const counted = (puts: number, deletes: number): History => {
     const outcome = ok({ type: "written", revision: 1, puts, deletes });
-    return history(accountOf(batch), during([1, 2], batch, outcome));
+    return history(revisionsOf(batch), during([1, 2], batch, outcome));
   };
   assertRight(counted(1, 0));
   assertWrong(counted(2, 0), "a write does what was asked");
@@ -263,7 +263,7 @@ test("the checker treats a delete that found no key as a read", () => {
   };
   assertWrong(nothing(null), "reads are not stale");
   assertWrong(nothing(2), "reads show one revision");
-  const account = accountOf(a1, remove("a"));
+  const account = revisionsOf(a1, remove("a"));
   const writes = [during([1, 2], a1, written(1)), during([3, 4], remove("a"), written(2))];
   const again = during([5, 6], remove("a"), ok({ type: "nothing", revision: null }));
   assertRight(history(account, ...writes, again));

@@ -64,7 +64,7 @@ export function during(
 }
 
 /** Returns the revision history that a correct store has after these writes, one revision each. */
-export function accountOf(...writes: readonly Request[]): readonly RevisionChanges[] {
+export function revisionsOf(...writes: readonly Request[]): readonly RevisionChanges[] {
   let store = new ModelStore();
   return writes.map((write) => {
     const applied = store.apply(write);

@@ -21,7 +21,7 @@ const stage = setStage("install", {
   operatorNamespace: OPERATOR_NAMESPACE,
   prepare: async (it) => {
     store = it.store(SAMPLE_NAME);
-    reader = await Reader.sitDown(it.namespace);
+    reader = await Reader.open(it.namespace);
   },
 });
 after(() => reader?.leave());

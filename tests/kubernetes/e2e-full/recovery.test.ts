@@ -31,7 +31,7 @@ const stage = setStage("recovery", {
     await store.create({ auth: { policies: [...TEST_SPEC.auth.policies, appPolicy] } });
     await store.settles();
     shell = await it.startShell(store, "shell");
-    const reader = await Reader.sitDown(it.namespace);
+    const reader = await Reader.open(it.namespace);
     await reader.type([
       "kubectl apply -f manifests/samples/app-with-service-account-token.yaml",
       "kubectl rollout status deployment/app --timeout=120s",

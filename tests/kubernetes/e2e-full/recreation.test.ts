@@ -62,7 +62,7 @@ for (const cascade of ["orphan", "background", "foreground"]) {
     if (cascade === "orphan") assert.deepEqual(await store.uids(), pods);
     assert.equal(await certificateVersions(), versions);
     assert.deepEqual([after.clusterId, after.restartedAt], [before.clusterId, before.restartedAt]);
-    const response = await application.curlResponded(`/v1/kv/load/${cascade}`);
+    const response = await application.curlUntilResponse(`/v1/kv/load/${cascade}`);
     assert.deepEqual([response.status, response.body], [200, "kept"]);
   });
 }

@@ -38,7 +38,7 @@ const stage = setStage("journey", {
   prepare: async (it) => {
     store = it.store(SAMPLE_NAME);
     const monitoring = { serviceMonitor: { interval: "5s" } };
-    reader = await Reader.sitDown(it.namespace, { ...TEST_SPEC, monitoring });
+    reader = await Reader.open(it.namespace, { ...TEST_SPEC, monitoring });
     await store.createAccount("load");
   },
 });

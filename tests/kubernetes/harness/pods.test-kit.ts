@@ -128,7 +128,7 @@ export class Shell {
   }
 
   /** Repeats a curl read until it gets a response, because a Service lags behind pod readiness. */
-  async curlResponded(path: string): Promise<Curled> {
+  async curlUntilResponse(path: string): Promise<Curled> {
     return await becomes(
       `${path} is served`,
       async () => {

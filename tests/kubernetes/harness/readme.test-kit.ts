@@ -37,7 +37,7 @@ export class Reader {
    * Sets kubectl's namespace, in a copy of the kubeconfig.
    * @param spec replaces fields in the spec of the sample KVCluster
    */
-  static async sitDown(namespace: string, spec?: object): Promise<Reader> {
+  static async open(namespace: string, spec?: object): Promise<Reader> {
     const reader = new Reader(namespace, spec);
     const own = join(reader.#directory, "kubeconfig");
     const flat = ["config", "view", "--raw", "--flatten"];

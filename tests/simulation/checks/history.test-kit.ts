@@ -17,7 +17,7 @@ import { keyText, type Model, sameRecord } from "./model.test-kit.ts";
 import { assertProperty } from "./violation.test-kit.ts";
 
 /** What clients had seen at the moment when a request started. */
-export interface Asked {
+export interface RequestStart {
   /** The highest revision in any response before the request started. */
   readonly floor: number;
 }
@@ -47,12 +47,12 @@ export class History {
     return this.#floor;
   }
 
-  ask(): Asked {
+  ask(): RequestStart {
     return { floor: this.#floor };
   }
 
   /** Checks the result that a client received for a write. */
-  wrote(asked: Asked, command: Command, result: CommandResult): void {
+  wrote(asked: RequestStart, command: Command, result: CommandResult): void {
     const { revision } = result;
     const what = (): string => `${describe(result)} for ${describe(command)}`;
     assertProperty(revision >= asked.floor, "responses follow real time", () => {
@@ -91,7 +91,7 @@ export class History {
   }
 
   /** Checks the result of a linearizable read of a key's current record. */
-  read(asked: Asked, key: Uint8Array, record: KvRecord | undefined): void {
+  read(asked: RequestStart, key: Uint8Array, record: KvRecord | undefined): void {
     const versions = this.#model.versions(keyText(key));
     const what = (): string =>
       `${keyText(key)} = ${record?.modRevision ?? "absent"} since ${asked.floor}, ` +
@@ -128,7 +128,7 @@ export class History {
 
   /** Checks the result of a linearizable read at a given revision. */
   readAt(
-    asked: Asked,
+    asked: RequestStart,
     { key, revision }: { key: Uint8Array; revision: number },
     got: GetResult,
   ): void {
@@ -153,7 +153,7 @@ export class History {
   }
 
   /** Checks the result of a linearizable range scan. */
-  scanned(asked: Asked, request: ScanRequest, result: ScanResult): void {
+  scanned(asked: RequestStart, request: ScanRequest, result: ScanResult): void {
     const at = request.revision;
     if (result.type === "failed") {
       this.#failedAt(asked, at ?? 0, result);
@@ -207,7 +207,7 @@ export class History {
   }
 
   #failedAt(
-    asked: Asked,
+    asked: RequestStart,
     revision: number,
     failed: Extract<GetResult, { type: "failed" }> | Extract<ScanResult, { type: "failed" }>,
   ): void {

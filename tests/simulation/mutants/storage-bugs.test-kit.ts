@@ -33,12 +33,12 @@ export const storageBugs: readonly Mutant[] = [
     edits: [
       {
         file: "storage/log/log.ts",
-        find: "      if (error === undefined) this.#enforce(written);\n",
+        find: "      if (error === undefined) this.#publishFrame(written);\n",
         replace:
           "      const isPowerOff = error instanceof Error && error.name === 'SimulatedCrash';\n" +
-          "      if (!isPowerOff) {\n        this.#enforce(written);\n" +
+          "      if (!isPowerOff) {\n        this.#publishFrame(written);\n" +
           "        return done(undefined);\n      }\n" +
-          "      if (error === undefined) this.#enforce(written);\n",
+          "      if (error === undefined) this.#publishFrame(written);\n",
       },
       {
         file: "storage/log/log.ts",

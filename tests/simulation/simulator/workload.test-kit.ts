@@ -14,7 +14,7 @@ import {
 import type { ScanRequest } from "../../../node/src/replica/index.ts";
 import { drawTransaction } from "../../../node/testing/kv/random-command.ts";
 import type { Coverage } from "../checks/coverage.test-kit.ts";
-import type { Asked, History } from "../checks/history.test-kit.ts";
+import type { History, RequestStart } from "../checks/history.test-kit.ts";
 import { keyText } from "../checks/model.test-kit.ts";
 import { Violation } from "../checks/violation.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
@@ -34,7 +34,7 @@ type Watch = (
 
 interface RepeatedWrite {
   readonly command: Extract<Command, { type: "idempotent" }>;
-  readonly asked: Asked;
+  readonly asked: RequestStart;
   readonly done: () => void;
 }
 
@@ -276,7 +276,7 @@ export class Workload {
   }
 
   /** Serves a read from the node's local state after the read barrier, and checks the result. */
-  async #serveRead(nodeProcess: NodeProcess, asked: Asked): Promise<void> {
+  async #serveRead(nodeProcess: NodeProcess, asked: RequestStart): Promise<void> {
     const { history, random } = this.#setup;
     const { replica } = nodeProcess;
     if (replica === null) return;

@@ -29,9 +29,9 @@ import { ApiError, type Identity, LOGIN_BYTES_MAX } from "../../service/index.ts
 import {
   type Call,
   callerOf,
+  clientLeftError,
   ETCD_VERSION,
   etcdErrors,
-  hasLeft,
   type Method,
   unary,
 } from "../rpc/index.ts";
@@ -93,7 +93,7 @@ function hash(_: unknown, call: Call) {
 async function hashKeys({ revision }: HashKVRequest, call: Call): Promise<HashKVResponse> {
   const asked = revision > 0n ? fromRevision(revision) : null;
   const found = await call.service.maintenance.hashAt(callerOf(call), asked, () => {
-    if (call.client.destroyed) throw hasLeft();
+    if (call.client.destroyed) throw clientLeftError();
   });
   return {
     header: headerOf(call),

@@ -24,8 +24,8 @@ import {
 import {
   type Call,
   callerOf,
+  clientLeftError,
   GrpcError,
-  hasLeft,
   type Method,
   statusCodes,
   streaming,
@@ -44,7 +44,7 @@ function headersOf(call: Call): (revision: number) => ResponseHeader {
 
 function waiterOf(call: Call): Waiter {
   const left = new AbortController();
-  void call.client.whenClosed().then(() => left.abort(hasLeft()));
+  void call.client.whenClosed().then(() => left.abort(clientLeftError()));
   return { caller: () => callerOf(call), signal: left.signal };
 }
 

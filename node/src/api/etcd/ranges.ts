@@ -11,11 +11,11 @@ import type { Consistency, RangeQuery, Selection, SortOrder } from "../../servic
 import {
   type Call,
   callerOf,
+  clientLeftError,
   type Encoded,
   etcdError,
   etcdErrors,
   GrpcError,
-  hasLeft,
   LargeResponse,
   type Method,
   statusCodes,
@@ -173,7 +173,7 @@ async function streamRange(
     };
     let last: Page | null = null;
     for await (const page of pages) {
-      if (call.client.destroyed) throw hasLeft();
+      if (call.client.destroyed) throw clientLeftError();
       if (last !== null) await sendPage(last, nothing);
       last = page;
     }

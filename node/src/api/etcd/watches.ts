@@ -25,7 +25,7 @@ import {
 import {
   type Call,
   callerOf,
-  hasLeft,
+  clientLeftError,
   type Methods,
   streaming,
   toCancelReason,
@@ -337,7 +337,7 @@ class WatchCall {
   async sendLong(id: bigint, revision: number, source: EventSource<Event>): Promise<void> {
     const { client } = this.#call;
     const encode = (events: Event[]): Uint8Array => {
-      if (client.destroyed) throw hasLeft();
+      if (client.destroyed) throw clientLeftError();
       return WatchResponse.encode({ ...emptyResponse, events });
     };
     const head = WatchResponse.encode(this.#responseOf(id, revision, {}));

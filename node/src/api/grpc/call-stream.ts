@@ -1,6 +1,12 @@
 /** Reads and writes the messages of one call, and reports each to admission control. */
 import { type AdmittedCall, ApiError, type TaskQueue } from "../../service/index.ts";
-import { type Client, hasLeft, type Messages, type Meter, statusCodes } from "../rpc/index.ts";
+import {
+  type Client,
+  clientLeftError,
+  type Messages,
+  type Meter,
+  statusCodes,
+} from "../rpc/index.ts";
 import { type DelimitedReader, MessageReader, prefixOf } from "./framing.ts";
 import { encodeHeaders, type ServerStream, type StreamListener } from "./http2/index.ts";
 
@@ -163,7 +169,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
     const reading = this.#reading;
     if (reading === null) return;
     try {
-      if (this.destroyed || this.#isReleased) throw hasLeft();
+      if (this.destroyed || this.#isReleased) throw clientLeftError();
       if (this.#failure !== null) throw this.#failure;
       const message = this.#reader.take();
       if (message === null && !this.#isRequestComplete) {
@@ -180,7 +186,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   }
 
   #unlessLeft(message: Uint8Array | null): Uint8Array | null {
-    if (this.destroyed || this.#isEnded) throw hasLeft();
+    if (this.destroyed || this.#isEnded) throw clientLeftError();
     return message;
   }
 }
@@ -216,10 +222,10 @@ export class GrpcCall extends CallStream {
     const message = await reading;
     if (message === null || !this.#reader.isCompressed) return message;
     return await this.#tasks.run(async () => {
-      if (this.destroyed) throw hasLeft();
+      if (this.destroyed) throw clientLeftError();
       const plain = this.#reader.decompress(message);
       await this.admitted.nextInflated(plain.length);
-      if (this.destroyed) throw hasLeft();
+      if (this.destroyed) throw clientLeftError();
       return plain;
     });
   }

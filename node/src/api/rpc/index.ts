@@ -12,7 +12,7 @@ export {
   etcdError,
   etcdErrors,
   GrpcError,
-  hasLeft,
+  clientLeftError,
   statusCodes,
   toCancelReason,
   toGrpcError,

@@ -7,7 +7,7 @@
  */
 import { ApiError } from "../../service/index.ts";
 import { type Call, type Messages, SMALL_RESPONSE_BYTES } from "./method.ts";
-import { hasLeft } from "./status.ts";
+import { clientLeftError } from "./status.ts";
 
 /** Encodes a list piece by piece. Every call must yield the same bytes. */
 type Encode = () => AsyncIterable<Uint8Array>;
@@ -56,7 +56,7 @@ export class LargeResponse {
     let kept: Uint8Array[] | null = [];
     let [length, pieceBytesMax] = [0, 0];
     for await (const piece of encode()) {
-      if (this.#call.client.destroyed) throw hasLeft();
+      if (this.#call.client.destroyed) throw clientLeftError();
       if (piece.length === 0) continue;
       length += piece.length;
       if (this.#listedBytes + length > MESSAGE_BYTES_MAX) throw tooLarge();
@@ -107,7 +107,7 @@ export class LargeResponse {
     const { client, admitted } = this.#call;
     let rest = part.length;
     for await (const piece of isBytes(part) ? [part] : part.encode()) {
-      if (client.destroyed) throw hasLeft();
+      if (client.destroyed) throw clientLeftError();
       admitted.authorizeResponse();
       rest -= piece.length;
       if (rest < 0) break;

@@ -10,7 +10,7 @@ import {
   type MethodRules,
   type Service,
 } from "../../service/index.ts";
-import { GrpcError, hasLeft, statusCodes } from "./status.ts";
+import { clientLeftError, GrpcError, statusCodes } from "./status.ts";
 
 /** The etcd version that a node reports, which clients use to decide which features exist. */
 export const ETCD_VERSION = "3.7.0";
@@ -203,7 +203,7 @@ async function sendNext(message: Uint8Array, { admitted, client }: Call): Promis
   if (heldBytes > 0) admitted.holdResponse(heldBytes);
   const turn = admitted.nextResponse(message.length);
   if (turn !== undefined) await turn;
-  if (client.destroyed) throw hasLeft();
+  if (client.destroyed) throw clientLeftError();
   admitted.authorizeResponse();
   await client.send(message);
   if (heldBytes > 0) admitted.releaseResponse(heldBytes);

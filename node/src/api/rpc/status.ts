@@ -137,7 +137,7 @@ function ownStatusOf(code: ErrorCode): number {
 }
 
 /** Creates the error that stops the work for a disconnected client. It's never sent. */
-export function hasLeft(): GrpcError {
+export function clientLeftError(): GrpcError {
   return new GrpcError(statusCodes.canceled, "the client has left");
 }
 

@@ -191,7 +191,7 @@ export class SegmentedLog {
     this.#changing(() => {
       const written = this.#write(hardState, blocks);
       written.segment.sync();
-      this.#enforce(written);
+      this.#publishFrame(written);
     });
   }
 
@@ -209,7 +209,7 @@ export class SegmentedLog {
     this.#isSyncing = true;
     written.segment.syncLater((error) => {
       this.#isSyncing = false;
-      if (error === undefined) this.#enforce(written);
+      if (error === undefined) this.#publishFrame(written);
       else this.#failure = error;
       done(error);
     });
@@ -299,7 +299,7 @@ export class SegmentedLog {
   }
 
   /** Makes a frame visible to reads once it is durable. */
-  #enforce({ segment, frame, position }: WrittenFrame): void {
+  #publishFrame({ segment, frame, position }: WrittenFrame): void {
     this.#hardState = frame.hardState;
     this.#view.note({ segment: segment.header.sequence, position, blocks: frame.blocks });
     for (const block of frame.blocks) this.#unapplied.add(block);

@@ -101,7 +101,7 @@ export class Caches {
   }
 
   get hasSynced(): boolean {
-    return this.#monitoring.wasAsked && this.#required.every((cache) => cache.hasSynced);
+    return this.#monitoring.isDiscovered && this.#required.every((cache) => cache.hasSynced);
   }
 
   /** Whether every watch has heard from the API server in the last five minutes. */

@@ -30,15 +30,15 @@ const OPTIONAL: readonly Resource[] = [resources.serviceMonitor, resources.prome
 export class MonitoringKinds {
   readonly #options: MonitoringKindsOptions;
   readonly #watched = new Map<Resource, Watched>();
-  #wasAsked = false;
+  #isDiscovered = false;
 
   constructor(options: MonitoringKindsOptions) {
     this.#options = options;
   }
 
   /** Whether API discovery has succeeded yet. */
-  get wasAsked(): boolean {
-    return this.#wasAsked;
+  get isDiscovered(): boolean {
+    return this.#isDiscovered;
   }
 
   /**
@@ -82,12 +82,12 @@ export class MonitoringKinds {
     const path = `/apis/${MONITORING_GROUP_VERSION}`;
     try {
       const response = await this.#options.connection.request({ method: "GET", path, signal });
-      this.#wasAsked = true;
+      this.#isDiscovered = true;
       return new Set(recordsOf(at(response, "resources")).map((one) => one["kind"]));
     } catch (error) {
       if (!(error instanceof KubeError)) throw error;
       if (isKubeError(error, "notFound")) {
-        this.#wasAsked = true;
+        this.#isDiscovered = true;
         return new Set();
       }
       if (!signal.aborted) this.#options.onFailure?.(error);

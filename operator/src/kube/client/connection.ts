@@ -92,7 +92,7 @@ export class KubeConnection {
     try {
       return text === "" ? null : JSON.parse(text);
     } catch (cause) {
-      throw new KubeError("malformed", `${asked(request)} returned invalid JSON`, { cause });
+      throw new KubeError("malformed", `${requestLine(request)} returned invalid JSON`, { cause });
     }
   }
 
@@ -106,7 +106,8 @@ export class KubeConnection {
     try {
       const response = await this.#send(request, deadline);
       const body = response.body.stream();
-      if (body === null) throw new KubeError("malformed", `${asked(request)} returned no body`);
+      if (body === null)
+        throw new KubeError("malformed", `${requestLine(request)} returned no body`);
       deadline.stopTimer();
       return this.#chunks(request, body, deadline);
     } catch (error) {
@@ -194,7 +195,7 @@ export class KubeConnection {
       status = response.httpStatusCode;
       if (status >= 200 && status < 300) return response;
       throw errorOfResponse({
-        asked: asked(request),
+        requestLine: requestLine(request),
         status,
         body: await response.body.text(),
         retryAfter: response.headers["retry-after"] ?? "",
@@ -213,20 +214,20 @@ export class KubeConnection {
 
   #failure(request: KubeRequest, error: unknown, deadline: Deadline): KubeError {
     if (request.signal?.aborted === true) {
-      return new KubeError("aborted", `${asked(request)} was aborted`, { cause: error });
+      return new KubeError("aborted", `${requestLine(request)} was aborted`, { cause: error });
     }
     if (deadline.isExpired) {
       this.#credentials.forget();
       const limit = request.timeoutMs ?? TIMEOUT_MS;
-      return new KubeError("timeout", `${asked(request)} had no response within ${limit} ms`);
+      return new KubeError("timeout", `${requestLine(request)} had no response within ${limit} ms`);
     }
     if (error instanceof KubeError) return error;
     const why = reasonOf(error);
-    return new KubeError("unavailable", `${asked(request)} failed: ${why}`, { cause: error });
+    return new KubeError("unavailable", `${requestLine(request)} failed: ${why}`, { cause: error });
   }
 }
 
-function asked(request: KubeRequest): string {
+function requestLine(request: KubeRequest): string {
   return `${request.method} ${request.path}`;
 }
 

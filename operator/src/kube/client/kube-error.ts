@@ -34,7 +34,7 @@ export function isKubeError(error: unknown, ...codes: readonly KubeErrorCode[]):
 
 export interface FailedResponse {
   /** The request's method and path, such as `GET /api/v1/…`, without the query. */
-  readonly asked: string;
+  readonly requestLine: string;
   readonly status: number;
   readonly body: string;
   /** Header `Retry-After`, in seconds; `""` when it was not sent. */
@@ -81,7 +81,7 @@ const MANY_BUDGETS = "This pod has more than one PodDisruptionBudget";
 
 /** Converts a non-2xx response to a KubeError. */
 export function errorOfResponse(response: FailedResponse): KubeError {
-  const { asked, status, body, isConcealed } = response;
+  const { requestLine, status, body, isConcealed } = response;
   const said = parseStatus(body);
   const reason = textOf(said["reason"]) ?? "";
   const words = textOf(said["message"]) ?? body;
@@ -93,7 +93,7 @@ export function errorOfResponse(response: FailedResponse): KubeError {
   const plain = byReason.get(reason) ?? byStatus.get(status) ?? codeOfClass(status);
   const known = budget === null ? plain : "disruptionBudget";
   const code = isRejected ? "invalid" : known;
-  return new KubeError(code, `${asked} returned ${status} ${reason}${reported}`, {
+  return new KubeError(code, `${requestLine} returned ${status} ${reason}${reported}`, {
     status,
     retryAfterMs: retryAfterMs(response.retryAfter, said),
   });
@@ -107,11 +107,11 @@ function budgetIn(reported: Readonly<Record<string, unknown>>): string | null {
 }
 
 /** The error in a watch's ERROR event, whose object is a metav1.Status. */
-export function errorOfWatchEvent(asked: string, object: unknown): KubeError {
+export function errorOfWatchEvent(requestLine: string, object: unknown): KubeError {
   const reported = recordOf(object) ?? {};
   const status = numberOf(reported["code"]) ?? 500;
   return errorOfResponse({
-    asked: `watching ${asked}`,
+    requestLine: `watching ${requestLine}`,
     status,
     body: JSON.stringify(reported),
     retryAfter: "",

@@ -1,7 +1,7 @@
 /** Tests edits that no pod can start with: the store keeps serving, and the next edit fixes it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { begin, condition, type Life, reported, run } from "../../../testing/world/lifecycle.ts";
+import { begin, condition, type Life, run, takeEvents } from "../../../testing/world/lifecycle.ts";
 
 const HALF_AN_HOUR_PASSES = 360;
 
@@ -25,7 +25,7 @@ for (const image of ["huge:1", "broken:1", "mute:1"]) {
     assert.equal(condition(life, "Available"), "True QuorumHealthy");
     assert.equal(condition(life, "Progressing"), "False RollFailing");
     assert.equal(condition(life, "Degraded"), "True RollFailing");
-    assert.equal(reported(life).filter((text) => text.startsWith("RollFailing:")).length, 1);
+    assert.equal(takeEvents(life).filter((text) => text.startsWith("RollFailing:")).length, 1);
     life.world.editSpec({ image: "kv:2" });
     run(life, 80);
     assert.deepEqual(identity(life), before);

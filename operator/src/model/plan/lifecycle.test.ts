@@ -3,7 +3,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { begin, condition, reasons, reported, run } from "../../../testing/world/lifecycle.ts";
+import { begin, condition, reasons, run, takeEvents } from "../../../testing/world/lifecycle.ts";
 
 test("a new cluster is bootstrapped, grows to spec.replicas and reports its progress", () => {
   const life = begin();
@@ -22,7 +22,7 @@ test("a new cluster is bootstrapped, grows to spec.replicas and reports its prog
     status?.members?.map(({ name, role, health }) => `${name} ${role} ${health}`),
     ["demo-0 leader healthy", "demo-1 voter healthy", "demo-2 voter healthy"],
   );
-  assert.deepEqual(reasons(reported(life)), [
+  assert.deepEqual(reasons(takeEvents(life)), [
     ...["Bootstrapping", "MemberAdmitted", "LeaderChanged", "Bootstrapped"],
     ...["ScalingUp", "AdmittingMember", "MemberPromoted", "ScalingDone"],
   ]);
@@ -30,22 +30,22 @@ test("a new cluster is bootstrapped, grows to spec.replicas and reports its prog
 
 test("a cluster that matches its spec gets no action, no status write and no Event", () => {
   const life = begin();
-  reported(life);
+  takeEvents(life);
   const { actions, statusWrites } = life.operator;
   life.world.writes = 50;
   run(life, 100);
   assert.equal(life.operator.actions, actions);
   assert.equal(life.operator.statusWrites, statusWrites);
-  assert.deepEqual(reported(life), []);
+  assert.deepEqual(takeEvents(life), []);
 });
 
 test("a scale-up is reported step by step, with ids and numbers", () => {
   const life = begin();
-  reported(life);
+  takeEvents(life);
   life.world.store.commitIndex += 3000;
   life.world.editSpec({ replicas: 4 });
   run(life, 30);
-  const statusEvents = reported(life);
+  const statusEvents = takeEvents(life);
   assert.deepEqual(statusEvents.slice(0, 3), [
     "EvenReplicas: 4 nodes tolerate as many failures as 3 (1): use an odd number of replicas",
     "ScalingUp: 3 of 4 nodes are voters; pod demo-3 does not exist yet",
@@ -65,10 +65,12 @@ test("a scale-up is reported step by step, with ids and numbers", () => {
 
 test("a member added and promoted between two reconciles gets both Events", () => {
   const life = begin();
-  reported(life);
+  takeEvents(life);
   life.world.editSpec({ replicas: 4 });
   run(life, 10, 20);
-  const [admitted, promoted, ...more] = reported(life).filter((text) => text.startsWith("Member"));
+  const [admitted, promoted, ...more] = takeEvents(life).filter((text) =>
+    text.startsWith("Member"),
+  );
   assert.match(admitted ?? "", /^MemberAdmitted: demo-3 \(node \d+\) was added as a learner$/);
   assert.match(promoted ?? "", /^MemberPromoted: demo-3 \(node \d+\) was promoted.*voters: 4$/);
   assert.deepEqual(more, []);
@@ -86,11 +88,11 @@ test("a learner's lag is in the condition while it catches up", () => {
 
 test("a rolling update restarts one pod at a time, the leader last, and causes one election", () => {
   const life = begin();
-  reported(life);
+  takeEvents(life);
   const term = life.world.store.term;
   life.world.editSpec({ image: "kv:2" });
   run(life, 60);
-  const statusEvents = reported(life);
+  const statusEvents = takeEvents(life);
   assert.equal(life.world.store.term, term + 1);
   assert.equal(life.world.restartsByUs, 3);
   const restarts = statusEvents.filter((text) => text.startsWith("RestartingPod"));
@@ -110,7 +112,7 @@ test("a failing rolling update stops after one pod, reports why, and resumes wit
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
   assert.equal(condition(life, "Progressing"), "False RollFailing");
   assert.equal(condition(life, "Degraded"), "True RollFailing");
-  assert.equal(reported(life).filter((text) => text.startsWith("RollFailing:")).length, 1);
+  assert.equal(takeEvents(life).filter((text) => text.startsWith("RollFailing:")).length, 1);
   life.world.editSpec({ image: "kv:3" });
   run(life, 60);
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
@@ -141,7 +143,7 @@ test("scaling to zero stops the nodes but keeps members and claims, and scaling 
   assert.equal(condition(life, "Progressing"), "False Hibernated");
   assert.equal(condition(life, "Degraded"), "False AsExpected");
   assert.equal(life.world.cluster.status?.members?.length, 3);
-  reported(life);
+  takeEvents(life);
   life.world.editSpec({ replicas: 3 });
   run(life, 30);
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
@@ -150,14 +152,14 @@ test("scaling to zero stops the nodes but keeps members and claims, and scaling 
     ids,
   );
   assert.equal(
-    reported(life).some((text) => text.startsWith("QuorumLost")),
+    takeEvents(life).some((text) => text.startsWith("QuorumLost")),
     false,
   );
 });
 
 test("a lost quorum is reported with numbers and a command, causes no action, and can return", () => {
   const life = begin();
-  reported(life);
+  takeEvents(life);
   const { kubernetes } = life.world;
   for (const ordinal of [1, 2]) {
     kubernetes.nodes.set(kubernetes.podAt(ordinal)?.nodeName ?? "", kubernetes.now);
@@ -166,14 +168,14 @@ test("a lost quorum is reported with numbers and a command, causes no action, an
   run(life, 20);
   assert.equal(condition(life, "Available"), "False QuorumLost");
   assert.equal(condition(life, "Degraded"), "True QuorumLost");
-  const lost = reported(life).filter((text) => text.startsWith("QuorumLost"));
+  const lost = takeEvents(life).filter((text) => text.startsWith("QuorumLost"));
   assert.equal(lost.length, 1);
   assert.match(lost[0] ?? "", /1 of 3 voters respond, 2 are needed; .*kubectl -n test get pods/);
   assert.equal(life.operator.actions, actions);
   for (const name of kubernetes.nodes.keys()) kubernetes.nodes.set(name, null);
   run(life, 20);
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
-  assert.equal(reported(life).filter((text) => text.startsWith("QuorumRegained")).length, 1);
+  assert.equal(takeEvents(life).filter((text) => text.startsWith("QuorumRegained")).length, 1);
 });
 
 test("a node that never returns is replaced, and the status remembers when", () => {
@@ -185,7 +187,7 @@ test("a node that never returns is replaced, and the status remembers when", () 
   assert.equal(store.voters().length, 3);
   assert.equal(ids.includes(store.members[2]?.id ?? 0), false);
   assert.equal(life.world.cluster.status?.replacements?.length, 1);
-  const statusEvents = reasons(reported(life));
+  const statusEvents = reasons(takeEvents(life));
   for (const reason of ["ReplacingMember", "MemberRemoved", "DiscardingNode", "MemberPromoted"]) {
     assert.ok(statusEvents.includes(reason), reason);
   }
@@ -194,13 +196,13 @@ test("a node that never returns is replaced, and the status remembers when", () 
 
 test("a store whose nodes have all lost their data reports DataLost and isn't bootstrapped again", () => {
   const life = begin();
-  reported(life);
+  takeEvents(life);
   life.world.loseData();
   run(life, 20);
   assert.equal(condition(life, "Available"), "False DataLost");
   assert.equal(condition(life, "Degraded"), "True DataLost");
   assert.equal(life.world.store.bootstraps, 1);
-  assert.equal(reported(life).filter((text) => text.startsWith("DataLost")).length, 1);
+  assert.equal(takeEvents(life).filter((text) => text.startsWith("DataLost")).length, 1);
 });
 
 test("a paused cluster is observed and reported, and not changed", () => {

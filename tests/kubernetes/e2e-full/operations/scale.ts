@@ -85,6 +85,6 @@ test("a store that is scaled to 0 and back has all its data", { timeout: 300_000
   const { seconds } = await timed(() => store().settles());
   stage().measure(t, { "time to ready s": seconds });
   assert.equal((await store().status()).clusterId, clusterId);
-  const response = await shell.curlResponded("/v1/kv/load/kept");
+  const response = await shell.curlUntilResponse("/v1/kv/load/kept");
   assert.deepEqual([response.status, response.body], [200, "kept"]);
 });

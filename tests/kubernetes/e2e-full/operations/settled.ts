@@ -117,7 +117,7 @@ test("a KVCluster that is deleted under Retain and recreated still has its data"
   const { seconds } = await timed(() => store().settles());
   stage().measure(t, { "time to ready again s": seconds });
   assert.equal((await store().status()).clusterId, clusterId);
-  const response = await shell.curlResponded("/v1/kv/load/retained");
+  const response = await shell.curlUntilResponse("/v1/kv/load/retained");
   assert.deepEqual([response.status, response.body], [200, "kept"]);
 });
 

@@ -445,7 +445,7 @@ export class Connection {
   #takeReset({ streamId }: Frame): void {
     const stream = this.#find(streamId);
     // Only a cancel before any response is waste. Clients normally end streams by canceling later.
-    if (stream?.isResponded === false) this.#wasteCall();
+    if (stream?.hasResponded === false) this.#wasteCall();
     stream?.close();
   }
 

@@ -77,7 +77,7 @@ export class Stream implements ServerStream {
   #receivedBytes = 0;
   #isReceiving = true;
   #isSending = true;
-  #isResponded = false;
+  #hasResponded = false;
   #isHandled = false;
   #isClosed = false;
 
@@ -95,8 +95,8 @@ export class Stream implements ServerStream {
   }
 
   /** Whether any part of the response has been sent. */
-  get isResponded(): boolean {
-    return this.#isResponded;
+  get hasResponded(): boolean {
+    return this.#hasResponded;
   }
 
   /** Whether the stream is over a tick old, and its client is still sending or doesn't read. */
@@ -193,7 +193,7 @@ export class Stream implements ServerStream {
   /** Called after the sender has sent a part of the response. */
   sent(isComplete: boolean): void {
     this.#idleMs = 0;
-    this.#isResponded = true;
+    this.#hasResponded = true;
     if (!this.isFull) this.listener?.drained();
     if (!isComplete) return;
     this.#isSending = false;

@@ -2,8 +2,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeSpec } from "../../../../testing/model/plan.ts";
-import { respond } from "../../../../testing/model/steps.ts";
-import { begin, condition, type Life, reported, run } from "../../../../testing/world/lifecycle.ts";
+import { runStep } from "../../../../testing/model/steps.ts";
+import {
+  begin,
+  condition,
+  type Life,
+  run,
+  takeEvents,
+} from "../../../../testing/world/lifecycle.ts";
 import { replaceMember } from "../steps/replace-member.ts";
 import { stuckPods } from "../steps/stuck-pods.ts";
 
@@ -22,7 +28,7 @@ function isWhole({ world }: Life): boolean {
 
 test("members whose claims were deleted are replaced one at a time while the store keeps serving", () => {
   const life = begin();
-  reported(life);
+  takeEvents(life);
   deleteClaims(life);
   run(life, 1);
   assert.equal(condition(life, "Degraded"), "True ClaimDeleted");
@@ -33,7 +39,7 @@ test("members whose claims were deleted are replaced one at a time while the sto
   }
   assert.ok(isWhole(life));
   assert.equal(condition(life, "Degraded"), "False AsExpected");
-  const [first = ""] = reported(life).filter((text) => text.startsWith("ClaimDeleted:"));
+  const [first = ""] = takeEvents(life).filter((text) => text.startsWith("ClaimDeleted:"));
   assert.match(first, /demo-0: volume claim data-demo-0 was deleted, and its data exists only as/);
 });
 
@@ -59,7 +65,7 @@ test("a scale-down keeps the members whose data outlives their pods", () => {
   run(life, 80);
   assert.equal(life.world.store.voters().length, 3);
   assert.match(
-    reported(life).join(),
+    takeEvents(life).join(),
     /ScaleDownBlocked: .*without demo-2 too few voters would have durable data: .* of demo-0 were/,
   );
   life.world.editSpec({ repair: makeSpec().repair });
@@ -105,18 +111,18 @@ test("a crashing pod isn't deleted while it alone keeps a member's deleted claim
     claimChanges: { 0: atRisk, 1: atRisk, 2: atRisk },
   };
   assert.match(
-    String(respond(stuckPods, scene)),
+    String(runStep(stuckPods, scene)),
     /^blocked RollFailing: .* be deleted: .*data-demo-2/,
   );
-  assert.deepEqual(respond(stuckPods, { ...scene, claimChanges: { 0: atRisk, 1: atRisk } }), [
+  assert.deepEqual(runStep(stuckPods, { ...scene, claimChanges: { 0: atRisk, 1: atRisk } }), [
     "deletePod demo-2",
   ]);
 });
 
 test("before a member is replaced, it transfers leadership and leaves the Service", () => {
   const claimChanges = { 2: { isDeleting: true } };
-  assert.deepEqual(respond(replaceMember, { claimChanges }), ["drainNode demo-2"]);
-  assert.deepEqual(respond(replaceMember, { claimChanges, leader: 2 }), [
+  assert.deepEqual(runStep(replaceMember, { claimChanges }), ["drainNode demo-2"]);
+  assert.deepEqual(runStep(replaceMember, { claimChanges, leader: 2 }), [
     "transferLeadership demo-0",
   ]);
 });

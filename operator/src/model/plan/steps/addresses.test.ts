@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { observe } from "../../../../testing/model/scene.ts";
-import { respond } from "../../../../testing/model/steps.ts";
+import { runStep } from "../../../../testing/model/steps.ts";
 import type { NodeView, Observed } from "../../observed.ts";
 import { factsOf } from "../facts/facts.ts";
 import { addresses } from "./addresses.ts";
@@ -33,5 +33,5 @@ test("outdated member addresses are updated, one member per pass", () => {
 
 test("member addresses aren't updated without a leader, or if they are already correct", () => {
   assert.equal(addresses(factsOf(moved(observe({ leader: null })))), null);
-  assert.equal(respond(addresses, {}), null);
+  assert.equal(runStep(addresses, {}), null);
 });

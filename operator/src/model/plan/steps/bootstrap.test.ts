@@ -1,44 +1,44 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLUSTER_ID } from "../../../../testing/model/scene.ts";
-import { respond } from "../../../../testing/model/steps.ts";
+import { runStep } from "../../../../testing/model/steps.ts";
 import { bootstrap } from "./bootstrap.ts";
 
 const blank = { 0: "blank", 1: "blank", 2: "blank" } as const;
 
 test("a cluster of blank nodes is bootstrapped at ordinal 0", () => {
-  assert.deepEqual(respond(bootstrap, { status: {}, nodes: blank }), ["bootstrap demo-0"]);
+  assert.deepEqual(runStep(bootstrap, { status: {}, nodes: blank }), ["bootstrap demo-0"]);
 });
 
 test("a node that doesn't report being blank prevents the bootstrap, and is named", () => {
   for (const one of ["unreachable", "starting", "corrupt", "removed"] as const) {
-    const reported = respond(bootstrap, { status: {}, nodes: { ...blank, 1: one } });
+    const reported = runStep(bootstrap, { status: {}, nodes: { ...blank, 1: one } });
     assert.match(String(reported), /^wait Bootstrapping: waiting: .*demo-1/, one);
   }
-  const absent = respond(bootstrap, { status: {}, nodes: { ...blank, 2: "absent" } });
+  const absent = runStep(bootstrap, { status: {}, nodes: { ...blank, 2: "absent" } });
   assert.equal(absent, "wait Bootstrapping: waiting: pod demo-2 does not exist yet");
 });
 
 test("an existing store is never bootstrapped again, whichever evidence of it the operator has", () => {
-  assert.equal(respond(bootstrap, { nodes: blank, status: { clusterId: CLUSTER_ID } }), null);
-  assert.equal(respond(bootstrap, { nodes: { 0: "blank", 1: "blank" }, status: {} }), null);
+  assert.equal(runStep(bootstrap, { nodes: blank, status: { clusterId: CLUSTER_ID } }), null);
+  assert.equal(runStep(bootstrap, { nodes: { 0: "blank", 1: "blank" }, status: {} }), null);
   const members = [{ name: "demo-0", nodeId: 1, role: "voter", health: "unknown" }] as const;
-  assert.match(String(respond(bootstrap, { nodes: blank, status: { members } })), /^blocked/);
+  assert.match(String(runStep(bootstrap, { nodes: blank, status: { members } })), /^blocked/);
 });
 
 test("a leftover claim of a higher ordinal delays the bootstrap until its node responds", () => {
-  const reported = respond(bootstrap, { status: {}, nodes: blank, claims: 5 });
+  const reported = runStep(bootstrap, { status: {}, nodes: blank, claims: 5 });
   assert.match(String(reported), /demo-3 does not exist yet; pod demo-4 does not exist yet/);
 });
 
 test("nodes of two clusters forbid the bootstrap", () => {
   const clusterIds = { 1: "b".repeat(32) };
-  assert.equal(respond(bootstrap, { status: {}, nodes: { 2: "blank" }, clusterIds }), null);
+  assert.equal(runStep(bootstrap, { status: {}, nodes: { 2: "blank" }, clusterIds }), null);
 });
 
 test("a claim that is being deleted forbids the bootstrap", () => {
   for (const deleted of [{ isDeleting: true }, { hasDeletedOwner: true }]) {
-    const reported = respond(bootstrap, { status: {}, nodes: blank, claimChanges: { 1: deleted } });
+    const reported = runStep(bootstrap, { status: {}, nodes: blank, claimChanges: { 1: deleted } });
     assert.match(String(reported), /the claim of demo-1 is being deleted/);
   }
 });

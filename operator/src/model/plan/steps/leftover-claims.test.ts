@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeSpec } from "../../../../testing/model/plan.ts";
-import { respond } from "../../../../testing/model/steps.ts";
+import { runStep } from "../../../../testing/model/steps.ts";
 import { leftoverClaims } from "./scale-down.ts";
 
 const shrunk = { pods: 3, claims: 5 };
 
 test("claims above the StatefulSet's replicas are deleted once their member is removed", () => {
-  assert.deepEqual(respond(leftoverClaims, shrunk), [
+  assert.deepEqual(runStep(leftoverClaims, shrunk), [
     "deleteClaim data-demo-3",
     "deleteClaim data-demo-4",
   ]);
@@ -15,22 +15,22 @@ test("claims above the StatefulSet's replicas are deleted once their member is r
 
 test("a member's claim is kept even if the member has no pod", () => {
   const scene = { ...shrunk, voters: [0, 1, 2, 4] };
-  assert.equal(respond(leftoverClaims, scene), null);
+  assert.equal(runStep(leftoverClaims, scene), null);
 });
 
 test("leftover claims are kept if the spec retains them, without a leader, or in hibernation", () => {
   const { storage } = makeSpec();
   const retention = { ...storage.retention, whenScaled: "Retain" } as const;
   const retained = { spec: { storage: { ...storage, retention } } };
-  assert.equal(respond(leftoverClaims, { ...shrunk, ...retained }), null);
-  assert.equal(respond(leftoverClaims, { ...shrunk, leader: null }), null);
-  assert.equal(respond(leftoverClaims, { spec: { replicas: 0 }, ...shrunk }), null);
+  assert.equal(runStep(leftoverClaims, { ...shrunk, ...retained }), null);
+  assert.equal(runStep(leftoverClaims, { ...shrunk, leader: null }), null);
+  assert.equal(runStep(leftoverClaims, { spec: { replicas: 0 }, ...shrunk }), null);
 });
 
 test("leftover claims are kept until the StatefulSet has shrunk, and are deleted only once", () => {
-  assert.equal(respond(leftoverClaims, { ...shrunk, statefulSet: { replicas: 5 } }), null);
+  assert.equal(runStep(leftoverClaims, { ...shrunk, statefulSet: { replicas: 5 } }), null);
   const claimChanges = { 3: { isDeleting: true } };
-  assert.deepEqual(respond(leftoverClaims, { ...shrunk, claimChanges }), [
+  assert.deepEqual(runStep(leftoverClaims, { ...shrunk, claimChanges }), [
     "deleteClaim data-demo-4",
   ]);
 });
@@ -39,13 +39,13 @@ test("a scale-down isn't finished while a pod is stopping or a claim is being de
   const stopping = { spec: { replicas: 3 }, pods: 4, voters: [0, 1, 2] };
   const scene = { ...stopping, statefulSet: { replicas: 3 } };
   const waitsForPod = "wait ScalingDown: waiting for demo-3 to be deleted";
-  assert.equal(respond(leftoverClaims, scene), waitsForPod);
+  assert.equal(runStep(leftoverClaims, scene), waitsForPod);
   const { storage } = makeSpec();
   const retention = { ...storage.retention, whenScaled: "Retain" } as const;
   const retained = { ...scene, spec: { replicas: 3, storage: { ...storage, retention } } };
-  assert.equal(respond(leftoverClaims, retained), waitsForPod);
+  assert.equal(runStep(leftoverClaims, retained), waitsForPod);
 
   const claimChanges = { 3: { isDeleting: true }, 4: { isDeleting: true } };
   const waitsForClaims = "wait ScalingDown: waiting for data-demo-3, data-demo-4 to be deleted";
-  assert.equal(respond(leftoverClaims, { ...shrunk, claimChanges }), waitsForClaims);
+  assert.equal(runStep(leftoverClaims, { ...shrunk, claimChanges }), waitsForClaims);
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeCluster, makeSpec } from "../../../../testing/model/plan.ts";
 import { CLUSTER_ID, type Scene } from "../../../../testing/model/scene.ts";
-import { respond } from "../../../../testing/model/steps.ts";
+import { runStep } from "../../../../testing/model/steps.ts";
 import { requestedClassOf } from "../../desired/stateful-set.ts";
 import { moveVolumes } from "./move-volumes.ts";
 
@@ -24,12 +24,12 @@ function extraClaimOf(clusterId: string): Scene {
 }
 
 test("a storage class change recreates the cluster's unused claim, but keeps an earlier cluster's", () => {
-  assert.deepEqual(respond(moveVolumes, extraClaimOf(CLUSTER_ID)), [
+  assert.deepEqual(runStep(moveVolumes, extraClaimOf(CLUSTER_ID)), [
     "deleteClaim data-demo-3",
     "deletePod demo-3",
   ]);
   assert.match(
-    String(respond(moveVolumes, extraClaimOf("earlier"))),
+    String(runStep(moveVolumes, extraClaimOf("earlier"))),
     /^blocked MoveBlocked: .*volume claim data-demo-3 belongs to cluster earlier/,
   );
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CLUSTER_ID, factsIn, NOW, observe, type Scene } from "../../../../testing/model/scene.ts";
-import { respond } from "../../../../testing/model/steps.ts";
+import { runStep } from "../../../../testing/model/steps.ts";
 import type { ObservedPod } from "../../observed.ts";
 import { formatTime } from "../../time.ts";
 import { factsOf } from "../facts/facts.ts";
@@ -14,7 +14,7 @@ const allOld = { 0: old, 1: old, 2: old };
 test("followers are restarted one at a time, by descending ordinal, and the leader last", () => {
   const scene = { leader: 2 };
   const roll = (podChanges: NonNullable<Scene["podChanges"]>): unknown =>
-    respond(rollingUpdate, { ...scene, podChanges });
+    runStep(rollingUpdate, { ...scene, podChanges });
   assert.deepEqual(roll(allOld), ["evictPod demo-1"]);
   assert.deepEqual(roll({ 0: old, 2: old }), ["evictPod demo-0"]);
   assert.deepEqual(roll({ 2: old }), ["transferLeadership demo-0"]);
@@ -37,8 +37,8 @@ test("a node whose TLS key Secret was deleted is restarted, so that its certific
 
 test("leadership goes to a voter that is updated and caught up", () => {
   const podChanges = { 0: old };
-  assert.deepEqual(respond(rollingUpdate, { podChanges }), ["transferLeadership demo-1"]);
-  const reported = respond(rollingUpdate, { podChanges, lag: { 1: 101 } });
+  assert.deepEqual(runStep(rollingUpdate, { podChanges }), ["transferLeadership demo-1"]);
+  const reported = runStep(rollingUpdate, { podChanges, lag: { 1: 101 } });
   assert.match(
     String(reported),
     /^wait Rolling: .*waiting: demo-1 is up to 1000 entries behind the leader/,
@@ -48,10 +48,10 @@ test("leadership goes to a voter that is updated and caught up", () => {
 test("a leader that can't transfer its leadership is restarted anyway", () => {
   const podChanges = { 0: old };
   const alarms = { 0: "AUDIT_LOG_BLOCKED" } as const;
-  assert.deepEqual(respond(rollingUpdate, { podChanges, alarms }), ["evictPod demo-0"]);
+  assert.deepEqual(runStep(rollingUpdate, { podChanges, alarms }), ["evictPod demo-0"]);
   const after = (ms: number): unknown => {
     const rejections = [{ action: "", code: "LEADER_UNCHANGED", since: formatTime(NOW - ms) }];
-    return respond(rollingUpdate, { podChanges, status: { clusterId: CLUSTER_ID, rejections } });
+    return runStep(rollingUpdate, { podChanges, status: { clusterId: CLUSTER_ID, rejections } });
   };
   assert.deepEqual(after(300_000), ["transferLeadership demo-1"]);
   assert.deepEqual(after(301_000), ["evictPod demo-0"]);
@@ -71,20 +71,20 @@ test("a step that the leader would reject doesn't starve the rolling update", ()
 
 test("a single node is restarted without a leadership transfer", () => {
   const scene = { spec: { replicas: 1 }, podChanges: { 0: old } };
-  assert.deepEqual(respond(rollingUpdate, scene), ["evictPod demo-0"]);
+  assert.deepEqual(runStep(rollingUpdate, scene), ["evictPod demo-0"]);
 });
 
 test("a pod is deleted instead of evicted if the disruption budget is 0 or used up by non-members", () => {
   const two = { spec: { replicas: 2 }, podChanges: { 1: old } } as const;
   const { replicas } = two.spec;
-  assert.deepEqual(respond(rollingUpdate, { ...two, statefulSet: { replicas: replicas + 1 } }), [
+  assert.deepEqual(runStep(rollingUpdate, { ...two, statefulSet: { replicas: replicas + 1 } }), [
     "deletePod demo-1",
   ]);
   const nodes = { 3: "blank", 4: "blank" } as const;
   const five = { spec: { replicas: 5 }, voters: [0, 1, 2], nodes, podChanges: { 1: old } } as const;
-  assert.deepEqual(respond(rollingUpdate, five), ["deletePod demo-1"]);
+  assert.deepEqual(runStep(rollingUpdate, five), ["deletePod demo-1"]);
   const whole = { spec: { replicas: 5 }, podChanges: { 1: old } };
-  assert.deepEqual(respond(rollingUpdate, whole), ["evictPod demo-1"]);
+  assert.deepEqual(runStep(rollingUpdate, whole), ["evictPod demo-1"]);
 });
 
 test("no pod restarts while another member is down, lagging, not ready or terminating", () => {
@@ -98,7 +98,7 @@ test("no pod restarts while another member is down, lagging, not ready or termin
     { learners: [1], lag: { 1: 5000 }, podChanges: allOld },
   ] as const;
   for (const scene of others) {
-    const reported = respond(rollingUpdate, scene);
+    const reported = runStep(rollingUpdate, scene);
     // Only a member that is already impaired may restart.
     if (Array.isArray(reported)) assert.match(reported.join(), /^(delete|evict)Pod demo-1$/);
     else
@@ -111,15 +111,15 @@ test("no pod restarts while another member is down, lagging, not ready or termin
 
 test("lagging members restart without waiting for each other, as long as a quorum is caught up", () => {
   const scene = { lag: { 1: 5_000, 2: 5_000 }, podChanges: allOld };
-  assert.deepEqual(respond(rollingUpdate, { ...scene, spec: { replicas: 5 } }), [
+  assert.deepEqual(runStep(rollingUpdate, { ...scene, spec: { replicas: 5 } }), [
     "evictPod demo-2",
   ]);
-  assert.match(String(respond(rollingUpdate, scene)), /waiting: demo-1 is up to/);
+  assert.match(String(runStep(rollingUpdate, scene)), /waiting: demo-1 is up to/);
 });
 
 test("a learner that doesn't catch up delays a rolling update by only five minutes", () => {
   const roll = (readySince: number): unknown =>
-    respond(rollingUpdate, {
+    runStep(rollingUpdate, {
       ...{ spec: { replicas: 4 }, learners: [3], lag: { 3: 5_000 } },
       podChanges: { ...allOld, 3: { isReady: false, readySince } },
     });
@@ -129,7 +129,7 @@ test("a learner that doesn't catch up delays a rolling update by only five minut
 
 test("two unavailable members stop a rolling update", () => {
   const nodes = { 1: "unreachable", 2: "unreachable" } as const;
-  assert.match(String(respond(rollingUpdate, { nodes, podChanges: allOld })), /^wait/);
+  assert.match(String(runStep(rollingUpdate, { nodes, podChanges: allOld })), /^wait/);
 });
 
 test("an updated pod that doesn't become ready stops the rolling update, and the cause is reported", () => {
@@ -137,21 +137,21 @@ test("an updated pod that doesn't become ready stops the rolling update, and the
   const broken = { isReady: false, readySince: since, problem: "CrashLoopBackOff" };
   const scene = { nodes: { 2: "unreachable" }, podChanges: { 0: old, 1: old, 2: broken } } as const;
   assert.equal(
-    respond(rollingUpdate, scene),
+    runStep(rollingUpdate, scene),
     "blocked RollFailing: 2 of 3 pods have an outdated revision; the rolling update stopped: " +
       `demo-2 has the new revision and hasn't been ready since ${formatTime(since)} ` +
       `(pod demo-2: CrashLoopBackOff)`,
   );
   const early = { ...broken, readySince: NOW - 300_000 };
   const podChanges = { ...scene.podChanges, 2: early };
-  assert.match(String(respond(rollingUpdate, { ...scene, podChanges })), /^wait Rolling/);
+  assert.match(String(runStep(rollingUpdate, { ...scene, podChanges })), /^wait Rolling/);
 });
 
 test("no pod restarts while a Secret that it needs to start is missing", () => {
   for (const name of ["demo-keyring", "demo-auth", "demo-peer"]) {
     for (const change of [null, { keys: [] }, { error: "it is too short" }]) {
       const secretChanges = { [name]: change };
-      const reported = String(respond(rollingUpdate, { podChanges: allOld, secretChanges }));
+      const reported = String(runStep(rollingUpdate, { podChanges: allOld, secretChanges }));
       assert.match(
         reported,
         /^blocked RollFailing: 3 of 3 pods have an outdated revision; .*wouldn.t st/,
@@ -161,7 +161,7 @@ test("no pod restarts while a Secret that it needs to start is missing", () => {
   }
   const spec = { encryption: { secretName: "own-ring" } };
   const secretChanges = { "own-ring": null };
-  const reported = String(respond(rollingUpdate, { spec, podChanges: { 0: old }, secretChanges }));
+  const reported = String(runStep(rollingUpdate, { spec, podChanges: { 0: old }, secretChanges }));
   assert.match(reported, /^blocked .*own-ring of spec.encryption.secretName is missing/);
 });
 
@@ -170,23 +170,23 @@ test("a scale-up that can't be scheduled doesn't block a rolling update", () => 
   const podChanges = { ...allOld, 3: pending, 4: pending };
   const nodes = { 3: "unreachable", 4: "unreachable" } as const;
   const scene = { spec: { replicas: 5 }, voters: [0, 1, 2], nodes, podChanges };
-  assert.deepEqual(respond(rollingUpdate, scene), ["deletePod demo-2"]);
+  assert.deepEqual(runStep(rollingUpdate, scene), ["deletePod demo-2"]);
 });
 
 test("no voter restarts when the others wouldn't be a majority of the store", () => {
   const two = { voters: [0, 1], podChanges: { 0: old, 1: old } } as const;
   assert.match(
-    String(respond(rollingUpdate, two)),
+    String(runStep(rollingUpdate, two)),
     /^wait Rolling: .*demo-1 restarts when there are 2 other voters, and there are 1/,
   );
   const status = { clusterId: CLUSTER_ID, replacing: ["demo-3", "demo-4"] };
   const three = { spec: { replicas: 5 }, voters: [0, 1, 2], status, podChanges: { 1: old } };
-  assert.match(String(respond(rollingUpdate, three)), /when there are 3 other voters, and .* 2$/);
+  assert.match(String(runStep(rollingUpdate, three)), /when there are 3 other voters, and .* 2$/);
 });
 
 test("a paused rolling update restarts nothing and is reported as paused", () => {
   const spec = { updatePolicy: { pause: true } };
-  const reported = respond(rollingUpdate, { spec, podChanges: allOld });
+  const reported = runStep(rollingUpdate, { spec, podChanges: allOld });
   assert.match(
     String(reported),
     /^blocked RollPaused: 3 of 3 pods .*spec.updatePolicy.pause is true/,
@@ -195,15 +195,15 @@ test("a paused rolling update restarts nothing and is reported as paused", () =>
 
 test("no pod restarts without a leader, or before the StatefulSet reports its new revision", () => {
   assert.match(
-    String(respond(rollingUpdate, { leader: null, podChanges: allOld })),
+    String(runStep(rollingUpdate, { leader: null, podChanges: allOld })),
     /for a leader/,
   );
   const statefulSet = { generation: 2, observedGeneration: 1 };
-  assert.equal(respond(rollingUpdate, { statefulSet, podChanges: allOld }), null);
+  assert.equal(runStep(rollingUpdate, { statefulSet, podChanges: allOld }), null);
 });
 
 test("a pod whose claim is being deleted isn't restarted, since its data would be lost", () => {
   const claimChanges = { 1: { isDeleting: true } };
-  const reported = respond(rollingUpdate, { podChanges: { 1: old }, claimChanges });
+  const reported = runStep(rollingUpdate, { podChanges: { 1: old }, claimChanges });
   assert.match(String(reported), /^wait Rolling: .*volume claim data-demo-1 was deleted/);
 });

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { respond } from "../../../../testing/model/steps.ts";
+import { runStep } from "../../../../testing/model/steps.ts";
 import { scaleUp } from "./scale-up.ts";
 
 test("blank nodes at wanted ordinals are admitted one at a time, the lowest first", () => {
   const nodes = { 3: "blank", 4: "blank" } as const;
   const scene = { spec: { replicas: 5 }, voters: [0, 1, 2], nodes };
-  assert.deepEqual(respond(scaleUp, scene), ["addMember demo-3"]);
+  assert.deepEqual(runStep(scaleUp, scene), ["addMember demo-3"]);
 });
 
 test("the next node is admitted before the previous one is promoted", () => {
   const scene = { learners: [1], voters: [0], nodes: { 2: "blank" } } as const;
-  assert.deepEqual(respond(scaleUp, scene), ["addMember demo-2"]);
+  assert.deepEqual(runStep(scaleUp, scene), ["addMember demo-2"]);
 });
 
 test("a scale-up reports how far behind a learner is, and why it waits for a pod", () => {
@@ -21,7 +21,7 @@ test("a scale-up reports how far behind a learner is, and why it waits for a pod
   } as const;
   const nodes = { 4: "unreachable" } as const;
   assert.equal(
-    respond(scaleUp, { ...scene, nodes, podChanges }),
+    runStep(scaleUp, { ...scene, nodes, podChanges }),
     "wait ScalingUp: 3 of 5 nodes are voters; demo-3 (node 13) is a learner, up to 10000 entries " +
       "behind the leader; pod demo-4 is not scheduled: Unschedulable: no cpu",
   );
@@ -30,7 +30,7 @@ test("a scale-up reports how far behind a learner is, and why it waits for a pod
 test("the reported progress of a learner under load stays the same from pass to pass", () => {
   const reported = new Set(
     [120, 133, 260, 407, 902, 951].map((lag) =>
-      respond(scaleUp, { voters: [0, 1], learners: [2], lag: { 2: lag } }),
+      runStep(scaleUp, { voters: [0, 1], learners: [2], lag: { 2: lag } }),
     ),
   );
   assert.equal(reported.size, 1);
@@ -39,20 +39,20 @@ test("the reported progress of a learner under load stays the same from pass to 
 test("a node isn't added without a leader, above spec.replicas, or while its pod terminates", () => {
   const nodes = { 2: "blank" } as const;
   assert.match(
-    String(respond(scaleUp, { voters: [0, 1], nodes, leader: null })),
+    String(runStep(scaleUp, { voters: [0, 1], nodes, leader: null })),
     /waiting for a leader/,
   );
-  assert.equal(respond(scaleUp, { spec: { replicas: 2 }, pods: 3, voters: [0, 1], nodes }), null);
+  assert.equal(runStep(scaleUp, { spec: { replicas: 2 }, pods: 3, voters: [0, 1], nodes }), null);
   const podChanges = { 2: { deletingUntil: 1 } };
-  assert.match(String(respond(scaleUp, { voters: [0, 1], nodes, podChanges })), /is being deleted/);
+  assert.match(String(runStep(scaleUp, { voters: [0, 1], nodes, podChanges })), /is being deleted/);
 });
 
 test("a scale-up has nothing to do when every wanted node is a voter", () => {
-  assert.equal(respond(scaleUp, {}), null);
+  assert.equal(runStep(scaleUp, {}), null);
 });
 
 test("a node is not admitted on a claim that is being deleted", () => {
   const claimChanges = { 2: { isDeleting: true } };
-  const reported = respond(scaleUp, { voters: [0, 1], nodes: { 2: "blank" }, claimChanges });
+  const reported = runStep(scaleUp, { voters: [0, 1], nodes: { 2: "blank" }, claimChanges });
   assert.match(String(reported), /^wait/);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NOW, type Scene } from "../../../../testing/model/scene.ts";
-import { respond } from "../../../../testing/model/steps.ts";
+import { runStep } from "../../../../testing/model/steps.ts";
 import { stuckPods } from "./stuck-pods.ts";
 
 const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;
@@ -9,31 +9,31 @@ const nodes = { 1: "unreachable", 2: "unreachable" } as const;
 
 test("pods that crash at an old revision are replaced together, even without a quorum", () => {
   const scene = { nodes, leader: null, podChanges: { 1: crashing, 2: crashing } };
-  assert.deepEqual(respond(stuckPods, scene), ["deletePod demo-1", "deletePod demo-2"]);
+  assert.deepEqual(runStep(stuckPods, scene), ["deletePod demo-1", "deletePod demo-2"]);
 });
 
 test("a pod that is unscheduled or never starts is replaced, but one that is still starting isn't", () => {
   const pending = { revision: "old", isReady: false, phase: "Pending" } as const;
   const unscheduled = { ...pending, nodeName: null, problem: "Unschedulable" };
-  assert.deepEqual(respond(stuckPods, { nodes, podChanges: { 2: unscheduled } }), [
+  assert.deepEqual(runStep(stuckPods, { nodes, podChanges: { 2: unscheduled } }), [
     "deletePod demo-2",
   ]);
   const justRejected = { ...unscheduled, readySince: NOW - 10_000 };
-  assert.equal(respond(stuckPods, { nodes, podChanges: { 2: justRejected } }), null);
-  assert.deepEqual(respond(stuckPods, { nodes, podChanges: { 2: pending } }), ["deletePod demo-2"]);
+  assert.equal(runStep(stuckPods, { nodes, podChanges: { 2: justRejected } }), null);
+  assert.deepEqual(runStep(stuckPods, { nodes, podChanges: { 2: pending } }), ["deletePod demo-2"]);
   const young = { ...pending, readySince: NOW - 120_000 };
-  assert.equal(respond(stuckPods, { nodes, podChanges: { 2: young } }), null);
+  assert.equal(runStep(stuckPods, { nodes, podChanges: { 2: young } }), null);
 });
 
 test("a running voter doesn't count as stuck, however long it isn't ready", () => {
   const running = { revision: "old", isReady: false, phase: "Running" } as const;
-  assert.equal(respond(stuckPods, { nodes, podChanges: { 2: running } }), null);
-  assert.equal(respond(stuckPods, { leader: null, podChanges: { 2: crashing } }), null);
+  assert.equal(runStep(stuckPods, { nodes, podChanges: { 2: running } }), null);
+  assert.equal(runStep(stuckPods, { leader: null, podChanges: { 2: crashing } }), null);
 });
 
 test("a node beside a crashing sidecar isn't stuck, even if the operator can't reach it", () => {
   const podChanges = { 2: { ...crashing, isSidecarProblem: true } };
-  assert.equal(respond(stuckPods, { nodes, podChanges }), null);
+  assert.equal(runStep(stuckPods, { nodes, podChanges }), null);
 });
 
 test("a running container that has never responded counts as stuck", () => {
@@ -47,15 +47,15 @@ test("a running container that has never responded counts as stuck", () => {
       podChanges: { 0: unreachable },
     },
   ];
-  for (const scene of scenes) assert.deepEqual(respond(stuckPods, scene), ["deletePod demo-0"]);
+  for (const scene of scenes) assert.deepEqual(runStep(stuckPods, scene), ["deletePod demo-0"]);
   const young = { ...unreachable, readySince: NOW - 120_000 };
-  assert.equal(respond(stuckPods, { ...scenes[0], podChanges: { 0: young } }), null);
+  assert.equal(runStep(stuckPods, { ...scenes[0], podChanges: { 0: young } }), null);
 });
 
 test("stuck pods aren't replaced if a member also fails with the new revision", () => {
   const podChanges = { 1: crashing, 2: { ...crashing, revision: "new" } };
   assert.match(
-    String(respond(stuckPods, { nodes, podChanges })),
+    String(runStep(stuckPods, { nodes, podChanges })),
     /^blocked RollFailing: .*demo-1.* they stay because updated pods fail too: .*demo-2/,
   );
 });
@@ -68,13 +68,13 @@ test("a crashing pod is replaced without waiting for an updated pod that can't b
     problem: "Unschedulable",
   } as const;
   const podChanges = { 1: crashing, 2: pending };
-  assert.deepEqual(respond(stuckPods, { nodes, podChanges }), ["deletePod demo-1"]);
+  assert.deepEqual(runStep(stuckPods, { nodes, podChanges }), ["deletePod demo-1"]);
 });
 
 test("pods downgraded to a version too old for their data get the newer image back at once", () => {
   const downgraded = { revision: "old", isReady: false, phase: "Running" } as const;
   const scene = { nodes: { 1: "incompatible", 2: "incompatible" }, leader: null } as const;
-  assert.deepEqual(respond(stuckPods, { ...scene, podChanges: { 1: downgraded, 2: downgraded } }), [
+  assert.deepEqual(runStep(stuckPods, { ...scene, podChanges: { 1: downgraded, 2: downgraded } }), [
     "deletePod demo-1",
     "deletePod demo-2",
   ]);
@@ -83,15 +83,15 @@ test("pods downgraded to a version too old for their data get the newer image ba
 test("blank nodes of an old revision are replaced at once, since they have no data", () => {
   const scene = { status: {}, nodes: { 0: "blank", 1: "blank", 2: "blank" } } as const;
   const podChanges = { 1: { revision: "old", isReady: false } };
-  assert.deepEqual(respond(stuckPods, { ...scene, podChanges }), ["deletePod demo-1"]);
+  assert.deepEqual(runStep(stuckPods, { ...scene, podChanges }), ["deletePod demo-1"]);
 });
 
 test("a broken pod of the new revision isn't replaced, since its replacement would break too", () => {
   const podChanges = { 2: { ...crashing, revision: "new" } };
-  assert.equal(respond(stuckPods, { nodes, podChanges }), null);
+  assert.equal(runStep(stuckPods, { nodes, podChanges }), null);
 });
 
 test("stuck pods aren't replaced while the rolling update is paused", () => {
   const spec = { updatePolicy: { pause: true } };
-  assert.equal(respond(stuckPods, { spec, nodes, podChanges: { 2: crashing } }), null);
+  assert.equal(runStep(stuckPods, { spec, nodes, podChanges: { 2: crashing } }), null);
 });
