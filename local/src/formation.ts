@@ -3,6 +3,8 @@
  * step, and repeats. It keeps no state, so it can be interrupted anywhere. It handles the first
  * start, a restart, a wiped data directory and a change in the number of nodes.
  */
+
+import { setTimeout as sleep } from "node:timers/promises";
 import { type Auth, KVClientError, KVStoreClient } from "@kvcluster/client";
 import type { ClusterMember, ClusterStatus, NodePhase } from "@kvcluster/protocol";
 import { LaunchError, messageOf } from "./launch-error.ts";
@@ -33,20 +35,8 @@ export async function poll<T>(
     const value = await check();
     if (value !== null) return { type: "found", value };
     if (performance.now() >= deadlineMs) return { type: "timedOut" };
-    await pause(options.everyMs, options.signal);
+    await sleep(options.everyMs, undefined, { signal: options.signal }).catch(() => undefined);
   }
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener("abort", end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal.addEventListener("abort", end, { once: true });
-  });
 }
 
 export interface FormationLimits {

@@ -1,4 +1,6 @@
 /** Which ports the local cluster needs, and whether they are free. */
+
+import { once } from "node:events";
 import { createServer } from "node:net";
 import { LaunchError, messageOf, systemCodeOf } from "./launch-error.ts";
 import {
@@ -77,11 +79,8 @@ export async function assertFree(ports: readonly NeededPort[]): Promise<void> {
 async function tryToListen({ port, purpose, variable }: NeededPort): Promise<string | null> {
   const server = createServer();
   try {
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen(port, LOCAL_HOST, resolve);
-    });
-    await new Promise<void>((resolve) => server.close(() => resolve()));
+    await once(server.listen(port, LOCAL_HOST), "listening");
+    await once(server.close(), "close");
     return null;
   } catch (error) {
     const code = systemCodeOf(error);

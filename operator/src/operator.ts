@@ -3,6 +3,8 @@
  * reconciles. This file owns the order of startup and shutdown.
  */
 import { randomUUID } from "node:crypto";
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import {
   Controller,
@@ -100,7 +102,7 @@ async function untilCrdIsKnown(
     } catch (error) {
       if (!isKubeError(error, "unavailable", "timeout", "tooManyRequests")) throw error;
       log.warn({ err: error }, "waiting for the API server");
-      await pause(CRD_RETRY_MS, signal);
+      await sleep(CRD_RETRY_MS, undefined, { signal, ref: false }).catch(() => undefined);
     }
   }
   return null;
@@ -228,13 +230,10 @@ class Work {
 
   /** Resolves when running passes must be abandoned: after a timeout, or when the Lease is lost. */
   async #overdue(leading: AbortSignal, shutdown: AbortSignal): Promise<void> {
-    await new Promise<void>((resolve) => {
-      if (leading.aborted) resolve();
-      leading.addEventListener("abort", () => resolve(), { once: true });
-    });
+    if (!leading.aborted) await once(leading, "abort");
     const { settings, log } = this.#parts;
     if (!shutdown.aborted) return;
-    await pause(settings.stopSeconds * 1_000, null);
+    await sleep(settings.stopSeconds * 1_000, undefined, { ref: false });
     log.warn({ seconds: settings.stopSeconds }, "abandoning running reconciliations");
   }
 }
@@ -277,21 +276,4 @@ function watchHooks({ metrics, log }: OperatorParts): ReflectorHooks {
 
 function warn(log: Logger, error: KubeError, message: string): void {
   log.warn({ code: error.code, reason: error.message }, message);
-}
-
-/** Sleeps for `ms`, or until `signal` aborts. The timer doesn't keep the process alive. */
-function pause(ms: number, signal: AbortSignal | null): Promise<void> {
-  if (signal?.aborted === true) return Promise.resolve();
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, ms);
-    timer.unref();
-    signal?.addEventListener(
-      "abort",
-      () => {
-        clearTimeout(timer);
-        resolve();
-      },
-      { once: true },
-    );
-  });
 }

@@ -7,7 +7,7 @@ const minute = 60 * SECOND;
 const hour = 60 * minute;
 const day = 24 * hour;
 
-function twoDigits(value: number): string {
+export function twoDigits(value: number): string {
   return String(value).padStart(2, "0");
 }
 
@@ -52,4 +52,9 @@ export function formatDateTime(atMs: number): string {
   const at = new Date(atMs);
   const date = [at.getFullYear(), at.getMonth() + 1, at.getDate()].map(twoDigits).join("-");
   return `${date} ${formatTime(atMs)}`;
+}
+
+/** Joins names as in a sentence: "a, b, and c". */
+export function listNames(names: readonly string[]): string {
+  return new Intl.ListFormat("en").format(names);
 }

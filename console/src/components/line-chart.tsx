@@ -6,6 +6,7 @@ import type { JSX } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import uPlot from "uplot";
 import { themeChanges } from "../shell/theme.ts";
+import { twoDigits } from "./formats.ts";
 
 export interface ChartLine {
   readonly name: string;
@@ -56,10 +57,6 @@ function colorsIn(container: HTMLElement): (token: string) => string {
     known.set(token, computed);
     return computed;
   };
-}
-
-function twoDigits(value: number): string {
-  return String(value).padStart(2, "0");
 }
 
 /** Formats an axis label as `14:05`, or as `17 Dec` if the chart spans days. */

@@ -3,6 +3,8 @@
  * nodes by power of two choices, prefers the leader for writes, and skips unresponsive nodes. It's
  * stateless, so it can be killed and restarted at any time.
  */
+
+import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server, ServerResponse } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import type { Socket } from "node:net";
@@ -109,13 +111,7 @@ export class Balancer {
 
   /** Checks every node once, then listens. @throws the listener's error, for example EADDRINUSE */
   async start(): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once("error", reject);
-      this.#server.listen(this.#options.port, this.#options.host, () => {
-        this.#server.off("error", reject);
-        resolve();
-      });
-    });
+    await once(this.#server.listen(this.#options.port, this.#options.host), "listening");
     const beat = (): void => this.#arrivals.beat(performance.now(), setImmediate);
     this.#arrivalBeat = setInterval(beat, ARRIVAL_BEAT_MS).unref();
     await this.#health.start();

@@ -111,7 +111,7 @@ export interface Auth {
   /** Calls `follow` with the current quotas, now and after each change of the policies. */
   followQuotas(follow: (quotas: readonly Quota[]) => void): void;
   stats(): AuthStats;
-  /** Checks all files now (SIGHUP). An invalid file is logged and counted; this never rejects. */
+  /** Checks all files now. An invalid file is logged and counted; this never rejects. */
   reload(): Promise<void>;
   /** Stops watching the files. */
   close(): void;

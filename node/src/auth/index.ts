@@ -5,7 +5,6 @@
  */
 
 export { AuditFileError, type AuditLog, openAuditLog } from "./audit/open-audit.ts";
-export { type Auth, type AuthStats, openAuth, TOKEN_CHARS_MAX } from "./auth.ts";
-export { readSecretFile } from "./auth-files.ts";
+export { type Auth, type AuthStats, openAuth } from "./auth.ts";
 export { AuthConfigurationError, type AuthFailureReason, authFailureReasons } from "./failures.ts";
 export { mintOwnToken } from "./tokens/own-token.ts";

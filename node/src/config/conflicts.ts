@@ -48,7 +48,7 @@ function raftProblems({ raft }: Settings): Conflict[] {
   ];
 }
 
-function portOf(hostPort: string): number {
+export function portOf(hostPort: string): number {
   return Number(hostPort.slice(hostPort.lastIndexOf(":") + 1));
 }
 

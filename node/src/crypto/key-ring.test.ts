@@ -12,13 +12,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { CryptoError, type CryptoErrorCode } from "./crypto-error.ts";
-import {
-  createKeyRingFile,
-  generateKeyRing,
-  loadKeyRing,
-  missingKeys,
-  parseKeyRing,
-} from "./key-ring.ts";
+import { generateKeyRing, loadKeyRing, missingKeys, parseKeyRing } from "./key-ring.ts";
+import { createPrivateFile } from "./private-file.ts";
 
 const KEY_1 = Buffer.from(Array.from({ length: 32 }, (_, at) => at + 1)).toString("base64");
 const KEY_2 = Buffer.from(Array.from({ length: 32 }, (_, at) => at + 2)).toString("base64");
@@ -111,19 +106,19 @@ test("a key ring with a syntax error is rejected with the line number, but no qu
 test("a generated key ring is valid and different each time, and its file is private", (t) => {
   assert.notEqual(generateKeyRing(), generateKeyRing());
   const path = join(directory(t), "ring.json");
-  createKeyRingFile(path);
+  createPrivateFile(path, generateKeyRing());
   assert.equal(statSync(path).mode & 0o777, 0o600);
   const { ring } = loadKeyRing(path);
   assert.equal(ring.keys.size, 1);
   assert.ok(ring.keys.has(ring.active));
   const before = readFileSync(path, "utf8");
-  assert.throws(() => createKeyRingFile(path), { code: "EEXIST" });
+  assert.throws(() => createPrivateFile(path, generateKeyRing()), { code: "EEXIST" });
   assert.equal(readFileSync(path, "utf8"), before);
 });
 
 test("a key ring that others can read or change is rejected, with the command to fix it", (t) => {
   const path = join(directory(t), "ring.json");
-  createKeyRingFile(path);
+  createPrivateFile(path, generateKeyRing());
   for (const mode of [0o640, 0o620, 0o604, 0o644, 0o610, 0o666, 0o777]) {
     chmodSync(path, mode);
     const shown = `mode 0${mode.toString(8)}`;

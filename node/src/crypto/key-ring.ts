@@ -12,7 +12,7 @@ import {
 import { readFileSync, statSync } from "node:fs";
 import { parseDocument } from "yaml";
 import { CryptoError } from "./crypto-error.ts";
-import { createPrivateFile, type FileVersion, readPrivateFile } from "./private-file.ts";
+import { type FileVersion, readPrivateFile } from "./private-file.ts";
 import { WRAPPED, WrappedKeys } from "./wrapped-keys.ts";
 
 export const KEY_BYTES = 32;
@@ -107,11 +107,6 @@ export function generateKeyRing(): string {
     keys: { [keyId]: randomBytes(KEY_BYTES).toString("base64") },
   };
   return `${JSON.stringify(ring, null, 2)}\n`;
-}
-
-/** Writes a new ring durably, with mode 0600. The file must not exist yet. */
-export function createKeyRingFile(path: string): void {
-  createPrivateFile(path, generateKeyRing());
 }
 
 /** Identifies a key without revealing anything about it. Safe to store. */

@@ -35,7 +35,6 @@ export interface CipherStats {
   readonly opened: number;
   /** The number of records that failed to decrypt, for any reason. */
   readonly rejected: number;
-  readonly subkeysDerived: number;
 }
 
 interface Sealer {
@@ -68,7 +67,6 @@ export class ValueCipher {
   #sealed = 0;
   #opened = 0;
   #rejected = 0;
-  #subkeysDerived = 0;
 
   /** Encrypts with the ring's active key until `sealWith` selects another. */
   constructor(ring: KeyRing, options: ValueCipherOptions = {}) {
@@ -146,7 +144,6 @@ export class ValueCipher {
       sealed: this.#sealed,
       opened: this.#opened,
       rejected: this.#rejected,
-      subkeysDerived: this.#subkeysDerived,
     };
   }
 
@@ -207,7 +204,6 @@ export class ValueCipher {
         `a value is encrypted with key ${shown}, which ring ${this.#ring.id} does not have`,
       );
     }
-    this.#subkeysDerived += 1;
     const info = `kvcluster value subkey v1\0${this.#ring.id}\0${keyId}`;
     return createGcm(Buffer.from(hkdfSync("sha256", key, salt, info, KEY_BYTES)), addon.cipher);
   }

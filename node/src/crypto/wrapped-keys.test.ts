@@ -7,8 +7,9 @@ import { TestKms } from "../../testing/crypto/kms-plugin.ts";
 import type { CryptoErrorCode } from "./crypto-error.ts";
 import type { Encryption } from "./encryption.ts";
 import { openEncryption } from "./encryption.ts";
-import { createKeyRingFile, loadKeyRing, parseKeyRing } from "./key-ring.ts";
+import { generateKeyRing, loadKeyRing, parseKeyRing } from "./key-ring.ts";
 import { KmsPlugin } from "./kms-plugin.ts";
+import { createPrivateFile } from "./private-file.ts";
 import { type KeyRingDocument, wrapKeyRing } from "./wrap-key-ring.ts";
 import { WrappedKeys } from "./wrapped-keys.ts";
 
@@ -31,7 +32,7 @@ async function makeFixture(t: TestContext): Promise<Fixture> {
   t.after(() => rmSync(directory, { recursive: true, force: true }));
   const kms = await new TestKms(t).start();
   const [plain, wrapped] = [join(directory, "plain"), join(directory, "wrapped")];
-  createKeyRingFile(plain);
+  createPrivateFile(plain, generateKeyRing());
   const ring = await wrapKeyRing(plain, new KmsPlugin(kms.socket));
   writeFileSync(wrapped, JSON.stringify(ring), { mode: 0o600 });
   return { kms, directory, plain, wrapped, ring };

@@ -3,7 +3,9 @@
  * only GET and HEAD. At the connection limit it closes an idle connection, so that a client that
  * holds sockets open can't block the probes and get a healthy node restarted.
  */
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
+
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { setTimeout as wait } from "node:timers/promises";
 import { type Health, isHealthPath } from "../service/index.ts";
@@ -124,16 +126,6 @@ class Connections {
   }
 }
 
-function listen(server: Server, host: string, port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.once("error", reject);
-    server.listen(port, host, () => {
-      server.off("error", reject);
-      resolve();
-    });
-  });
-}
-
 function portOf(address: AddressInfo | string | null): number {
   return typeof address === "object" && address !== null ? address.port : 0;
 }
@@ -166,7 +158,7 @@ export async function startMetricsServer(options: MetricsServerOptions): Promise
   );
   server.setTimeout(REQUEST_TIMEOUT_MS);
   server.on("connection", (socket) => connections.take(socket));
-  await listen(server, options.host, options.port);
+  await once(server.listen(options.port, options.host), "listening");
   server.on("error", (cause) => {
     options.onError(new Error("the metrics listener failed", { cause }));
   });

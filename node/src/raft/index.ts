@@ -23,13 +23,7 @@ export {
 export { ClusterInvariants, checkInvariants, type RaftView } from "./invariants.ts";
 export type { TermRun } from "./log/term-runs.ts";
 export { whyImpossible } from "./message-checks.ts";
-export type {
-  AppendEntries,
-  AppendEntriesResponse,
-  InstallSnapshot,
-  Message,
-  RequestVote,
-} from "./messages.ts";
+export type { AppendEntries, AppendEntriesResponse, Message } from "./messages.ts";
 export { createRaft, type Raft } from "./raft.ts";
 export type {
   ClusterId,
@@ -40,10 +34,8 @@ export type {
   Incarnation,
   LogIndex,
   Member,
-  MemberRole,
   MembershipChange,
   NodeId,
-  Role,
   SnapshotMetadata,
   Term,
 } from "./types.ts";

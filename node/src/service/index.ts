@@ -30,7 +30,6 @@ export {
   type AuditStats,
   charsOf,
   type LazyAuditEntry,
-  type Peer,
   recordExpiry,
 } from "./audit.ts";
 export type {
@@ -69,10 +68,4 @@ export { type PublicFacts, Service } from "./service.ts";
 export type { Change } from "./watch/changes.ts";
 export type { Watch, WatchRequest } from "./watch/cursor.ts";
 export type { WatchStats } from "./watch/hub.ts";
-export {
-  type EventBatch,
-  type EventSource,
-  PROGRESS_INTERVAL_MS,
-  type WatchEncoder,
-  type WatchStream,
-} from "./watch/stream.ts";
+export type { EventBatch, EventSource, WatchEncoder, WatchStream } from "./watch/stream.ts";

@@ -3,12 +3,10 @@
  * TLS. It corresponds to etcd's rafthttp.
  */
 
-export { SECRET_BYTES_MIN } from "./connection/handshake.ts";
 export {
   type CertificateSource,
   defaultTransportLimits,
   type HostPort,
-  parseAddress,
   type QueryHandler,
 } from "./options.ts";
 export type { PeerStats, TransportStats } from "./stats.ts";

@@ -165,7 +165,6 @@ const encryptionStats: EncryptionStats = {
   sealed: 11,
   opened: 12,
   rejected: 1,
-  subkeysDerived: 2,
   ringId: "ring",
   reloads: 1,
   reloadFailures: 0,

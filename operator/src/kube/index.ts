@@ -1,6 +1,5 @@
 /** Exports of everything that speaks to the API server. */
 export { Caches } from "./cache/caches.ts";
-export { MutationMemory } from "./cache/mutation-memory.ts";
 export type { ReflectorHooks } from "./cache/reflector.ts";
 export { type ConnectionOptions, KubeConnection } from "./client/connection.ts";
 export { loadKubeConfig } from "./client/credentials.ts";

@@ -129,7 +129,7 @@ export class NodeConnections {
 
   #connectionsOf({ metadata }: KVCluster, { secret, caCerts }: NodeAccess): Connections {
     const known = this.#clusters.get(nameOf(metadata));
-    const isSame = known?.caCerts === caCerts && isSameSecret(known.secret, secret);
+    const isSame = known?.caCerts === caCerts && Buffer.compare(known.secret, secret) === 0;
     if (known !== undefined && isSame) return known;
     this.forget(metadata);
     const made: Connections = { secret, caCerts, clients: new Map() };
@@ -153,9 +153,4 @@ function openClient(reached: Reached, { secret }: NodeAccess): KVStoreClient {
     auth: { secret, user: OPERATOR_NAME, grants },
     limits,
   });
-}
-
-/** Compares two secrets. Both are the operator's own, so constant time isn't needed. */
-function isSameSecret(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, index) => byte === b[index]);
 }

@@ -10,7 +10,7 @@ export {
   SCHEMA_VERSION_ANNOTATION,
   type SchemaError,
 } from "./api/crd.ts";
-export { type Decoded, decodeKVCluster, isKVRestore } from "./api/decode.ts";
+export { decodeKVCluster, isKVRestore } from "./api/decode.ts";
 export { fillDefaults } from "./api/defaults.ts";
 export { isJsonObject, type Json, type JsonObject } from "./api/json.ts";
 export { restoreStructure } from "./api/restore-schema.ts";
@@ -22,7 +22,6 @@ export type {
   KVClusterSpec,
   KVClusterStatus,
   KVRestore,
-  KVRestoreStatus,
   Rejection,
   TlsMode,
 } from "./api/types.ts";
@@ -50,7 +49,6 @@ export {
   FOREIGN_CERTIFICATE,
   hasForeignCertificate,
   memberHosts,
-  memberNames,
   needsClientsCertificate,
   serviceHosts,
   tlsModeOf,
@@ -77,10 +75,8 @@ export {
   PLAN_ANNOTATION,
   POD_SELECTOR,
   parentName,
-  paths,
   planPodName,
   podHost,
-  podName,
   ports,
   REQUEST_ANNOTATION,
   RESTART_ANNOTATION,
@@ -143,6 +139,6 @@ export { passwordChange } from "./plan/secrets/users.ts";
 export { conditionOf } from "./plan/status/condition.ts";
 export { type EventReason, eventReasons } from "./plan/status/reasons.ts";
 export { withFailedAction } from "./plan/status/stalled.ts";
-export { bytesOf, compareQuantities, parseQuantity } from "./quantity.ts";
+export { compareQuantities, parseQuantity } from "./quantity.ts";
 export { hasSharding, isShard, namesOf, sharedChildren, storeOf } from "./store.ts";
 export { formatTime, parseTime } from "./time.ts";

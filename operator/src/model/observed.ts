@@ -50,8 +50,6 @@ export interface ObservedPod {
   readonly readySince: number;
   /** When a terminating pod's grace period ends, in epoch ms. Null if it isn't being deleted. */
   readonly deletingUntil: number | null;
-  /** How often the node container has been restarted. */
-  readonly restarts: number;
   /** The node container's startup probe has succeeded: the node has responded once. */
   readonly isStarted: boolean;
   /**

@@ -2,7 +2,6 @@
 
 export { codeOf, type Failure } from "./failure.ts";
 export type {
-  Clock,
   ClusterKey,
   KubeErrorCode,
   KubePort,

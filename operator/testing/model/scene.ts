@@ -134,7 +134,6 @@ function podOf(scene: Scene, ordinal: number): ObservedPod {
     isReady: special === undefined && scene.leader !== null,
     readySince: LONG_AGO,
     deletingUntil: null,
-    restarts: 0,
     isStarted: true,
     isKubeletSilent: false,
     problem: null,

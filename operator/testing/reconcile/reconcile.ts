@@ -79,7 +79,6 @@ export function podAt(ip: string): ObservedPod {
     isReady: true,
     readySince: 0,
     deletingUntil: null,
-    restarts: 0,
     isStarted: true,
     isKubeletSilent: false,
     problem: null,

@@ -365,7 +365,6 @@ export class SimKubernetes {
           isReady: pod.isReady,
           readySince: pod.readySince,
           deletingUntil: pod.deletingUntil,
-          restarts: 0,
           isStarted: pod.isStarted,
           isKubeletSilent: pod.wasReady && !pod.isReady,
           problem: pod.problem,

@@ -30,7 +30,6 @@ function podOf({ name }: TestNode, ordinal: number): ObservedPod {
     isReady: true,
     readySince: 0,
     deletingUntil: null,
-    restarts: 0,
     isStarted: true,
     isKubeletSilent: false,
     problem: null,

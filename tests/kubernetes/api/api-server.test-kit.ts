@@ -8,7 +8,6 @@ import { reachKubernetes } from "../harness/provider.test-kit.ts";
 import { isEstablished } from "../harness/waiting.test-kit.ts";
 
 const root = join(import.meta.dirname, "../../..");
-export const crdFile: string = join(root, "crds/kvclusters.kvcluster.io.yaml");
 const crdDirectory = join(root, "crds");
 const DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 const DEFINITION = `${DEFINITIONS}/kvclusters.kvcluster.io`;

@@ -6,7 +6,7 @@ import {
   memberHealth,
 } from "@kvcluster/client/health";
 import type { ClusterStatus } from "@kvcluster/protocol";
-import { formatDuration, formatTime } from "../../components/formats.ts";
+import { formatDuration, formatTime, listNames } from "../../components/formats.ts";
 import type { Tone } from "../../components/status-sentence.tsx";
 import { lastOf, type Tenure } from "./history.ts";
 
@@ -57,10 +57,6 @@ export function canDrain(row: MemberRow, rows: readonly MemberRow[]): boolean {
     row.state !== "Draining" &&
     rows.some((one) => one !== row && one.state !== "Draining" && !servesNothing.has(one.state))
   );
-}
-
-function listNames(names: readonly string[]): string {
-  return new Intl.ListFormat("en").format(names);
 }
 
 export interface Summary {

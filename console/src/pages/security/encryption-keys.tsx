@@ -7,11 +7,8 @@ import {
 } from "@kvcluster/client/health";
 import type { ClusterSecurity, ValueEncryption } from "@kvcluster/protocol";
 import type { JSX } from "preact";
+import { listNames } from "../../components/formats.ts";
 import { StateLabel } from "../../components/state-label.tsx";
-
-function listNames(names: readonly string[]): string {
-  return new Intl.ListFormat("en").format(names);
-}
 
 function Use({ use, members }: KeyUse): JSX.Element {
   switch (use) {

@@ -4,15 +4,15 @@
  */
 
 export { type Encoded, embed, LargeResponse } from "./large-response.ts";
-export type { Call, Client, Declaration, Messages, Meter, Method, Methods } from "./method.ts";
+export type { Call, Client, Messages, Meter, Method, Methods } from "./method.ts";
 export { callerOf, ETCD_VERSION, streaming, unary } from "./method.ts";
 export { allocateMessage } from "./slab.ts";
 export {
+  clientLeftError,
   describeStatus,
   etcdError,
   etcdErrors,
   GrpcError,
-  clientLeftError,
   statusCodes,
   toCancelReason,
   toGrpcError,

@@ -6,6 +6,7 @@ import { schemaOf } from "@kvcluster/protocol";
 import { LRUCache } from "lru-cache";
 import Type from "typebox";
 import type { Config } from "../../config/index.ts";
+import { portOf } from "../../config/index.ts";
 import type { Member, NodeId } from "../../raft/index.ts";
 import type { Caller, Gate } from "../gate.ts";
 import { type MemberQueries, noParameters } from "./member-queries.ts";
@@ -71,10 +72,6 @@ function ownUrls({ listen, advertise }: Config): Urls {
 function presumedUrls({ clientAddress }: Member, { listen }: Config): Urls {
   const port = portOf(clientAddress) + portOf(listen.etcd) - portOf(listen.http);
   return port > 0 && port < 2 ** 16 ? [withPort(clientAddress, port)] : [];
-}
-
-function portOf(address: string): number {
-  return Number(address.slice(address.lastIndexOf(":") + 1));
 }
 
 function withPort(url: string, port: number): string {

@@ -144,10 +144,6 @@ export class Caches {
     }
   }
 
-  clusters(): readonly LiveObject[] {
-    return this.#clusters.all();
-  }
-
   cluster(key: ClusterKey): LiveObject | null {
     return this.#clusters.get(key);
   }

@@ -21,7 +21,6 @@ export type RelistReason = "start" | "gone" | "periodic";
 export interface ReflectorHooks {
   readonly onListed?: (kind: string, reason: RelistReason, objects: number) => void;
   readonly onWatch?: (kind: string, isOpen: boolean) => void;
-  readonly onEvent?: (kind: string) => void;
   /** Called when a list or watch fails. The reflector retries after `retryMs`. */
   readonly onFailure?: (kind: string, error: KubeError, retryMs: number) => void;
 }
@@ -56,7 +55,6 @@ export class Reflector {
   #listedAt = 0;
   #hasSynced = false;
   #lastContact: number | null = null;
-  #lastEvent: number | null = null;
   #failures = 0;
 
   constructor(options: ReflectorOptions) {
@@ -73,11 +71,6 @@ export class Reflector {
   /** When the API server last responded, in monotonic ms. Null if it never has. */
   get lastContact(): number | null {
     return this.#lastContact;
-  }
-
-  /** When an object last changed, in monotonic ms. Null if none has. */
-  get lastEvent(): number | null {
-    return this.#lastEvent;
   }
 
   /** Lists and watches until `signal` aborts. Any error is a bug and must crash the process. */
@@ -161,7 +154,7 @@ export class Reflector {
   }
 
   #take(event: WatchEvent): void {
-    const { scope, store, hooks } = this.#options;
+    const { scope, store } = this.#options;
     if (event.type === "ERROR") throw errorOfWatchEvent(this.#kind, event.object);
     this.#noteContact();
     this.#failures = 0;
@@ -171,8 +164,6 @@ export class Reflector {
     }
     const object: LiveObject = decodeItem(scope, event.object);
     this.#version = object.metadata.resourceVersion;
-    this.#lastEvent = this.#options.clock.monotonic();
-    hooks?.onEvent?.(this.#kind);
     if (event.type === "DELETED") store.remove(object);
     else store.put(object);
   }

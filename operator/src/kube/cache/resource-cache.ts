@@ -23,8 +23,6 @@ export interface CacheReport {
   readonly hasSynced: boolean;
   /** The longest time that any of the reflectors has gone without hearing from the API server. */
   readonly contactAgeMs: number | null;
-  /** The time since any object last changed. */
-  readonly eventAgeMs: number | null;
 }
 
 interface Part {
@@ -71,15 +69,13 @@ export class ResourceCache {
   }
 
   report(): CacheReport {
-    const ages = (time: (reflector: Reflector) => number | null): readonly number[] =>
-      this.#parts.map(({ reflector }) => this.#monotonic() - (time(reflector) ?? -Infinity));
-    const known = (age: number): number | null => (Number.isFinite(age) ? age : null);
+    const contacts = this.#parts.map(({ reflector }) => reflector.lastContact ?? -Infinity);
+    const contactAgeMs = this.#monotonic() - Math.min(...contacts);
     return {
       kind: this.#kind,
       objects: this.#parts.reduce((sum, { store }) => sum + store.size, 0),
       hasSynced: this.hasSynced,
-      contactAgeMs: known(Math.max(...ages(({ lastContact }) => lastContact))),
-      eventAgeMs: known(Math.min(...ages(({ lastEvent }) => lastEvent))),
+      contactAgeMs: Number.isFinite(contactAgeMs) ? contactAgeMs : null,
     };
   }
 }

@@ -60,7 +60,6 @@ test("a running pod is observed with every field that the planner reads", () => 
     isReady: true,
     readySince: Date.parse("2026-01-01T00:05:00Z"),
     deletingUntil: null,
-    restarts: 2,
     isStarted: true,
     isKubeletSilent: false,
     problem: null,

@@ -53,7 +53,6 @@ export function observePod(cluster: string, pod: LiveObject): ObservedPod | null
     readySince: timeOf(ready?.["lastTransitionTime"]) ?? timeOf(creationTimestamp) ?? 0,
     // Kubernetes sets deletionTimestamp to the time of the request plus the grace period.
     deletingUntil: timeOf(deletionTimestamp),
-    restarts: numberOf(container?.["restartCount"]) ?? 0,
     isStarted: container?.["started"] === true,
     // A kubelet keeps Ready and ContainersReady equal. The node controller changes only Ready.
     isKubeletSilent:

@@ -1,7 +1,7 @@
 /** Schemas of continuous backups: `spec.backup`, restores from an archive, and their status. */
 import Type, { type TInteger, type TString } from "typebox";
 import { hours } from "./encryption-schema.ts";
-import { checked, flag, list, objectName, oneOf, text, whole } from "./fields.ts";
+import { checked, flag, list, objectName, oneOf, text, time, whole } from "./fields.ts";
 
 function matching(
   description: string,
@@ -154,10 +154,6 @@ export const backupSchema = Type.Object(
     ]),
   },
 );
-
-function time(description: string): TString {
-  return Type.String({ description, format: "date-time", maxLength: 64 });
-}
 
 function count(description: string): TInteger {
   return Type.Integer({ description, minimum: 0, maximum: Number.MAX_SAFE_INTEGER });

@@ -231,3 +231,16 @@ export function objectName(description: string): TString {
     ],
   });
 }
+
+/** Returns the schema of a string in a status, which may be empty. */
+export function string(description: string, max = 253): TString {
+  return Type.String({ description, maxLength: max });
+}
+
+export function count(description: string): TInteger {
+  return Type.Integer({ description, minimum: 0 });
+}
+
+export function time(description: string): TString {
+  return Type.String({ description, format: "date-time", maxLength: 64 });
+}

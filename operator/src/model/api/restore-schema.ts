@@ -2,8 +2,8 @@
  * Schema of a KVRestore: a request to recover a KVCluster that has lost its quorum. Like a Job, it
  * runs once, and its status is final afterwards.
  */
-import Type, { type TInteger, type TString } from "typebox";
-import { checked, flag, list, objectName, oneOf, text } from "./fields.ts";
+import Type from "typebox";
+import { checked, count, flag, list, objectName, oneOf, string, text } from "./fields.ts";
 import type { JsonObject } from "./json.ts";
 import { metadataSchema } from "./schema.ts";
 import { conditionFields } from "./status-schema.ts";
@@ -11,14 +11,6 @@ import { structuralSchema } from "./structural.ts";
 
 /** Maximum length of a message about a volume. Longer ones are truncated. */
 export const VOLUME_MESSAGE_CHARACTERS_MAX = 1_000;
-
-function string(description: string, max = 253): TString {
-  return Type.String({ description, maxLength: max });
-}
-
-function count(description: string): TInteger {
-  return Type.Integer({ description, minimum: 0 });
-}
 
 const salvage = Type.Object(
   {

@@ -1,17 +1,9 @@
 /** Schemas of `spec.sharding`, `spec.shardOf` and `status.sharding`. */
-import Type, { type TInteger, type TString } from "typebox";
+import Type from "typebox";
 import { SHARDS_MAX } from "../names.ts";
-import { checked, flag, list, objectName, oneOf, text, whole } from "./fields.ts";
+import { checked, count, flag, list, objectName, oneOf, string, text, whole } from "./fields.ts";
 
 export const DRY_RUN_CLIENTS_MAX = 32;
-
-function string(description: string, max = 253): TString {
-  return Type.String({ description, maxLength: max });
-}
-
-function count(description: string): TInteger {
-  return Type.Integer({ description, minimum: 0 });
-}
 
 const prefix = text("A prefix, such as `users/`.", {
   min: 0,

@@ -1,22 +1,10 @@
 /** Schema of `status`, which the operator alone writes. */
 
-import Type, { type TInteger, type TString } from "typebox";
+import Type from "typebox";
 import { backupStatusSchema, restoreStatusSchema } from "./backup-schema.ts";
-import { list, oneOf } from "./fields.ts";
+import { count, list, oneOf, string, time } from "./fields.ts";
 import { shardingStatusSchema } from "./sharding-schema.ts";
 import { tlsModes } from "./tls-schema.ts";
-
-function string(description: string, max = 253): TString {
-  return Type.String({ description, maxLength: max });
-}
-
-function count(description: string): TInteger {
-  return Type.Integer({ description, minimum: 0 });
-}
-
-function time(description: string): TString {
-  return Type.String({ description, format: "date-time", maxLength: 64 });
-}
 
 export const conditionTypes = [
   "Available",

@@ -14,7 +14,6 @@ export type Retention = KVClusterSpec["storage"]["retention"]["whenDeleted"];
 export type IssuerSpec = KVClusterSpec["auth"]["issuers"][number];
 export type UserSpec = KVClusterSpec["auth"]["users"][number];
 export type PolicySpec = KVClusterSpec["auth"]["policies"][number];
-export type ServiceSpec = KVClusterSpec["service"];
 export type SettingsSpec = NonNullable<KVClusterSpec["settings"]>;
 /** An embedded Kubernetes type, such as a volume mount, in a list keyed by name. */
 export type NamedPiece = NonNullable<KVClusterSpec["podTemplate"]["volumeMounts"]>[number];

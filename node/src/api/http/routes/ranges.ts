@@ -8,6 +8,7 @@ import {
   prefixEnd,
 } from "@kvcluster/protocol";
 import Type from "typebox";
+import { nextKey } from "../../../kv/index.ts";
 import {
   ApiError,
   type KeyOfRange,
@@ -78,13 +79,6 @@ export function toItem({ key, metadata, value }: KeyOfRange, keysOnly: boolean):
   };
 }
 
-/** Returns the smallest key that is greater than `key`. */
-function successor(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
-}
-
 /** Returns the start key of the next page, or null if this page is the last. */
 function nextStart({ rows, groups, more }: RangePage): Uint8Array | null {
   if (!more) return null;
@@ -93,7 +87,7 @@ function nextStart({ rows, groups, more }: RangePage): Uint8Array | null {
   if (group !== undefined && (key === undefined || Buffer.compare(group, key) > 0)) {
     return prefixEnd(group);
   }
-  return key === undefined ? null : successor(key);
+  return key === undefined ? null : nextKey(key);
 }
 
 /** Maximum size of a delimiter. Searching for one takes quadratic time on the event loop. */
