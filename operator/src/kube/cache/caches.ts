@@ -101,7 +101,7 @@ export class Caches {
   }
 
   get hasSynced(): boolean {
-    return this.#monitoring.wasAsked && this.#required.every((cache) => cache.hasSynced);
+    return this.#monitoring.isDiscovered && this.#required.every((cache) => cache.hasSynced);
   }
 
   /** Whether every watch has heard from the API server in the last five minutes. */
@@ -142,10 +142,6 @@ export class Caches {
     for (const { metadata } of this.#clusters.all()) {
       this.#options.onChange({ namespace: metadata.namespace, name: metadata.name });
     }
-  }
-
-  clusters(): readonly LiveObject[] {
-    return this.#clusters.all();
   }
 
   cluster(key: ClusterKey): LiveObject | null {
