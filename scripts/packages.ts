@@ -43,6 +43,9 @@ function readManifest(path: string): Manifest {
 const stubs: Readonly<Record<string, string>> = {
   typebox: `export interface TSchema {}
 export interface TUnsafe<T> extends TSchema { readonly type?: T }
+export interface TProperties {}
+export interface TObject<P> extends TSchema { readonly properties?: P }
+export interface TObjectOptions {}
 export type Static<S> = S extends TUnsafe<infer T> ? T : unknown;
 declare namespace Type {
   interface TString extends TSchema {}

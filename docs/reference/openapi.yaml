@@ -36,26 +36,26 @@ components:
           description: HTTP status
         detail:
           type: string
-          description: What was attempted, with its values
+          description: What was attempted, with its parameters. Never has a stored value or a secret
         code:
           type: string
-          description: Stable code of the error table
+          description: A stable code from the error table. A newer server may return other codes
         retryable:
           type: boolean
-          description: The identical request had no effect and may be sent again
+          description: Whether the request had no effect and may be sent again unchanged
         outcome:
           type: string
           const: unknown
           description: The write may or may not have taken effect
         reason:
           type: string
-          description: "CHANGE_REJECTED: the leader's reason"
+          description: "CHANGE_REJECTED: the leader's reason, such as `changePending`"
         revision:
           type: integer
-          description: "CONDITION_FAILED: modRevision of the key, 0 when absent"
+          description: For CONDITION_FAILED, the key's modRevision (0 if absent). For revision errors, the limit
         requestId:
           type: string
-          description: As in X-Request-Id and the node's log
+          description: The request's id, also in the X-Request-Id header and in the node's log
       title: Problem
       description: "Codes: `BAD_REQUEST` 400, `INVALID_KEY` 400, `INVALID_PARAMETER` 400, `INVALID_HEADER`
         400, `UNSUPPORTED_HEADER` 400, `INVALID_JSON` 400, `INVALID_BODY` 400, `INVALID_CONTINUE`
@@ -84,10 +84,10 @@ components:
         revision:
           type: integer
           minimum: 0
-          description: The store's revision
+          description: Revision of this change; also the key's new modRevision
         created:
           type: boolean
-          description: The key did not exist before
+          description: Whether the put created the key
       title: PutResponse
     DeleteResponse:
       type: object
@@ -102,7 +102,7 @@ components:
         deleted:
           type: integer
           minimum: 0
-          description: Keys deleted
+          description: The number of deleted keys
       title: DeleteResponse
     ListPage:
       type: object
@@ -113,7 +113,7 @@ components:
         revision:
           type: integer
           minimum: 0
-          description: The store's revision
+          description: The revision that was read. Every page of one list has the same revision
         items:
           type: array
           items:
@@ -131,19 +131,19 @@ components:
                 description: The key in base64, when it is not UTF-8
               value:
                 type: string
-                description: The value in base64
+                description: The value in base64. Absent with `keysOnly`
               modRevision:
                 type: integer
                 description: Revision of the last change
               createRevision:
                 type: integer
-                description: Revision at which it was created
+                description: Revision at which the key was created
               version:
                 type: integer
-                description: Number of writes since it was created, from 1
+                description: The number of writes since the key was created, starting at 1
               lease:
                 type: string
-                description: ID of its lease, if it has one
+                description: The ID of the key's lease. Absent if the key has none
             title: ListItem
         prefixes:
           type: array
@@ -156,16 +156,17 @@ components:
               keyBase64:
                 type: string
                 description: The key in base64, when it is not UTF-8
-          description: "With delimiter: what other keys begin with, up to the next delimiter"
+          description: "With `delimiter`: the common prefixes of the other keys, up to the next delimiter, in
+            order. Each counts as one item of the page"
         continue:
           type: string
           description: Opaque; send it back for the next page. Absent on the last
         count:
           type: integer
-          description: "With count=true: keys from the start of this page on"
+          description: "With `count=true`: keys from the start of this page on"
         countTruncated:
           type: boolean
-          description: There are more keys than were counted
+          description: Present and true if there are more keys than were counted
       title: ListPage
     BatchResponse:
       type: object
@@ -184,7 +185,7 @@ components:
         deletes:
           type: integer
           minimum: 0
-          description: Deletes that found their key
+          description: The number of deletes whose key existed
       title: BatchResponse
     BatchRequest:
       type: object
@@ -259,19 +260,19 @@ components:
                   description: The key in base64, when it is not UTF-8
                 value:
                   type: string
-                  description: The value in base64
+                  description: The value in base64. Absent with `keysOnly`
                 modRevision:
                   type: integer
                   description: Revision of the last change
                 createRevision:
                   type: integer
-                  description: Revision at which it was created
+                  description: Revision at which the key was created
                 version:
                   type: integer
-                  description: Number of writes since it was created, from 1
+                  description: The number of writes since the key was created, starting at 1
                 lease:
                   type: string
-                  description: ID of its lease, if it has one
+                  description: The ID of the key's lease. Absent if the key has none
               title: ListItem
         - type: object
           required:
@@ -301,19 +302,19 @@ components:
                     description: The key in base64, when it is not UTF-8
                   value:
                     type: string
-                    description: The value in base64
+                    description: The value in base64. Absent with `keysOnly`
                   modRevision:
                     type: integer
                     description: Revision of the last change
                   createRevision:
                     type: integer
-                    description: Revision at which it was created
+                    description: Revision at which the key was created
                   version:
                     type: integer
-                    description: Number of writes since it was created, from 1
+                    description: The number of writes since the key was created, starting at 1
                   lease:
                     type: string
-                    description: ID of its lease, if it has one
+                    description: The ID of the key's lease. Absent if the key has none
                 title: ListItem
         - type: object
           required:
@@ -340,19 +341,19 @@ components:
                     description: The key in base64, when it is not UTF-8
                   value:
                     type: string
-                    description: The value in base64
+                    description: The value in base64. Absent with `keysOnly`
                   modRevision:
                     type: integer
                     description: Revision of the last change
                   createRevision:
                     type: integer
-                    description: Revision at which it was created
+                    description: Revision at which the key was created
                   version:
                     type: integer
-                    description: Number of writes since it was created, from 1
+                    description: The number of writes since the key was created, starting at 1
                   lease:
                     type: string
-                    description: ID of its lease, if it has one
+                    description: The ID of the key's lease. Absent if the key has none
                 title: ListItem
             more:
               type: boolean
@@ -369,7 +370,7 @@ components:
               const: txn
             succeeded:
               type: boolean
-              description: All comparisons held
+              description: Whether all comparisons held
             results:
               type: array
               items:
@@ -387,7 +388,7 @@ components:
           description: The revision of all changes and all results
         succeeded:
           type: boolean
-          description: All comparisons held
+          description: Whether all comparisons held
         results:
           type: array
           items:
@@ -439,7 +440,7 @@ components:
               type: string
             prefix:
               type: boolean
-              description: All keys that start with the key
+              description: If true, the range covers all keys that start with the given key
             returnPrevious:
               type: boolean
               description: Returns the previous value. Requires `read`
@@ -464,7 +465,7 @@ components:
               type: string
             prefix:
               type: boolean
-              description: All keys that start with the key
+              description: If true, the range covers all keys that start with the given key
             limit:
               type: integer
               minimum: 1
@@ -502,7 +503,7 @@ components:
                         type: string
                       prefix:
                         type: boolean
-                        description: All keys that start with the key
+                        description: If true, the range covers all keys that start with the given key
                       target:
                         type: string
                         const: exists
@@ -534,7 +535,7 @@ components:
                         type: string
                       prefix:
                         type: boolean
-                        description: All keys that start with the key
+                        description: If true, the range covers all keys that start with the given key
                       target:
                         anyOf:
                           - type: string
@@ -579,7 +580,7 @@ components:
                         type: string
                       prefix:
                         type: boolean
-                        description: All keys that start with the key
+                        description: If true, the range covers all keys that start with the given key
                       target:
                         type: string
                         const: lease
@@ -601,7 +602,7 @@ components:
                             maximum: 9007199254740991
                           - type: string
                             pattern: ^[0-9]{1,20}$
-                        description: ID of a lease, also as text. 0 for a key without a lease
+                        description: A lease ID, or 0 for no lease. A decimal string can hold all 64 bits
                     additionalProperties: false
                   - type: object
                     required:
@@ -622,7 +623,7 @@ components:
                         type: string
                       prefix:
                         type: boolean
-                        description: All keys that start with the key
+                        description: If true, the range covers all keys that start with the given key
                       target:
                         type: string
                         const: value
@@ -639,7 +640,7 @@ components:
                         description: For a range, it must hold for every key
                       operand:
                         type: string
-                        description: Base64. False for a key that doesn't exist
+                        description: The value to compare with, in base64. False for a key that doesn't exist
                     additionalProperties: false
               description: Evaluated before anything changes
             success:
@@ -651,6 +652,7 @@ components:
               type: array
               items:
                 $ref: "#/components/schemas/TransactionStep"
+              description: Executed if a comparison fails
           additionalProperties: false
     TransactionRequest:
       type: object
@@ -678,7 +680,7 @@ components:
                     type: string
                   prefix:
                     type: boolean
-                    description: All keys that start with the key
+                    description: If true, the range covers all keys that start with the given key
                   target:
                     type: string
                     const: exists
@@ -710,7 +712,7 @@ components:
                     type: string
                   prefix:
                     type: boolean
-                    description: All keys that start with the key
+                    description: If true, the range covers all keys that start with the given key
                   target:
                     anyOf:
                       - type: string
@@ -755,7 +757,7 @@ components:
                     type: string
                   prefix:
                     type: boolean
-                    description: All keys that start with the key
+                    description: If true, the range covers all keys that start with the given key
                   target:
                     type: string
                     const: lease
@@ -777,7 +779,7 @@ components:
                         maximum: 9007199254740991
                       - type: string
                         pattern: ^[0-9]{1,20}$
-                    description: ID of a lease, also as text. 0 for a key without a lease
+                    description: A lease ID, or 0 for no lease. A decimal string can hold all 64 bits
                 additionalProperties: false
               - type: object
                 required:
@@ -798,7 +800,7 @@ components:
                     type: string
                   prefix:
                     type: boolean
-                    description: All keys that start with the key
+                    description: If true, the range covers all keys that start with the given key
                   target:
                     type: string
                     const: value
@@ -815,7 +817,7 @@ components:
                     description: For a range, it must hold for every key
                   operand:
                     type: string
-                    description: Base64. False for a key that doesn't exist
+                    description: The value to compare with, in base64. False for a key that doesn't exist
                 additionalProperties: false
           description: Evaluated before anything changes
         success:
@@ -827,6 +829,7 @@ components:
           type: array
           items:
             $ref: "#/components/schemas/TransactionStep"
+          description: Executed if a comparison fails
       additionalProperties: false
     LeaseSummary:
       type: object
@@ -857,7 +860,7 @@ components:
         id:
           type: string
           pattern: ^[0-9]{1,20}$
-          description: 1 to 2^64 - 1
+          description: 1 to 2^64 - 1. By default, the node picks one
       title: LeaseRequest
       additionalProperties: false
     LeaseList:
@@ -883,10 +886,11 @@ components:
                 maximum: 315360000000
                 description: Milliseconds until the lease expires unless it's renewed
             title: LeaseSummary
+          description: The leases, sorted by ID
         next:
           type: string
           pattern: ^[0-9]{1,20}$
-          description: 1 to 2^64 - 1
+          description: Send it as `from` for the next page. Absent on the last page
       title: LeaseList
     LeaseDetails:
       type: object
@@ -916,11 +920,13 @@ components:
             properties:
               key:
                 type: string
+                description: The key, when it is UTF-8
               keyBase64:
                 type: string
+                description: The key in base64, when it is not UTF-8
         creator:
           type: string
-          description: Subject and address; only for administrators
+          description: The subject and address of the client that created the lease. Only for administrators
       title: LeaseDetails
     LeaseRenewal:
       type: object
@@ -946,7 +952,7 @@ components:
           description: 32 hexadecimal digits
         shard:
           type: integer
-          description: Omitted unless the store has several
+          description: The shard described here. Omitted unless the store has several
         node:
           type: object
           required:
@@ -970,15 +976,11 @@ components:
               pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
               description: A DNS label
             role:
-              anyOf:
-                - type: string
-                  const: leader
-                - type: string
-                  const: follower
-                - type: string
-                  const: candidate
-                - type: string
-                  const: learner
+              enum:
+                - leader
+                - follower
+                - candidate
+                - learner
             term:
               type: integer
               minimum: 0
@@ -1019,6 +1021,7 @@ components:
                   pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
                   description: A DNS label
             - type: "null"
+          description: The leader, as far as this node knows; null if there is none
         members:
           type: array
           items:
@@ -1039,7 +1042,8 @@ components:
               incarnation:
                 type: string
                 pattern: ^[0-9a-f]{32}$
-                description: Picked at random by the node while it is blank; GET /v1/status reports it
+                description: Picked at random by the node while it is blank; GET /v1/status reports it. Peers reject
+                  any other, such as that of a node that lost its data
               name:
                 type: string
                 pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
@@ -1053,7 +1057,7 @@ components:
               demoted:
                 type: boolean
                 const: true
-                description: A learner that isn't promoted automatically
+                description: A learner that an administrator demoted. It isn't promoted automatically
               peerAddress:
                 type: string
                 minLength: 1
@@ -1066,10 +1070,10 @@ components:
                 description: Base URL of the HTTP listener
               matchIndex:
                 type: integer
-                description: Highest durable log index; only in the leader's response
+                description: Highest durable log index. Only in the leader's response
               healthy:
                 type: boolean
-                description: Responded recently; only in the leader's response
+                description: The member responded within the last election timeout. Only in the leader's response
       title: ClusterStatus
     NodeIdentity:
       type: object
@@ -1128,7 +1132,8 @@ components:
               incarnation:
                 type: string
                 pattern: ^[0-9a-f]{32}$
-                description: Picked at random by the node while it is blank; GET /v1/status reports it
+                description: Picked at random by the node while it is blank; GET /v1/status reports it. Peers reject
+                  any other, such as that of a node that lost its data
               name:
                 type: string
                 pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
@@ -1142,7 +1147,7 @@ components:
               demoted:
                 type: boolean
                 const: true
-                description: A learner that isn't promoted automatically
+                description: A learner that an administrator demoted. It isn't promoted automatically
               peerAddress:
                 type: string
                 minLength: 1
@@ -1183,7 +1188,8 @@ components:
               incarnation:
                 type: string
                 pattern: ^[0-9a-f]{32}$
-                description: Picked at random by the node while it is blank; GET /v1/status reports it
+                description: Picked at random by the node while it is blank; GET /v1/status reports it. Peers reject
+                  any other, such as that of a node that lost its data
               name:
                 type: string
                 pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
@@ -1197,7 +1203,7 @@ components:
               demoted:
                 type: boolean
                 const: true
-                description: A learner that isn't promoted automatically
+                description: A learner that an administrator demoted. It isn't promoted automatically
               peerAddress:
                 type: string
                 minLength: 1
@@ -1210,10 +1216,10 @@ components:
                 description: Base URL of the HTTP listener
               matchIndex:
                 type: integer
-                description: Highest durable log index; only in the leader's response
+                description: Highest durable log index. Only in the leader's response
               healthy:
                 type: boolean
-                description: Responded recently; only in the leader's response
+                description: The member responded within the last election timeout. Only in the leader's response
       title: MemberList
     AddMemberResponse:
       type: object
@@ -1226,7 +1232,7 @@ components:
         index:
           type: integer
           minimum: 0
-          description: Log index
+          description: Log index of the change
         clusterId:
           type: string
           pattern: ^[0-9a-f]{32}$
@@ -1256,7 +1262,8 @@ components:
               incarnation:
                 type: string
                 pattern: ^[0-9a-f]{32}$
-                description: Picked at random by the node while it is blank; GET /v1/status reports it
+                description: Picked at random by the node while it is blank; GET /v1/status reports it. Peers reject
+                  any other, such as that of a node that lost its data
               name:
                 type: string
                 pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
@@ -1270,7 +1277,7 @@ components:
               demoted:
                 type: boolean
                 const: true
-                description: A learner that isn't promoted automatically
+                description: A learner that an administrator demoted. It isn't promoted automatically
               peerAddress:
                 type: string
                 minLength: 1
@@ -1294,11 +1301,12 @@ components:
         incarnation:
           type: string
           pattern: ^[0-9a-f]{32}$
-          description: Picked at random by the node while it is blank; GET /v1/status reports it
+          description: Picked at random by the node while it is blank; GET /v1/status reports it. Peers reject
+            any other, such as that of a node that lost its data
         featureVersionSupported:
           type: integer
           minimum: 0
-          description: As the blank node reports it in `GET /v1/status`
+          description: The node's highest feature version, from `GET /v1/status`. Rejected if it's too old
         name:
           type: string
           pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
@@ -1323,7 +1331,7 @@ components:
         index:
           type: integer
           minimum: 0
-          description: Log index
+          description: Log index of the change
       title: ChangeResponse
     MemberAddressesBody:
       type: object
@@ -1363,6 +1371,7 @@ components:
                   pattern: ^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$
                   description: A DNS label
             - type: "null"
+          description: The leader, as far as this node knows; null if there is none
       title: LeaderResponse
     TransferBody:
       type: object
@@ -1398,7 +1407,7 @@ components:
                 type: string
               open:
                 type: integer
-                description: All watches, also those that aren't listed
+                description: Total number of watches, including those that `groups` omits
               groups:
                 type: array
                 items:
@@ -1416,33 +1425,35 @@ components:
                     issuer:
                       type: string
                     keys:
-                      anyOf:
-                        - type: string
-                          const: key
-                        - type: string
-                          const: prefix
-                        - type: string
-                          const: range
-                      description: The key `start`, all that begin with it, or up to before `end`
+                      enum:
+                        - key
+                        - prefix
+                        - range
+                      description: "What is watched: the key `start`, the keys with that prefix, or [`start`, `end`)"
                     start:
                       type: object
                       properties:
                         key:
                           type: string
+                          description: The key, when it is UTF-8
                         keyBase64:
                           type: string
+                          description: The key in base64, when it is not UTF-8
                     end:
                       type: object
                       properties:
                         key:
                           type: string
+                          description: The key, when it is UTF-8
                         keyBase64:
                           type: string
+                          description: The key in base64, when it is not UTF-8
+                      description: Exclusive end of a range. Empty means no upper bound
                     watches:
                       type: integer
                     behind:
                       type: integer
-                      description: Revisions not yet sent to the slowest watch
+                      description: Revisions that haven't been sent to the slowest watch yet
                 description: By client and keys; the furthest behind come first
         silent:
           type: array
@@ -1456,7 +1467,7 @@ components:
                 type: string
               why:
                 type: string
-          description: Members that didn't respond
+          description: Members that didn't respond, and why
       title: ClusterWatches
     ClusterSecurity:
       type: object
@@ -1481,7 +1492,7 @@ components:
               time:
                 type: string
                 format: date-time
-                description: By the member's own clock
+                description: The member's clock
               certificates:
                 type: array
                 items:
@@ -1494,25 +1505,23 @@ components:
                     - isStale
                   properties:
                     port:
-                      anyOf:
-                        - type: string
-                          const: client
-                        - type: string
-                          const: peer
+                      enum:
+                        - client
+                        - peer
                     notBefore:
                       type: string
                       format: date-time
-                      description: Start of its validity
+                      description: Start of the validity period
                     notAfter:
                       type: string
                       format: date-time
-                      description: When it expires
+                      description: End of the validity period
                     renewals:
                       type: integer
-                      description: How often it was replaced since the node started
+                      description: How many times the certificate was replaced since the node started
                     isStale:
                       type: boolean
-                      description: Its files have changed, but can't be used
+                      description: Whether the certificate's files have changed, but the new ones can't be used
                 description: Empty without TLS
               audit:
                 anyOf:
@@ -1525,13 +1534,13 @@ components:
                     properties:
                       entries:
                         type: integer
-                        description: Since the node started
+                        description: Entries since the node started
                       lost:
                         type: integer
-                        description: Entries that were dropped
+                        description: Entries that were dropped because the queue was full
                       isFailing:
                         type: boolean
-                        description: It can't be written now
+                        description: Whether the audit log can't be written now
                       sealed:
                         anyOf:
                           - type: object
@@ -1549,8 +1558,9 @@ components:
                               hash:
                                 type: string
                           - type: "null"
+                        description: The audit log's last seal. Null if this process hasn't written one
                   - type: "null"
-                description: null if disabled
+                description: The state of the audit log. Null if the audit log is disabled
               values:
                 type: object
                 required:
@@ -1565,7 +1575,7 @@ components:
                     anyOf:
                       - type: string
                       - type: "null"
-                    description: ID of the key that new values are encrypted with
+                    description: ID of the key that the cluster encrypts new values with; null while it isn't known
                   pendingChanges:
                     type: array
                     items:
@@ -1576,19 +1586,18 @@ components:
                         - awaited
                       properties:
                         change:
-                          anyOf:
-                            - type: string
-                              const: featureVersion
-                            - type: string
-                              const: sealingKey
+                          enum:
+                            - featureVersion
+                            - sealingKey
+                          description: An upgrade, or the rotation of the encryption key
                         to:
                           type: string
-                          description: Feature version or key id
+                          description: The feature version, or the id of the key
                         awaited:
                           type: array
                           items:
                             type: string
-                          description: Members that can't follow yet
+                          description: The names of the members that don't support the change yet, or are unreachable
                     description: Upgrades and key rotations that wait for members; only in the leader's response
                   encryption:
                     type: object
@@ -1616,12 +1625,12 @@ components:
                         anyOf:
                           - type: integer
                           - type: "null"
-                        description: Keys whose values a rotation has encrypted again; null before it begins
+                        description: Keys whose values use the current encryption key. Null until re-encryption has begun
                       historyRevision:
                         anyOf:
                           - type: integer
                           - type: "null"
-                        description: The history before this revision needs older keys; null before the end
+                        description: Set once current values are re-encrypted. History before this revision needs older keys
                       unreadable:
                         type: object
                         required:
@@ -1629,12 +1638,14 @@ components:
                         properties:
                           key:
                             type: string
+                            description: The key, when it is UTF-8
                           keyBase64:
                             type: string
+                            description: The key in base64, when it is not UTF-8
                           reason:
                             type: string
-                            description: Why it can't be decrypted
-                        description: The value that blocks a key rotation
+                            description: Why the value can't be decrypted
+                        description: A value that can't be re-encrypted, which blocks a key rotation
                     description: Encryption keys and the members that need them; only in the leader's response
               clients:
                 type: array
@@ -1683,24 +1694,24 @@ components:
                           description: Leases created through this node, including one for each write with `ttl`
                           minimum: 1
                           maximum: 1000000000
-                      description: How much of each node one client may use
+                      description: How much of each node one client may use. An omitted limit means unlimited
                     requests:
                       type: integer
-                      description: In flight
+                      description: Requests in flight
                     watches:
                       type: integer
                     leases:
                       type: integer
-                      description: Created through this node; some may have expired
+                      description: Leases created through this node. Some may have expired
                     requestsServed:
                       type: integer
-                      description: Since the node first saw the client
+                      description: Requests served since the node first saw the client
                     bytesServed:
                       type: integer
-                      description: Of request bodies and responses
+                      description: Bytes of request bodies and responses since the node first saw the client
                     rejected:
                       type: integer
-                      description: Requests over a limit
+                      description: Requests over a limit since the node first saw the client
                 description: Clients with limits; those that were rejected most come first
         silent:
           type: array
@@ -1714,7 +1725,7 @@ components:
                 type: string
               why:
                 type: string
-          description: Members that didn't respond
+          description: Members that didn't respond, and why
       title: ClusterSecurity
     ClusterHistory:
       type: object
@@ -1748,6 +1759,7 @@ components:
                 type: integer
               stateBytes:
                 type: integer
+                description: Estimated size of the state on disk, with its history
               appliedIndex:
                 type: integer
               volume:
@@ -1762,6 +1774,7 @@ components:
                       sizeBytes:
                         type: number
                   - type: "null"
+                description: Free and total space of the data volume; null if unknown
               series:
                 type: object
                 required:
@@ -1837,6 +1850,7 @@ components:
                           anyOf:
                             - type: number
                             - type: "null"
+                    description: One value for each interval; null if there was nothing to measure
               leaders:
                 type: array
                 items:
@@ -1848,13 +1862,14 @@ components:
                   properties:
                     at:
                       type: number
-                      description: Unix time in milliseconds
+                      description: When the leader changed, as Unix time in milliseconds
                     term:
                       type: integer
                     leader:
                       anyOf:
                         - type: string
                         - type: "null"
+                      description: Name of the new leader; null if there was none
         silent:
           type: array
           items:
@@ -1867,7 +1882,7 @@ components:
                 type: string
               why:
                 type: string
-          description: Members that didn't respond
+          description: Members that didn't respond, and why
       title: ClusterHistory
     LoginResponse:
       type: object
@@ -1904,7 +1919,7 @@ components:
       properties:
         subject:
           type: string
-          description: "`sub` of the token; empty when it has none"
+          description: The token's `sub` claim, or empty if it has none
         issuer:
           type: string
         expiresAt:
@@ -1921,7 +1936,7 @@ components:
             properties:
               prefix:
                 type: string
-                description: "UTF-8; empty: every key"
+                description: UTF-8. The empty prefix is every key
               verbs:
                 type: array
                 items:
@@ -1964,7 +1979,7 @@ components:
               description: Leases created through this node, including one for each write with `ttl`
               minimum: 1
               maximum: 1000000000
-          description: How much of each node one client may use
+          description: How much of each node one client may use. An omitted limit means unlimited
       title: AccessResponse
     AccessRules:
       type: object
@@ -1987,6 +2002,9 @@ components:
               match:
                 type: object
                 minProperties: 1
+                description: The accepted values of each claim. Every listed claim must match; a claim that is a
+                  list matches if one of its items does. A dot selects a nested claim, but
+                  `kubernetes.io.namespace` is first tried as a single name
                 additionalProperties:
                   anyOf:
                     - type: string
@@ -2004,7 +2022,7 @@ components:
                   properties:
                     prefix:
                       type: string
-                      description: "UTF-8; empty: every key"
+                      description: UTF-8. The empty prefix is every key
                     verbs:
                       type: array
                       items:
@@ -2046,10 +2064,10 @@ components:
                     description: Leases created through this node, including one for each write with `ttl`
                     minimum: 1
                     maximum: 1000000000
-                description: How much of each node one client may use
+                description: How much of each node one client may use. An omitted limit means unlimited
               warning:
                 type: string
-                description: Why the policy can't match
+                description: Set if the policy can't match any token. Explains why
         keys:
           type: array
           items:
@@ -2073,15 +2091,13 @@ components:
                 items:
                   type: string
               grants:
-                anyOf:
-                  - type: string
-                    const: trusted
-                  - type: string
-                    const: policies
-                description: "`trusted`: its tokens may grant themselves anything"
+                enum:
+                  - trusted
+                  - policies
+                description: Whether this key's tokens may grant themselves anything, or only policies do
               fingerprint:
                 type: string
-                description: Equal on nodes that hold the same key
+                description: Equal on nodes that hold the same key. It reveals nothing about a secret
         quotas:
           type: array
           items:
@@ -2092,15 +2108,15 @@ components:
             properties:
               prefix:
                 type: string
-                description: "UTF-8; empty: every key"
+                description: UTF-8. The empty prefix is every key
               keys:
                 type: integer
-                description: Maximum number of keys
                 minimum: 0
+                description: Maximum number of keys
               bytes:
                 type: integer
-                description: Bytes of keys and their encrypted values
                 minimum: 0
+                description: Maximum size of keys and encrypted values (about 60 bytes more each), without history
               used:
                 type: object
                 required:
@@ -2111,7 +2127,7 @@ components:
                     type: integer
                   bytes:
                     type: integer
-          description: How much may be stored under each prefix
+          description: How much may be stored under each prefix. The filter doesn't apply to quotas
       title: AccessRules
     CompactResponse:
       type: object
@@ -2125,7 +2141,7 @@ components:
           description: The store's revision
         compactRevision:
           type: integer
-          description: The oldest revision that can be read
+          description: The oldest revision that can still be read
       title: CompactResponse
     CompactRequest:
       type: object
@@ -2165,33 +2181,28 @@ components:
           type: string
           description: Version of KVCluster
         phase:
-          anyOf:
-            - type: string
-              const: blank
-            - type: string
-              const: starting
-            - type: string
-              const: serving
-            - type: string
-              const: draining
-            - type: string
-              const: removed
-            - type: string
-              const: corrupt
-            - type: string
-              const: incompatible
+          enum:
+            - blank
+            - starting
+            - serving
+            - draining
+            - removed
+            - corrupt
+            - incompatible
+          description: "`incompatible`: a newer version wrote the node's data, which is intact"
         uptimeSeconds:
           type: number
         clusterId:
           anyOf:
             - type: string
             - type: "null"
+          description: The cluster's ID. Null while the node is blank
         shard:
           type: integer
-          description: The setting sharding.shard, if any
+          description: The setting `sharding.shard`, if any. Sizes and revisions are this shard's
         incarnation:
           type: string
-          description: Identifies this node when it is added
+          description: Identifies this node when it is added. A blank node has a new one after each start
         logBytes:
           type: integer
         stateBytes:
@@ -2200,7 +2211,7 @@ components:
           type: array
           items:
             type: string
-          description: "The parts that the native add-on runs: cipher, storage"
+          description: "The parts that the native add-on runs instead of TypeScript: cipher, storage"
         keys:
           type: integer
           description: Keys that exist
@@ -2210,15 +2221,15 @@ components:
           type: integer
         featureVersion:
           type: integer
-          description: Feature version that the cluster uses
+          description: Feature version that the whole cluster uses
         featureVersionSupported:
           type: integer
-          description: Highest feature version that this node supports
+          description: Highest feature version that this node's binary supports
         sealingKey:
           anyOf:
             - type: string
             - type: "null"
-          description: ID of the key that new values are encrypted with
+          description: ID of the key that the cluster encrypts new values with; null while it isn't known
         pendingChanges:
           type: array
           items:
@@ -2229,19 +2240,18 @@ components:
               - awaited
             properties:
               change:
-                anyOf:
-                  - type: string
-                    const: featureVersion
-                  - type: string
-                    const: sealingKey
+                enum:
+                  - featureVersion
+                  - sealingKey
+                description: An upgrade, or the rotation of the encryption key
               to:
                 type: string
-                description: Feature version or key id
+                description: The feature version, or the id of the key
               awaited:
                 type: array
                 items:
                   type: string
-                description: Members that can't follow yet
+                description: The names of the members that don't support the change yet, or are unreachable
           description: Upgrades and key rotations that wait for members; only in the leader's response
         encryption:
           type: object
@@ -2269,12 +2279,12 @@ components:
               anyOf:
                 - type: integer
                 - type: "null"
-              description: Keys whose values a rotation has encrypted again; null before it begins
+              description: Keys whose values use the current encryption key. Null until re-encryption has begun
             historyRevision:
               anyOf:
                 - type: integer
                 - type: "null"
-              description: The history before this revision needs older keys; null before the end
+              description: Set once current values are re-encrypted. History before this revision needs older keys
             unreadable:
               type: object
               required:
@@ -2282,16 +2292,18 @@ components:
               properties:
                 key:
                   type: string
+                  description: The key, when it is UTF-8
                 keyBase64:
                   type: string
+                  description: The key in base64, when it is not UTF-8
                 reason:
                   type: string
-                  description: Why it can't be decrypted
-              description: The value that blocks a key rotation
+                  description: Why the value can't be decrypted
+              description: A value that can't be re-encrypted, which blocks a key rotation
           description: Encryption keys and the members that need them; only in the leader's response
         certificateNotAfter:
           type: string
-          description: When the first of the node's certificates expires; omitted without TLS
+          description: When the first of the node's certificates expires (RFC 3339). Omitted without TLS
         alarms:
           type: array
           items:
@@ -2301,25 +2313,35 @@ components:
               - message
             properties:
               code:
-                anyOf:
-                  - type: string
-                    const: DISK_FULL
-                  - type: string
-                    const: DISK_LOW
-                  - type: string
-                    const: AUDIT_LOG_BLOCKED
-                  - type: string
-                    const: IMPORT_IN_PROGRESS
-                  - type: string
-                    const: DEMOTED
-                  - type: string
-                    const: WRITES_FAILING
+                enum:
+                  - DISK_FULL
+                  - DISK_LOW
+                  - AUDIT_LOG_BLOCKED
+                  - IMPORT_IN_PROGRESS
+                  - DEMOTED
+                  - WRITES_FAILING
+                description: >-
+                  - DISK_FULL: less than the reserve is free. Puts are rejected, on a leader also
+                  other nodes' puts.
+
+                  - DISK_LOW: the disk is filling up, and clients that write a lot are rejected.
+
+                  - AUDIT_LOG_BLOCKED: the audit log can't be written, so audited requests are
+                  rejected.
+
+                  - IMPORT_IN_PROGRESS: an import from etcd is unfinished, so other writes are
+                  rejected.
+
+                  - DEMOTED: the store is read-only, so that a standby can take over.
+
+                  - WRITES_FAILING: writes keep timing out or are rejected, for any reason.
               message:
                 type: string
-          description: Why writes fail on this node; omitted if there is no alarm
+                description: The alarm's effect and remedy. The text doesn't change while the alarm lasts
+          description: Why writes fail on this node; omitted without an alarm
         config:
           type: object
-          description: Effective configuration, secrets masked
+          description: Each setting's effective value by its path, with secrets masked
           additionalProperties: {}
       title: NodeStatus
     StateHash:
@@ -2372,6 +2394,8 @@ components:
                 type: boolean
               detail:
                 type: string
+                description: The reason for a failure, or a measurement. May be empty
+          description: Present only with `?verbose`
       title: Health
     Readiness:
       type: object
@@ -2390,31 +2414,23 @@ components:
           description: Name of the node that responds
         role:
           anyOf:
-            - type: string
-              const: leader
-            - type: string
-              const: follower
-            - type: string
-              const: candidate
-            - type: string
-              const: learner
+            - enum:
+                - leader
+                - follower
+                - candidate
+                - learner
             - type: "null"
+          description: The node's Raft role. Null while it has no identity
         phase:
-          anyOf:
-            - type: string
-              const: blank
-            - type: string
-              const: starting
-            - type: string
-              const: serving
-            - type: string
-              const: draining
-            - type: string
-              const: removed
-            - type: string
-              const: corrupt
-            - type: string
-              const: incompatible
+          enum:
+            - blank
+            - starting
+            - serving
+            - draining
+            - removed
+            - corrupt
+            - incompatible
+          description: "`incompatible`: a newer version wrote the node's data, which is intact"
         leader:
           anyOf:
             - type: object
@@ -2427,14 +2443,15 @@ components:
                 clientAddress:
                   type: string
             - type: "null"
+          description: The leader, if this node knows one
         detached:
           type: boolean
-          description: The node works, but its shard isn't part of a store
+          description: Set if the node works, and isn't ready only because its shard isn't part of a store
         reasons:
           type: array
           items:
             type: string
-          description: Why it is not ready
+          description: Why the node isn't ready. Empty if it is
         checks:
           type: array
           items:
@@ -2450,6 +2467,8 @@ components:
                 type: boolean
               detail:
                 type: string
+                description: The reason for a failure, or a measurement. May be empty
+          description: Present only with `?verbose`
       title: Readiness
 paths:
   /v1/kv/{key}:
@@ -3380,18 +3399,18 @@ paths:
                         - type
                       properties:
                         type:
-                          anyOf:
-                            - type: string
-                              const: put
-                            - type: string
-                              const: delete
+                          enum:
+                            - put
+                            - delete
                         key:
                           type: string
+                          description: The key, when it is UTF-8
                         keyBase64:
                           type: string
+                          description: The key in base64, when it is not UTF-8
                         value:
                           type: string
-                          description: Base64
+                          description: The value in base64
                         modRevision:
                           type: integer
                         createRevision:
@@ -3402,7 +3421,7 @@ paths:
                           type: string
                         created:
                           type: boolean
-                          description: The key didn't exist before
+                          description: Whether the change created the key
                         previous:
                           type: object
                           required:
@@ -3418,19 +3437,19 @@ paths:
                               description: The key in base64, when it is not UTF-8
                             value:
                               type: string
-                              description: The value in base64
+                              description: The value in base64. Absent with `keysOnly`
                             modRevision:
                               type: integer
                               description: Revision of the last change
                             createRevision:
                               type: integer
-                              description: Revision at which it was created
+                              description: Revision at which the key was created
                             version:
                               type: integer
-                              description: Number of writes since it was created, from 1
+                              description: The number of writes since the key was created, starting at 1
                             lease:
                               type: string
-                              description: ID of its lease, if it has one
+                              description: The ID of the key's lease. Absent if the key has none
                           title: ListItem
                 title: WatchedRevision
         default:
@@ -4392,11 +4411,14 @@ paths:
                   version:
                     type: integer
                     minimum: 0
+                    description: The shard map's version. A node that can't reach shard 0 may have an older one
                   confirmed:
                     type: boolean
+                    description: Whether a linearizable read on shard 0 confirmed that the version is the latest
                   retainMs:
                     type: integer
                     minimum: 0
+                    description: How long a drained shard still serves its history
                   dryRun:
                     type: array
                     items:
@@ -4417,22 +4439,31 @@ paths:
                           minimum: 0
                         partitions:
                           type: string
+                          description: A description of two partitions that the client's latest request spanned
                         lastSeen:
                           type: string
+                          description: When the client last sent such a request (RFC 3339)
+                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
+                      Each node reports those that it has served since its start, at most the latest
+                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
+                    description: The declared prefixes in force
                   pendingPrefixes:
                     anyOf:
                       - type: array
                         items:
                           type: string
                       - type: "null"
+                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
                   balance:
                     type: boolean
+                    description: Whether the balancer is on
                   settled:
                     type: boolean
+                    description: True if no shard is filling or draining, and no move is running or requested
                   shards:
                     type: array
                     items:
@@ -4453,6 +4484,7 @@ paths:
                         clusterId:
                           type: string
                           pattern: ^[0-9a-f]{32}$
+                          description: The shard's cluster ID. The ID of shard 0 also identifies the store
                         members:
                           type: array
                           items:
@@ -4472,35 +4504,47 @@ paths:
                             additionalProperties: false
                           minItems: 1
                           maxItems: 16
+                          description: The shard's current members. Later membership changes are followed automatically
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         number:
                           type: integer
                           minimum: 0
+                          description: The shard's number, from 0 to 15
                         phase:
                           enum:
                             - filling
                             - active
                             - draining
+                          description: A `filling` shard is new and receives its share of keys. A `draining` one will be
+                            removed
                         available:
                           type: boolean
+                          description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
                         leader:
                           anyOf:
                             - type: string
                             - type: "null"
+                          description: The name of the shard's leader, if one is known
                         revision:
                           type: integer
                           minimum: 0
+                          description: The shard's latest known revision
                         freeBytes:
                           type: integer
                           minimum: 0
+                          description: The free disk space beyond the reserve, on the member that has the least
+                    description: Indexed by number. An unsharded store has one
                   ranges:
                     type: array
                     items:
@@ -4518,29 +4562,40 @@ paths:
                           properties:
                             key:
                               type: string
+                              description: The key, when it is UTF-8
                             keyBase64:
                               type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
                         end:
                           anyOf:
                             - type: object
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         shard:
                           type: integer
                           minimum: 0
+                          description: The number of the shard that owns the range
+                    description: In key order. One may be missing if it's switching or its shard was never reached
                   requested:
                     anyOf:
                       - type: object
@@ -4554,21 +4609,29 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           shard:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                       - type: "null"
+                    description: The move that an administrator requested. It takes one move per shard that has its keys
                   move:
                     anyOf:
                       - type: object
@@ -4590,26 +4653,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -4618,6 +4690,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -4626,17 +4700,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The running move
                   lastMove:
                     anyOf:
                       - type: object
@@ -4658,26 +4738,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -4686,6 +4775,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -4694,17 +4785,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The latest move that has ended
                   hotspots:
                     type: array
                     items:
@@ -4727,9 +4824,13 @@ paths:
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: Null for the default partition
+                    description: Partitions that keep a shard out of balance
         default:
           description: A problem document (RFC 9457)
           content:
@@ -4756,6 +4857,7 @@ paths:
                     type: string
                     maxLength: 256
                   maxItems: 64
+                  description: The prefixes whose direct children are partitions. Each is empty or ends in `/`
                 shards:
                   type: array
                   items:
@@ -4767,6 +4869,7 @@ paths:
                       clusterId:
                         type: string
                         pattern: ^[0-9a-f]{32}$
+                        description: The shard's cluster ID. The ID of shard 0 also identifies the store
                       members:
                         type: array
                         items:
@@ -4786,15 +4889,18 @@ paths:
                           additionalProperties: false
                         minItems: 1
                         maxItems: 16
+                        description: The shard's current members. Later membership changes are followed automatically
                     additionalProperties: false
                   maxItems: 15
-                  description: All but shard 0
+                  description: The shards from 1 on. A new shard must be empty. Unlisted ones are drained and removed
                 balance:
                   type: boolean
+                  description: Enables the balancer (default). If false, ranges move only on request or for a drain
                 retainMs:
                   type: integer
                   minimum: 0
                   maximum: 86400000
+                  description: How long a drained shard still serves its history. Ten minutes by default
               additionalProperties: false
       parameters:
         - schema:
@@ -4846,11 +4952,14 @@ paths:
                   version:
                     type: integer
                     minimum: 0
+                    description: The shard map's version. A node that can't reach shard 0 may have an older one
                   confirmed:
                     type: boolean
+                    description: Whether a linearizable read on shard 0 confirmed that the version is the latest
                   retainMs:
                     type: integer
                     minimum: 0
+                    description: How long a drained shard still serves its history
                   dryRun:
                     type: array
                     items:
@@ -4871,22 +4980,31 @@ paths:
                           minimum: 0
                         partitions:
                           type: string
+                          description: A description of two partitions that the client's latest request spanned
                         lastSeen:
                           type: string
+                          description: When the client last sent such a request (RFC 3339)
+                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
+                      Each node reports those that it has served since its start, at most the latest
+                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
+                    description: The declared prefixes in force
                   pendingPrefixes:
                     anyOf:
                       - type: array
                         items:
                           type: string
                       - type: "null"
+                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
                   balance:
                     type: boolean
+                    description: Whether the balancer is on
                   settled:
                     type: boolean
+                    description: True if no shard is filling or draining, and no move is running or requested
                   shards:
                     type: array
                     items:
@@ -4907,6 +5025,7 @@ paths:
                         clusterId:
                           type: string
                           pattern: ^[0-9a-f]{32}$
+                          description: The shard's cluster ID. The ID of shard 0 also identifies the store
                         members:
                           type: array
                           items:
@@ -4926,35 +5045,47 @@ paths:
                             additionalProperties: false
                           minItems: 1
                           maxItems: 16
+                          description: The shard's current members. Later membership changes are followed automatically
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         number:
                           type: integer
                           minimum: 0
+                          description: The shard's number, from 0 to 15
                         phase:
                           enum:
                             - filling
                             - active
                             - draining
+                          description: A `filling` shard is new and receives its share of keys. A `draining` one will be
+                            removed
                         available:
                           type: boolean
+                          description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
                         leader:
                           anyOf:
                             - type: string
                             - type: "null"
+                          description: The name of the shard's leader, if one is known
                         revision:
                           type: integer
                           minimum: 0
+                          description: The shard's latest known revision
                         freeBytes:
                           type: integer
                           minimum: 0
+                          description: The free disk space beyond the reserve, on the member that has the least
+                    description: Indexed by number. An unsharded store has one
                   ranges:
                     type: array
                     items:
@@ -4972,29 +5103,40 @@ paths:
                           properties:
                             key:
                               type: string
+                              description: The key, when it is UTF-8
                             keyBase64:
                               type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
                         end:
                           anyOf:
                             - type: object
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         shard:
                           type: integer
                           minimum: 0
+                          description: The number of the shard that owns the range
+                    description: In key order. One may be missing if it's switching or its shard was never reached
                   requested:
                     anyOf:
                       - type: object
@@ -5008,21 +5150,29 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           shard:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                       - type: "null"
+                    description: The move that an administrator requested. It takes one move per shard that has its keys
                   move:
                     anyOf:
                       - type: object
@@ -5044,26 +5194,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -5072,6 +5231,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -5080,17 +5241,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The running move
                   lastMove:
                     anyOf:
                       - type: object
@@ -5112,26 +5279,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -5140,6 +5316,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -5148,17 +5326,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The latest move that has ended
                   hotspots:
                     type: array
                     items:
@@ -5181,9 +5365,13 @@ paths:
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: Null for the default partition
+                    description: Partitions that keep a shard out of balance
         default:
           description: A problem document (RFC 9457)
           content:
@@ -5235,12 +5423,16 @@ paths:
                         properties:
                           key:
                             type: string
+                            description: The key, when it is UTF-8
                           keyBase64:
                             type: string
+                            description: The key in base64, when it is not UTF-8
                       - type: "null"
+                    description: The directory or key that names the key's partition. Null outside all declared prefixes
                   shard:
                     type: integer
                     minimum: 0
+                    description: The number of the shard that owns the key
         default:
           description: A problem document (RFC 9457)
           content:
@@ -5272,6 +5464,7 @@ paths:
                       clusterId:
                         type: string
                         pattern: ^[0-9a-f]{32}$
+                        description: The shard's cluster ID. The ID of shard 0 also identifies the store
                       members:
                         type: array
                         items:
@@ -5291,9 +5484,11 @@ paths:
                           additionalProperties: false
                         minItems: 1
                         maxItems: 16
+                        description: The shard's current members. Later membership changes are followed automatically
                     additionalProperties: false
                   minItems: 2
                   maxItems: 16
+                  description: All shards, from 0 on. Each is the cluster in the shard map, or one salvaged from it
               additionalProperties: false
       parameters:
         - schema:
@@ -5345,11 +5540,14 @@ paths:
                   version:
                     type: integer
                     minimum: 0
+                    description: The shard map's version. A node that can't reach shard 0 may have an older one
                   confirmed:
                     type: boolean
+                    description: Whether a linearizable read on shard 0 confirmed that the version is the latest
                   retainMs:
                     type: integer
                     minimum: 0
+                    description: How long a drained shard still serves its history
                   dryRun:
                     type: array
                     items:
@@ -5370,22 +5568,31 @@ paths:
                           minimum: 0
                         partitions:
                           type: string
+                          description: A description of two partitions that the client's latest request spanned
                         lastSeen:
                           type: string
+                          description: When the client last sent such a request (RFC 3339)
+                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
+                      Each node reports those that it has served since its start, at most the latest
+                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
+                    description: The declared prefixes in force
                   pendingPrefixes:
                     anyOf:
                       - type: array
                         items:
                           type: string
                       - type: "null"
+                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
                   balance:
                     type: boolean
+                    description: Whether the balancer is on
                   settled:
                     type: boolean
+                    description: True if no shard is filling or draining, and no move is running or requested
                   shards:
                     type: array
                     items:
@@ -5406,6 +5613,7 @@ paths:
                         clusterId:
                           type: string
                           pattern: ^[0-9a-f]{32}$
+                          description: The shard's cluster ID. The ID of shard 0 also identifies the store
                         members:
                           type: array
                           items:
@@ -5425,35 +5633,47 @@ paths:
                             additionalProperties: false
                           minItems: 1
                           maxItems: 16
+                          description: The shard's current members. Later membership changes are followed automatically
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         number:
                           type: integer
                           minimum: 0
+                          description: The shard's number, from 0 to 15
                         phase:
                           enum:
                             - filling
                             - active
                             - draining
+                          description: A `filling` shard is new and receives its share of keys. A `draining` one will be
+                            removed
                         available:
                           type: boolean
+                          description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
                         leader:
                           anyOf:
                             - type: string
                             - type: "null"
+                          description: The name of the shard's leader, if one is known
                         revision:
                           type: integer
                           minimum: 0
+                          description: The shard's latest known revision
                         freeBytes:
                           type: integer
                           minimum: 0
+                          description: The free disk space beyond the reserve, on the member that has the least
+                    description: Indexed by number. An unsharded store has one
                   ranges:
                     type: array
                     items:
@@ -5471,29 +5691,40 @@ paths:
                           properties:
                             key:
                               type: string
+                              description: The key, when it is UTF-8
                             keyBase64:
                               type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
                         end:
                           anyOf:
                             - type: object
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         shard:
                           type: integer
                           minimum: 0
+                          description: The number of the shard that owns the range
+                    description: In key order. One may be missing if it's switching or its shard was never reached
                   requested:
                     anyOf:
                       - type: object
@@ -5507,21 +5738,29 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           shard:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                       - type: "null"
+                    description: The move that an administrator requested. It takes one move per shard that has its keys
                   move:
                     anyOf:
                       - type: object
@@ -5543,26 +5782,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -5571,6 +5819,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -5579,17 +5829,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The running move
                   lastMove:
                     anyOf:
                       - type: object
@@ -5611,26 +5867,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -5639,6 +5904,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -5647,17 +5914,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The latest move that has ended
                   hotspots:
                     type: array
                     items:
@@ -5680,9 +5953,13 @@ paths:
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: Null for the default partition
+                    description: Partitions that keep a shard out of balance
         default:
           description: A problem document (RFC 9457)
           content:
@@ -5707,9 +5984,11 @@ paths:
                 prefix:
                   type: string
                   maxLength: 512
+                  description: The prefix of the keys to move. It must not split a partition
                 shard:
                   type: integer
                   minimum: 0
+                  description: The number of the target shard
               additionalProperties: false
       parameters:
         - schema:
@@ -5761,11 +6040,14 @@ paths:
                   version:
                     type: integer
                     minimum: 0
+                    description: The shard map's version. A node that can't reach shard 0 may have an older one
                   confirmed:
                     type: boolean
+                    description: Whether a linearizable read on shard 0 confirmed that the version is the latest
                   retainMs:
                     type: integer
                     minimum: 0
+                    description: How long a drained shard still serves its history
                   dryRun:
                     type: array
                     items:
@@ -5786,22 +6068,31 @@ paths:
                           minimum: 0
                         partitions:
                           type: string
+                          description: A description of two partitions that the client's latest request spanned
                         lastSeen:
                           type: string
+                          description: When the client last sent such a request (RFC 3339)
+                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
+                      Each node reports those that it has served since its start, at most the latest
+                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
+                    description: The declared prefixes in force
                   pendingPrefixes:
                     anyOf:
                       - type: array
                         items:
                           type: string
                       - type: "null"
+                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
                   balance:
                     type: boolean
+                    description: Whether the balancer is on
                   settled:
                     type: boolean
+                    description: True if no shard is filling or draining, and no move is running or requested
                   shards:
                     type: array
                     items:
@@ -5822,6 +6113,7 @@ paths:
                         clusterId:
                           type: string
                           pattern: ^[0-9a-f]{32}$
+                          description: The shard's cluster ID. The ID of shard 0 also identifies the store
                         members:
                           type: array
                           items:
@@ -5841,35 +6133,47 @@ paths:
                             additionalProperties: false
                           minItems: 1
                           maxItems: 16
+                          description: The shard's current members. Later membership changes are followed automatically
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         number:
                           type: integer
                           minimum: 0
+                          description: The shard's number, from 0 to 15
                         phase:
                           enum:
                             - filling
                             - active
                             - draining
+                          description: A `filling` shard is new and receives its share of keys. A `draining` one will be
+                            removed
                         available:
                           type: boolean
+                          description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
                         leader:
                           anyOf:
                             - type: string
                             - type: "null"
+                          description: The name of the shard's leader, if one is known
                         revision:
                           type: integer
                           minimum: 0
+                          description: The shard's latest known revision
                         freeBytes:
                           type: integer
                           minimum: 0
+                          description: The free disk space beyond the reserve, on the member that has the least
+                    description: Indexed by number. An unsharded store has one
                   ranges:
                     type: array
                     items:
@@ -5887,29 +6191,40 @@ paths:
                           properties:
                             key:
                               type: string
+                              description: The key, when it is UTF-8
                             keyBase64:
                               type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
                         end:
                           anyOf:
                             - type: object
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         shard:
                           type: integer
                           minimum: 0
+                          description: The number of the shard that owns the range
+                    description: In key order. One may be missing if it's switching or its shard was never reached
                   requested:
                     anyOf:
                       - type: object
@@ -5923,21 +6238,29 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           shard:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                       - type: "null"
+                    description: The move that an administrator requested. It takes one move per shard that has its keys
                   move:
                     anyOf:
                       - type: object
@@ -5959,26 +6282,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -5987,6 +6319,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -5995,17 +6329,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The running move
                   lastMove:
                     anyOf:
                       - type: object
@@ -6027,26 +6367,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -6055,6 +6404,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -6063,17 +6414,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The latest move that has ended
                   hotspots:
                     type: array
                     items:
@@ -6096,9 +6453,13 @@ paths:
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: Null for the default partition
+                    description: Partitions that keep a shard out of balance
         default:
           description: A problem document (RFC 9457)
           content:
@@ -6159,11 +6520,14 @@ paths:
                   version:
                     type: integer
                     minimum: 0
+                    description: The shard map's version. A node that can't reach shard 0 may have an older one
                   confirmed:
                     type: boolean
+                    description: Whether a linearizable read on shard 0 confirmed that the version is the latest
                   retainMs:
                     type: integer
                     minimum: 0
+                    description: How long a drained shard still serves its history
                   dryRun:
                     type: array
                     items:
@@ -6184,22 +6548,31 @@ paths:
                           minimum: 0
                         partitions:
                           type: string
+                          description: A description of two partitions that the client's latest request spanned
                         lastSeen:
                           type: string
+                          description: When the client last sent such a request (RFC 3339)
+                    description: "With prefixes and one shard: the clients whose requests a second shard would reject.
+                      Each node reports those that it has served since its start, at most the latest
+                      32"
                   prefixes:
                     type: array
                     items:
                       type: string
+                    description: The declared prefixes in force
                   pendingPrefixes:
                     anyOf:
                       - type: array
                         items:
                           type: string
                       - type: "null"
+                    description: The next prefixes, which apply once the removed ones' keys are on shard 0. Null if none
                   balance:
                     type: boolean
+                    description: Whether the balancer is on
                   settled:
                     type: boolean
+                    description: True if no shard is filling or draining, and no move is running or requested
                   shards:
                     type: array
                     items:
@@ -6220,6 +6593,7 @@ paths:
                         clusterId:
                           type: string
                           pattern: ^[0-9a-f]{32}$
+                          description: The shard's cluster ID. The ID of shard 0 also identifies the store
                         members:
                           type: array
                           items:
@@ -6239,35 +6613,47 @@ paths:
                             additionalProperties: false
                           minItems: 1
                           maxItems: 16
+                          description: The shard's current members. Later membership changes are followed automatically
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         number:
                           type: integer
                           minimum: 0
+                          description: The shard's number, from 0 to 15
                         phase:
                           enum:
                             - filling
                             - active
                             - draining
+                          description: A `filling` shard is new and receives its share of keys. A `draining` one will be
+                            removed
                         available:
                           type: boolean
+                          description: False if requests for the shard's keys fail with SHARD_UNAVAILABLE
                         leader:
                           anyOf:
                             - type: string
                             - type: "null"
+                          description: The name of the shard's leader, if one is known
                         revision:
                           type: integer
                           minimum: 0
+                          description: The shard's latest known revision
                         freeBytes:
                           type: integer
                           minimum: 0
+                          description: The free disk space beyond the reserve, on the member that has the least
+                    description: Indexed by number. An unsharded store has one
                   ranges:
                     type: array
                     items:
@@ -6285,29 +6671,40 @@ paths:
                           properties:
                             key:
                               type: string
+                              description: The key, when it is UTF-8
                             keyBase64:
                               type: string
+                              description: The key in base64, when it is not UTF-8
+                          description: The first key of the range, inclusive
                         end:
                           anyOf:
                             - type: object
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: The end of the range, exclusive. Null means no upper bound
                         keys:
                           type: integer
                           minimum: 0
+                          description: The estimated number of keys
                         bytes:
                           type: integer
                           minimum: 0
+                          description: The estimated size of the keys and their encrypted values, without the history
                         requestsPerSecond:
                           type: integer
                           minimum: 0
+                          description: The request rate, averaged over about ten seconds
                         shard:
                           type: integer
                           minimum: 0
+                          description: The number of the shard that owns the range
+                    description: In key order. One may be missing if it's switching or its shard was never reached
                   requested:
                     anyOf:
                       - type: object
@@ -6321,21 +6718,29 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           shard:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                       - type: "null"
+                    description: The move that an administrator requested. It takes one move per shard that has its keys
                   move:
                     anyOf:
                       - type: object
@@ -6357,26 +6762,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -6385,6 +6799,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -6393,17 +6809,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The running move
                   lastMove:
                     anyOf:
                       - type: object
@@ -6425,26 +6847,35 @@ paths:
                             properties:
                               key:
                                 type: string
+                                description: The key, when it is UTF-8
                               keyBase64:
                                 type: string
+                                description: The key in base64, when it is not UTF-8
+                            description: The first key of the range, inclusive
                           end:
                             anyOf:
                               - type: object
                                 properties:
                                   key:
                                     type: string
+                                    description: The key, when it is UTF-8
                                   keyBase64:
                                     type: string
+                                    description: The key in base64, when it is not UTF-8
                               - type: "null"
+                            description: The end of the range, exclusive. Null means no upper bound
                           id:
                             type: integer
                             minimum: 0
+                            description: The move's ID, which is higher than that of every earlier move
                           from:
                             type: integer
                             minimum: 0
+                            description: The number of the source shard
                           to:
                             type: integer
                             minimum: 0
+                            description: The number of the target shard
                           reason:
                             enum:
                               - manual
@@ -6453,6 +6884,8 @@ paths:
                               - gather
                               - bytes
                               - requests
+                            description: "Why the range moves. `gather`: its prefix is being removed. `bytes`, `requests`:
+                              balancing"
                           phase:
                             enum:
                               - copying
@@ -6461,17 +6894,23 @@ paths:
                               - canceling
                               - finished
                               - canceled
+                            description: The move's phase. Writes to the range wait during `switching`
                           copiedBytes:
                             type: integer
                             minimum: 0
+                            description: The size of the keys and values that the target shard has received
                           totalBytes:
                             type: integer
                             minimum: 0
+                            description: The estimated size of the range. It's never below `copiedBytes`
                           startedAt:
                             type: string
+                            description: When the move started (RFC 3339)
                           cancelReason:
                             type: string
+                            description: Why the move was canceled. Empty unless it's `canceling` or `canceled`
                       - type: "null"
+                    description: The latest move that has ended
                   hotspots:
                     type: array
                     items:
@@ -6494,9 +6933,13 @@ paths:
                               properties:
                                 key:
                                   type: string
+                                  description: The key, when it is UTF-8
                                 keyBase64:
                                   type: string
+                                  description: The key in base64, when it is not UTF-8
                             - type: "null"
+                          description: Null for the default partition
+                    description: Partitions that keep a shard out of balance
         default:
           description: A problem document (RFC 9457)
           content:
@@ -6540,6 +6983,8 @@ paths:
                 properties:
                   timeline:
                     type: string
+                    description: "The timeline's ID: the cluster ID, unless it has branched. Each restore starts a new
+                      one"
                   parent:
                     anyOf:
                       - type: object
@@ -6555,6 +7000,7 @@ paths:
                           timeMs:
                             type: integer
                             minimum: 0
+                            description: The time on the leader's clock, in ms since the epoch
                           timeline:
                             type: string
                           origin:
@@ -6567,6 +7013,7 @@ paths:
                               - branch
                               - resume
                       - type: "null"
+                    description: The parent timeline, the last revision that both share, and when this one branched off
                   otherTimelines:
                     type: array
                     items:
@@ -6580,8 +7027,10 @@ paths:
                           type: string
                         name:
                           type: string
+                          description: The store's name. Empty if the nodes have no `backup.name`
                         namespace:
                           type: string
+                    description: Up to ten timelines that other running clusters write to the same archive
                   periods:
                     type: array
                     items:
@@ -6602,6 +7051,7 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
                         to:
                           type: object
                           required:
@@ -6614,6 +7064,8 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
+                    description: The last ten restorable periods, oldest first
                   shards:
                     type: array
                     items:
@@ -6647,21 +7099,27 @@ paths:
                           type: string
                         isEnabled:
                           type: boolean
+                          description: Whether the leader has the setting `backup.url`
                         isListed:
                           type: boolean
+                          description: False until the leader has listed the archive to find its periods and tests
                         isFlushing:
                           type: boolean
+                          description: Whether the leader is still uploading or listing for `POST /v1/backup/flush`
                         demotedAt:
                           anyOf:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: The revision at which the shard became read-only. Null if it accepts writes
                         demotion:
                           enum:
                             - none
                             - demoted
                             - canceling
                             - replaced
+                          description: "Why the shard is read-only. `canceling`: it accepts writes as soon as the end of the
+                            demotion is archived. `replaced`: a standby has taken over"
                         revision:
                           type: integer
                           minimum: 0
@@ -6671,10 +7129,14 @@ paths:
                         lagMs:
                           type: integer
                           minimum: 0
+                          description: Age of the oldest entry that isn't archived; 0 if there is none
                         logShare:
                           type: number
+                          description: The share of the log's size limit that unarchived entries use. At 1, the archive gets a
+                            gap
                         isRestorable:
                           type: boolean
+                          description: Whether a full backup and all later entries are archived, apart from the lag
                         periods:
                           type: array
                           items:
@@ -6695,6 +7157,7 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
                               to:
                                 type: object
                                 required:
@@ -6707,6 +7170,8 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
+                          description: The last ten restorable periods, oldest first
                         fullBackups:
                           type: array
                           items:
@@ -6722,6 +7187,7 @@ paths:
                               timeMs:
                                 type: integer
                                 minimum: 0
+                                description: The time on the leader's clock, in ms since the epoch
                               bytes:
                                 type: integer
                                 minimum: 0
@@ -6730,6 +7196,7 @@ paths:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: When the next full backup is due. In the past if it's overdue
                         runningFull:
                           anyOf:
                             - type: object
@@ -6744,6 +7211,7 @@ paths:
                                   type: integer
                                   minimum: 0
                             - type: "null"
+                          description: A full backup that is requested or running. The total is an estimate
                         lastTest:
                           anyOf:
                             - type: object
@@ -6755,18 +7223,24 @@ paths:
                                 timeMs:
                                   type: integer
                                   minimum: 0
+                                  description: When the restore test ended, in ms since the epoch
                                 durationMs:
                                   type: integer
                                   minimum: 0
                                 error:
                                   type: string
+                                  description: The error code of the restore test. Empty if the test passed
                             - type: "null"
+                          description: The outcome of the latest restore test
                         keysNeeded:
                           type: array
                           items:
                             type: string
+                          description: IDs of the encryption keys that archived objects may need, even if not enabled
                         hasKeyRecovery:
                           type: boolean
+                          description: Whether the archive gets the encryption keys, wrapped by a recovery key or the key
+                            service
                         problems:
                           type: array
                           items:
@@ -6784,8 +7258,10 @@ paths:
                                   - delete
                               code:
                                 type: string
+                                description: The error code of the storage server, the system (ECONNREFUSED) or KVCluster
                               message:
                                 type: string
+                    description: Indexed by shard number
         default:
           description: A problem document (RFC 9457)
           content:
@@ -6837,6 +7313,8 @@ paths:
                 properties:
                   timeline:
                     type: string
+                    description: "The timeline's ID: the cluster ID, unless it has branched. Each restore starts a new
+                      one"
                   parent:
                     anyOf:
                       - type: object
@@ -6852,6 +7330,7 @@ paths:
                           timeMs:
                             type: integer
                             minimum: 0
+                            description: The time on the leader's clock, in ms since the epoch
                           timeline:
                             type: string
                           origin:
@@ -6864,6 +7343,7 @@ paths:
                               - branch
                               - resume
                       - type: "null"
+                    description: The parent timeline, the last revision that both share, and when this one branched off
                   otherTimelines:
                     type: array
                     items:
@@ -6877,8 +7357,10 @@ paths:
                           type: string
                         name:
                           type: string
+                          description: The store's name. Empty if the nodes have no `backup.name`
                         namespace:
                           type: string
+                    description: Up to ten timelines that other running clusters write to the same archive
                   periods:
                     type: array
                     items:
@@ -6899,6 +7381,7 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
                         to:
                           type: object
                           required:
@@ -6911,6 +7394,8 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
+                    description: The last ten restorable periods, oldest first
                   shards:
                     type: array
                     items:
@@ -6944,21 +7429,27 @@ paths:
                           type: string
                         isEnabled:
                           type: boolean
+                          description: Whether the leader has the setting `backup.url`
                         isListed:
                           type: boolean
+                          description: False until the leader has listed the archive to find its periods and tests
                         isFlushing:
                           type: boolean
+                          description: Whether the leader is still uploading or listing for `POST /v1/backup/flush`
                         demotedAt:
                           anyOf:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: The revision at which the shard became read-only. Null if it accepts writes
                         demotion:
                           enum:
                             - none
                             - demoted
                             - canceling
                             - replaced
+                          description: "Why the shard is read-only. `canceling`: it accepts writes as soon as the end of the
+                            demotion is archived. `replaced`: a standby has taken over"
                         revision:
                           type: integer
                           minimum: 0
@@ -6968,10 +7459,14 @@ paths:
                         lagMs:
                           type: integer
                           minimum: 0
+                          description: Age of the oldest entry that isn't archived; 0 if there is none
                         logShare:
                           type: number
+                          description: The share of the log's size limit that unarchived entries use. At 1, the archive gets a
+                            gap
                         isRestorable:
                           type: boolean
+                          description: Whether a full backup and all later entries are archived, apart from the lag
                         periods:
                           type: array
                           items:
@@ -6992,6 +7487,7 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
                               to:
                                 type: object
                                 required:
@@ -7004,6 +7500,8 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
+                          description: The last ten restorable periods, oldest first
                         fullBackups:
                           type: array
                           items:
@@ -7019,6 +7517,7 @@ paths:
                               timeMs:
                                 type: integer
                                 minimum: 0
+                                description: The time on the leader's clock, in ms since the epoch
                               bytes:
                                 type: integer
                                 minimum: 0
@@ -7027,6 +7526,7 @@ paths:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: When the next full backup is due. In the past if it's overdue
                         runningFull:
                           anyOf:
                             - type: object
@@ -7041,6 +7541,7 @@ paths:
                                   type: integer
                                   minimum: 0
                             - type: "null"
+                          description: A full backup that is requested or running. The total is an estimate
                         lastTest:
                           anyOf:
                             - type: object
@@ -7052,18 +7553,24 @@ paths:
                                 timeMs:
                                   type: integer
                                   minimum: 0
+                                  description: When the restore test ended, in ms since the epoch
                                 durationMs:
                                   type: integer
                                   minimum: 0
                                 error:
                                   type: string
+                                  description: The error code of the restore test. Empty if the test passed
                             - type: "null"
+                          description: The outcome of the latest restore test
                         keysNeeded:
                           type: array
                           items:
                             type: string
+                          description: IDs of the encryption keys that archived objects may need, even if not enabled
                         hasKeyRecovery:
                           type: boolean
+                          description: Whether the archive gets the encryption keys, wrapped by a recovery key or the key
+                            service
                         problems:
                           type: array
                           items:
@@ -7081,8 +7588,10 @@ paths:
                                   - delete
                               code:
                                 type: string
+                                description: The error code of the storage server, the system (ECONNREFUSED) or KVCluster
                               message:
                                 type: string
+                    description: Indexed by shard number
         default:
           description: A problem document (RFC 9457)
           content:
@@ -7134,6 +7643,8 @@ paths:
                 properties:
                   timeline:
                     type: string
+                    description: "The timeline's ID: the cluster ID, unless it has branched. Each restore starts a new
+                      one"
                   parent:
                     anyOf:
                       - type: object
@@ -7149,6 +7660,7 @@ paths:
                           timeMs:
                             type: integer
                             minimum: 0
+                            description: The time on the leader's clock, in ms since the epoch
                           timeline:
                             type: string
                           origin:
@@ -7161,6 +7673,7 @@ paths:
                               - branch
                               - resume
                       - type: "null"
+                    description: The parent timeline, the last revision that both share, and when this one branched off
                   otherTimelines:
                     type: array
                     items:
@@ -7174,8 +7687,10 @@ paths:
                           type: string
                         name:
                           type: string
+                          description: The store's name. Empty if the nodes have no `backup.name`
                         namespace:
                           type: string
+                    description: Up to ten timelines that other running clusters write to the same archive
                   periods:
                     type: array
                     items:
@@ -7196,6 +7711,7 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
                         to:
                           type: object
                           required:
@@ -7208,6 +7724,8 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
+                    description: The last ten restorable periods, oldest first
                   shards:
                     type: array
                     items:
@@ -7241,21 +7759,27 @@ paths:
                           type: string
                         isEnabled:
                           type: boolean
+                          description: Whether the leader has the setting `backup.url`
                         isListed:
                           type: boolean
+                          description: False until the leader has listed the archive to find its periods and tests
                         isFlushing:
                           type: boolean
+                          description: Whether the leader is still uploading or listing for `POST /v1/backup/flush`
                         demotedAt:
                           anyOf:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: The revision at which the shard became read-only. Null if it accepts writes
                         demotion:
                           enum:
                             - none
                             - demoted
                             - canceling
                             - replaced
+                          description: "Why the shard is read-only. `canceling`: it accepts writes as soon as the end of the
+                            demotion is archived. `replaced`: a standby has taken over"
                         revision:
                           type: integer
                           minimum: 0
@@ -7265,10 +7789,14 @@ paths:
                         lagMs:
                           type: integer
                           minimum: 0
+                          description: Age of the oldest entry that isn't archived; 0 if there is none
                         logShare:
                           type: number
+                          description: The share of the log's size limit that unarchived entries use. At 1, the archive gets a
+                            gap
                         isRestorable:
                           type: boolean
+                          description: Whether a full backup and all later entries are archived, apart from the lag
                         periods:
                           type: array
                           items:
@@ -7289,6 +7817,7 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
                               to:
                                 type: object
                                 required:
@@ -7301,6 +7830,8 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
+                          description: The last ten restorable periods, oldest first
                         fullBackups:
                           type: array
                           items:
@@ -7316,6 +7847,7 @@ paths:
                               timeMs:
                                 type: integer
                                 minimum: 0
+                                description: The time on the leader's clock, in ms since the epoch
                               bytes:
                                 type: integer
                                 minimum: 0
@@ -7324,6 +7856,7 @@ paths:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: When the next full backup is due. In the past if it's overdue
                         runningFull:
                           anyOf:
                             - type: object
@@ -7338,6 +7871,7 @@ paths:
                                   type: integer
                                   minimum: 0
                             - type: "null"
+                          description: A full backup that is requested or running. The total is an estimate
                         lastTest:
                           anyOf:
                             - type: object
@@ -7349,18 +7883,24 @@ paths:
                                 timeMs:
                                   type: integer
                                   minimum: 0
+                                  description: When the restore test ended, in ms since the epoch
                                 durationMs:
                                   type: integer
                                   minimum: 0
                                 error:
                                   type: string
+                                  description: The error code of the restore test. Empty if the test passed
                             - type: "null"
+                          description: The outcome of the latest restore test
                         keysNeeded:
                           type: array
                           items:
                             type: string
+                          description: IDs of the encryption keys that archived objects may need, even if not enabled
                         hasKeyRecovery:
                           type: boolean
+                          description: Whether the archive gets the encryption keys, wrapped by a recovery key or the key
+                            service
                         problems:
                           type: array
                           items:
@@ -7378,8 +7918,10 @@ paths:
                                   - delete
                               code:
                                 type: string
+                                description: The error code of the storage server, the system (ECONNREFUSED) or KVCluster
                               message:
                                 type: string
+                    description: Indexed by shard number
         default:
           description: A problem document (RFC 9457)
           content:
@@ -7431,6 +7973,8 @@ paths:
                 properties:
                   timeline:
                     type: string
+                    description: "The timeline's ID: the cluster ID, unless it has branched. Each restore starts a new
+                      one"
                   parent:
                     anyOf:
                       - type: object
@@ -7446,6 +7990,7 @@ paths:
                           timeMs:
                             type: integer
                             minimum: 0
+                            description: The time on the leader's clock, in ms since the epoch
                           timeline:
                             type: string
                           origin:
@@ -7458,6 +8003,7 @@ paths:
                               - branch
                               - resume
                       - type: "null"
+                    description: The parent timeline, the last revision that both share, and when this one branched off
                   otherTimelines:
                     type: array
                     items:
@@ -7471,8 +8017,10 @@ paths:
                           type: string
                         name:
                           type: string
+                          description: The store's name. Empty if the nodes have no `backup.name`
                         namespace:
                           type: string
+                    description: Up to ten timelines that other running clusters write to the same archive
                   periods:
                     type: array
                     items:
@@ -7493,6 +8041,7 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
                         to:
                           type: object
                           required:
@@ -7505,6 +8054,8 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
+                    description: The last ten restorable periods, oldest first
                   shards:
                     type: array
                     items:
@@ -7538,21 +8089,27 @@ paths:
                           type: string
                         isEnabled:
                           type: boolean
+                          description: Whether the leader has the setting `backup.url`
                         isListed:
                           type: boolean
+                          description: False until the leader has listed the archive to find its periods and tests
                         isFlushing:
                           type: boolean
+                          description: Whether the leader is still uploading or listing for `POST /v1/backup/flush`
                         demotedAt:
                           anyOf:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: The revision at which the shard became read-only. Null if it accepts writes
                         demotion:
                           enum:
                             - none
                             - demoted
                             - canceling
                             - replaced
+                          description: "Why the shard is read-only. `canceling`: it accepts writes as soon as the end of the
+                            demotion is archived. `replaced`: a standby has taken over"
                         revision:
                           type: integer
                           minimum: 0
@@ -7562,10 +8119,14 @@ paths:
                         lagMs:
                           type: integer
                           minimum: 0
+                          description: Age of the oldest entry that isn't archived; 0 if there is none
                         logShare:
                           type: number
+                          description: The share of the log's size limit that unarchived entries use. At 1, the archive gets a
+                            gap
                         isRestorable:
                           type: boolean
+                          description: Whether a full backup and all later entries are archived, apart from the lag
                         periods:
                           type: array
                           items:
@@ -7586,6 +8147,7 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
                               to:
                                 type: object
                                 required:
@@ -7598,6 +8160,8 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
+                          description: The last ten restorable periods, oldest first
                         fullBackups:
                           type: array
                           items:
@@ -7613,6 +8177,7 @@ paths:
                               timeMs:
                                 type: integer
                                 minimum: 0
+                                description: The time on the leader's clock, in ms since the epoch
                               bytes:
                                 type: integer
                                 minimum: 0
@@ -7621,6 +8186,7 @@ paths:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: When the next full backup is due. In the past if it's overdue
                         runningFull:
                           anyOf:
                             - type: object
@@ -7635,6 +8201,7 @@ paths:
                                   type: integer
                                   minimum: 0
                             - type: "null"
+                          description: A full backup that is requested or running. The total is an estimate
                         lastTest:
                           anyOf:
                             - type: object
@@ -7646,18 +8213,24 @@ paths:
                                 timeMs:
                                   type: integer
                                   minimum: 0
+                                  description: When the restore test ended, in ms since the epoch
                                 durationMs:
                                   type: integer
                                   minimum: 0
                                 error:
                                   type: string
+                                  description: The error code of the restore test. Empty if the test passed
                             - type: "null"
+                          description: The outcome of the latest restore test
                         keysNeeded:
                           type: array
                           items:
                             type: string
+                          description: IDs of the encryption keys that archived objects may need, even if not enabled
                         hasKeyRecovery:
                           type: boolean
+                          description: Whether the archive gets the encryption keys, wrapped by a recovery key or the key
+                            service
                         problems:
                           type: array
                           items:
@@ -7675,8 +8248,10 @@ paths:
                                   - delete
                               code:
                                 type: string
+                                description: The error code of the storage server, the system (ECONNREFUSED) or KVCluster
                               message:
                                 type: string
+                    description: Indexed by shard number
         default:
           description: A problem document (RFC 9457)
           content:
@@ -7735,6 +8310,8 @@ paths:
                 properties:
                   timeline:
                     type: string
+                    description: "The timeline's ID: the cluster ID, unless it has branched. Each restore starts a new
+                      one"
                   parent:
                     anyOf:
                       - type: object
@@ -7750,6 +8327,7 @@ paths:
                           timeMs:
                             type: integer
                             minimum: 0
+                            description: The time on the leader's clock, in ms since the epoch
                           timeline:
                             type: string
                           origin:
@@ -7762,6 +8340,7 @@ paths:
                               - branch
                               - resume
                       - type: "null"
+                    description: The parent timeline, the last revision that both share, and when this one branched off
                   otherTimelines:
                     type: array
                     items:
@@ -7775,8 +8354,10 @@ paths:
                           type: string
                         name:
                           type: string
+                          description: The store's name. Empty if the nodes have no `backup.name`
                         namespace:
                           type: string
+                    description: Up to ten timelines that other running clusters write to the same archive
                   periods:
                     type: array
                     items:
@@ -7797,6 +8378,7 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
                         to:
                           type: object
                           required:
@@ -7809,6 +8391,8 @@ paths:
                             timeMs:
                               type: integer
                               minimum: 0
+                              description: The time on the leader's clock, in ms since the epoch
+                    description: The last ten restorable periods, oldest first
                   shards:
                     type: array
                     items:
@@ -7842,21 +8426,27 @@ paths:
                           type: string
                         isEnabled:
                           type: boolean
+                          description: Whether the leader has the setting `backup.url`
                         isListed:
                           type: boolean
+                          description: False until the leader has listed the archive to find its periods and tests
                         isFlushing:
                           type: boolean
+                          description: Whether the leader is still uploading or listing for `POST /v1/backup/flush`
                         demotedAt:
                           anyOf:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: The revision at which the shard became read-only. Null if it accepts writes
                         demotion:
                           enum:
                             - none
                             - demoted
                             - canceling
                             - replaced
+                          description: "Why the shard is read-only. `canceling`: it accepts writes as soon as the end of the
+                            demotion is archived. `replaced`: a standby has taken over"
                         revision:
                           type: integer
                           minimum: 0
@@ -7866,10 +8456,14 @@ paths:
                         lagMs:
                           type: integer
                           minimum: 0
+                          description: Age of the oldest entry that isn't archived; 0 if there is none
                         logShare:
                           type: number
+                          description: The share of the log's size limit that unarchived entries use. At 1, the archive gets a
+                            gap
                         isRestorable:
                           type: boolean
+                          description: Whether a full backup and all later entries are archived, apart from the lag
                         periods:
                           type: array
                           items:
@@ -7890,6 +8484,7 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
                               to:
                                 type: object
                                 required:
@@ -7902,6 +8497,8 @@ paths:
                                   timeMs:
                                     type: integer
                                     minimum: 0
+                                    description: The time on the leader's clock, in ms since the epoch
+                          description: The last ten restorable periods, oldest first
                         fullBackups:
                           type: array
                           items:
@@ -7917,6 +8514,7 @@ paths:
                               timeMs:
                                 type: integer
                                 minimum: 0
+                                description: The time on the leader's clock, in ms since the epoch
                               bytes:
                                 type: integer
                                 minimum: 0
@@ -7925,6 +8523,7 @@ paths:
                             - type: integer
                               minimum: 0
                             - type: "null"
+                          description: When the next full backup is due. In the past if it's overdue
                         runningFull:
                           anyOf:
                             - type: object
@@ -7939,6 +8538,7 @@ paths:
                                   type: integer
                                   minimum: 0
                             - type: "null"
+                          description: A full backup that is requested or running. The total is an estimate
                         lastTest:
                           anyOf:
                             - type: object
@@ -7950,18 +8550,24 @@ paths:
                                 timeMs:
                                   type: integer
                                   minimum: 0
+                                  description: When the restore test ended, in ms since the epoch
                                 durationMs:
                                   type: integer
                                   minimum: 0
                                 error:
                                   type: string
+                                  description: The error code of the restore test. Empty if the test passed
                             - type: "null"
+                          description: The outcome of the latest restore test
                         keysNeeded:
                           type: array
                           items:
                             type: string
+                          description: IDs of the encryption keys that archived objects may need, even if not enabled
                         hasKeyRecovery:
                           type: boolean
+                          description: Whether the archive gets the encryption keys, wrapped by a recovery key or the key
+                            service
                         problems:
                           type: array
                           items:
@@ -7979,8 +8585,10 @@ paths:
                                   - delete
                               code:
                                 type: string
+                                description: The error code of the storage server, the system (ECONNREFUSED) or KVCluster
                               message:
                                 type: string
+                    description: Indexed by shard number
         default:
           description: A problem document (RFC 9457)
           content:

@@ -1,123 +1,30 @@
 /** Continuous backups: the responses of `/v1/backup`, and the output of the backup tool. */
 import Type from "typebox";
-import type { JsonKey } from "./keys.ts";
-import { type JsonSchema, schemaOf } from "./schema.ts";
+import { count, flag, nullable, text } from "./fields.ts";
+import { type DocumentOf, type JsonKey, jsonObject } from "./schema.ts";
+
+const wholeNumber = Type.Integer({ minimum: 0 });
+const pointFields = {
+  revision: wholeNumber,
+  timeMs: count("The time on the leader's clock, in ms since the epoch"),
+};
+const nameFields = {
+  name: text("The store's name. Empty if the nodes have no `backup.name`"),
+  namespace: Type.String(),
+};
 
 /** A moment in a store's history. */
-export interface RestorePoint {
-  readonly revision: number;
-  /** The time on the leader's clock, in ms since the epoch. */
-  readonly timeMs: number;
-}
+export type RestorePoint = DocumentOf<typeof point>;
+const point = jsonObject(pointFields);
 
 /** The store that writes a timeline: a KVCluster, or the data directory and host of `make run`. */
-export interface StoreName {
-  /** The store's name. Empty if the nodes have no `backup.name`. */
-  readonly name: string;
-  readonly namespace: string;
-}
+export type StoreName = Omit<BackupStatus["otherTimelines"][number], "timeline">;
 
 /**
  * How a timeline began. `resume`: a store restored itself after it had lost its data. `snapshot`:
  * from a backup file. `branch`: from an outdated disk.
  */
-export type TimelineOrigin =
-  | "blank"
-  | "restore"
-  | "resume"
-  | "promotion"
-  | "snapshot"
-  | "recovery"
-  | "branch";
-
-/** Every revision and every time from `from` to `to`, inclusive, can be restored. */
-export interface RestorablePeriod {
-  readonly from: RestorePoint;
-  readonly to: RestorePoint;
-}
-
-/** A complete full backup of one shard. */
-export interface FullBackupSummary extends RestorePoint {
-  readonly bytes: number;
-}
-
-/** The outcome of a restore test. */
-export interface RestoreTestSummary {
-  /** When the restore test ended, in ms since the epoch. */
-  readonly timeMs: number;
-  readonly durationMs: number;
-  /** The error code of the restore test. Empty if the test passed. */
-  readonly error: string;
-}
-
-/** Why a backup task keeps failing. */
-export interface BackupProblem {
-  readonly task: "log" | "full" | "list" | "delete";
-  /** The error code: the storage server's, the system's (such as ECONNREFUSED), or KVCluster's. */
-  readonly code: string;
-  readonly message: string;
-}
-
-/** The backup status that one shard's leader reports. An unsharded store is shard 0. */
-export interface ShardBackupStatus {
-  readonly shard: number;
-  readonly clusterId: string;
-  /** Whether the leader has the setting `backup.url`. */
-  readonly isEnabled: boolean;
-  /** False until the leader has listed the archive to find its restorable periods and tests. */
-  readonly isListed: boolean;
-  /** Whether the leader is still uploading or listing because of `POST /v1/backup/flush`. */
-  readonly isFlushing: boolean;
-  /** The revision at which the shard became read-only. Null if it accepts writes. */
-  readonly demotedAt: number | null;
-  /**
-   * Why the shard is read-only. `canceling`: it accepts writes as soon as the end of the demotion
-   * is archived. `replaced`: a standby has taken over.
-   */
-  readonly demotion: "none" | "demoted" | "canceling" | "replaced";
-  readonly revision: number;
-  readonly archivedRevision: number;
-  /** Age of the oldest entry that isn't archived; 0 if there is none. */
-  readonly lagMs: number;
-  /** The share of the log's limit that unarchived entries use. At 1, the archive gets a gap. */
-  readonly logShare: number;
-  /** Whether a full backup and all later entries are in the archive, apart from the lag. */
-  readonly isRestorable: boolean;
-  /** The last ten restorable periods, oldest first. */
-  readonly periods: readonly RestorablePeriod[];
-  readonly fullBackups: readonly FullBackupSummary[];
-  /** When the next full backup is scheduled. It's in the past if that backup is overdue. */
-  readonly nextFullMs: number | null;
-  /** A full backup that is requested or running. The total is an estimate. */
-  readonly runningFull: { readonly bytes: number; readonly totalBytes: number } | null;
-  readonly lastTest: RestoreTestSummary | null;
-  /** IDs of the encryption keys that archived objects may need, even if `isEnabled` is false. */
-  readonly keysNeeded: readonly string[];
-  /** Whether the archive gets the encryption keys, wrapped by a recovery key or the key service. */
-  readonly hasKeyRecovery: boolean;
-  readonly problems: readonly BackupProblem[];
-}
-
-/** Response of all routes under `/v1/backup`. */
-export interface BackupStatus {
-  /** The timeline's ID: the cluster ID, unless it has branched. Each restore starts a new one. */
-  readonly timeline: string;
-  /** The parent timeline, the last revision that both share, and when this one branched off. */
-  readonly parent:
-    | (RestorePoint & { readonly timeline: string; readonly origin: TimelineOrigin })
-    | null;
-  /** Up to ten timelines that other running clusters write to the same archive. */
-  readonly otherTimelines: readonly (StoreName & { readonly timeline: string })[];
-  /** The last ten restorable periods of the whole store, oldest first. */
-  readonly periods: readonly RestorablePeriod[];
-  /** The backup status of each shard, indexed by shard number. */
-  readonly shards: readonly ShardBackupStatus[];
-}
-
-const count = Type.Integer({ minimum: 0 });
-const point = { revision: count, timeMs: count };
-const periods = Type.Array(Type.Object({ from: Type.Object(point), to: Type.Object(point) }));
-const text = Type.String();
+export type TimelineOrigin = NonNullable<BackupStatus["parent"]>["origin"];
 const origin = Type.Enum([
   "blank",
   "restore",
@@ -127,47 +34,97 @@ const origin = Type.Enum([
   "branch",
   "resume",
 ]);
-const task = Type.Enum(["log", "full", "list", "delete"]);
 
-/** JSON schema of {@link ShardBackupStatus}. */
-export const shardBackupStatusSchema: JsonSchema<ShardBackupStatus> = schemaOf<ShardBackupStatus>()(
-  Type.Object({
-    shard: count,
-    clusterId: text,
-    isEnabled: Type.Boolean(),
-    isListed: Type.Boolean(),
-    isFlushing: Type.Boolean(),
-    demotedAt: Type.Union([count, Type.Null()]),
-    demotion: Type.Enum(["none", "demoted", "canceling", "replaced"]),
-    revision: count,
-    archivedRevision: count,
-    lagMs: count,
-    logShare: Type.Number(),
-    isRestorable: Type.Boolean(),
-    periods,
-    fullBackups: Type.Array(Type.Object({ ...point, bytes: count })),
-    nextFullMs: Type.Union([count, Type.Null()]),
-    runningFull: Type.Union([Type.Object({ bytes: count, totalBytes: count }), Type.Null()]),
-    lastTest: Type.Union([
-      Type.Object({ timeMs: count, durationMs: count, error: text }),
-      Type.Null(),
-    ]),
-    keysNeeded: Type.Array(text),
-    hasKeyRecovery: Type.Boolean(),
-    problems: Type.Array(Type.Object({ task, code: text, message: text })),
-  }),
-);
+/** Every revision and every time from `from` to `to`, inclusive, can be restored. */
+export type RestorablePeriod = DocumentOf<typeof period>;
+const period = jsonObject({ from: point, to: point });
+const periods = Type.Array(period, {
+  description: "The last ten restorable periods, oldest first",
+});
 
-/** JSON schema of {@link BackupStatus}. */
-export const backupStatusSchema: JsonSchema<BackupStatus> = schemaOf<BackupStatus>()(
-  Type.Object({
-    timeline: text,
-    parent: Type.Union([Type.Object({ ...point, timeline: text, origin }), Type.Null()]),
-    otherTimelines: Type.Array(Type.Object({ timeline: text, name: text, namespace: text })),
-    periods,
-    shards: Type.Array(shardBackupStatusSchema),
+/** A complete full backup of one shard. */
+export type FullBackupSummary = DocumentOf<typeof fullBackup>;
+const fullBackup = jsonObject({ ...pointFields, bytes: wholeNumber });
+
+/** The outcome of a restore test. */
+export type RestoreTestSummary = DocumentOf<typeof restoreTest>;
+const restoreTest = jsonObject({
+  timeMs: count("When the restore test ended, in ms since the epoch"),
+  durationMs: wholeNumber,
+  error: text("The error code of the restore test. Empty if the test passed"),
+});
+
+/** Why a backup task keeps failing. */
+export type BackupProblem = DocumentOf<typeof problem>;
+const problem = jsonObject({
+  task: Type.Enum(["log", "full", "list", "delete"]),
+  code: text("The error code of the storage server, the system (ECONNREFUSED) or KVCluster"),
+  message: Type.String(),
+});
+
+/** The backup status that one shard's leader reports. An unsharded store is shard 0. */
+export type ShardBackupStatus = DocumentOf<typeof shardBackupStatusSchema>;
+export const shardBackupStatusSchema = jsonObject({
+  shard: wholeNumber,
+  clusterId: Type.String(),
+  isEnabled: flag("Whether the leader has the setting `backup.url`"),
+  isListed: flag("False until the leader has listed the archive to find its periods and tests"),
+  isFlushing: flag("Whether the leader is still uploading or listing for `POST /v1/backup/flush`"),
+  demotedAt: nullable(
+    wholeNumber,
+    "The revision at which the shard became read-only. Null if it accepts writes",
+  ),
+  demotion: Type.Enum(["none", "demoted", "canceling", "replaced"], {
+    description:
+      "Why the shard is read-only. `canceling`: it accepts writes as soon as the end of the " +
+      "demotion is archived. `replaced`: a standby has taken over",
   }),
-);
+  revision: wholeNumber,
+  archivedRevision: wholeNumber,
+  lagMs: count("Age of the oldest entry that isn't archived; 0 if there is none"),
+  logShare: Type.Number({
+    description:
+      "The share of the log's size limit that unarchived entries use. At 1, the archive gets a gap",
+  }),
+  isRestorable: flag(
+    "Whether a full backup and all later entries are archived, apart from the lag",
+  ),
+  periods,
+  fullBackups: Type.Array(fullBackup),
+  nextFullMs: nullable(
+    wholeNumber,
+    "When the next full backup is due. In the past if it's overdue",
+  ),
+  runningFull: nullable(
+    Type.Object({ bytes: wholeNumber, totalBytes: wholeNumber }),
+    "A full backup that is requested or running. The total is an estimate",
+  ),
+  lastTest: nullable(restoreTest, "The outcome of the latest restore test"),
+  keysNeeded: Type.Array(Type.String(), {
+    description: "IDs of the encryption keys that archived objects may need, even if not enabled",
+  }),
+  hasKeyRecovery: flag(
+    "Whether the archive gets the encryption keys, wrapped by a recovery key or the key service",
+  ),
+  problems: Type.Array(problem),
+});
+
+/** Response of all routes under `/v1/backup`. */
+export type BackupStatus = DocumentOf<typeof backupStatusSchema>;
+export const backupStatusSchema = jsonObject({
+  timeline: text(
+    "The timeline's ID: the cluster ID, unless it has branched. Each restore starts a new one",
+  ),
+  parent: nullable(
+    Type.Object({ ...pointFields, timeline: Type.String(), origin }),
+    "The parent timeline, the last revision that both share, and when this one branched off",
+  ),
+  otherTimelines: Type.Array(Type.Object({ timeline: Type.String(), ...nameFields }), {
+    description: "Up to ten timelines that other running clusters write to the same archive",
+  }),
+  periods,
+  shards: Type.Array(shardBackupStatusSchema, { description: "Indexed by shard number" }),
+});
 
 /** Where a restore stops: at a revision, at a time, or at the end of the archive. */
 export type RestoreTarget =
@@ -240,7 +197,7 @@ export interface ArchivedChanges {
   readonly omitted: number;
   /** Where the archive ends. Later changes may be missing. */
   readonly end: RestorePoint;
-  /** The gaps of the archive in the span. `from` is null before the first full backup. */
+  /** The parts of the span that the archive lacks. `from` is null before the first full backup. */
   readonly gaps: readonly { readonly from: RestorePoint | null; readonly to: RestorePoint }[];
 }
 

@@ -118,7 +118,7 @@ export {
   problemType,
 } from "./errors.ts";
 export { formatEtag, headers, lacksLength, parseEtag, REQUEST_ID_PATTERN } from "./headers.ts";
-export { encodeKeyPath, encodeKeyQuery, type JsonKey, lockKeySuffix, prefixEnd } from "./keys.ts";
+export { encodeKeyPath, encodeKeyQuery, lockKeySuffix, prefixEnd } from "./keys.ts";
 export {
   type BatchOperation,
   type BatchRequest,
@@ -165,7 +165,7 @@ export {
 } from "./metric-history.ts";
 export { PROBLEM_MEDIA_TYPE, type Problem, problemSchema } from "./problem.ts";
 export { closeAfterUpload, closeOnInput } from "./rejected-upload.ts";
-export { type DocumentOf, type JsonSchema, schemaOf } from "./schema.ts";
+export { type DocumentOf, type JsonKey, type JsonSchema, jsonObject } from "./schema.ts";
 export { signInScopes } from "./scopes.ts";
 export {
   type AuditInUse,

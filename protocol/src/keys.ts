@@ -6,14 +6,6 @@
  * JSON: `key` holds a key that is UTF-8, `keyBase64` any other; exactly one of them is present.
  */
 
-/** A key in JSON: exactly one field is present. */
-export interface JsonKey {
-  /** The key, when its bytes are UTF-8. */
-  readonly key?: string;
-  /** The key's bytes in base64 (RFC 4648 §4, padded), when they are not UTF-8. */
-  readonly keyBase64?: string;
-}
-
 const HEX_DIGITS = "0123456789ABCDEF";
 /** The characters that a URL path needn't escape: RFC 3986 `unreserved` and other safe ones. */
 const RAW_CHARACTERS = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~:@!$*,=";

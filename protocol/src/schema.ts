@@ -1,30 +1,37 @@
-/**
- * Ties a JSON schema to a hand-written, documented type. The compiler checks that the schema
- * describes that type.
- */
-import Type, { type Static, type TSchema, type TUnsafe } from "typebox";
+/** Derives the type of a JSON document from its schema, so that each is declared only once. */
+import Type, {
+  type Static,
+  type TObject,
+  type TObjectOptions,
+  type TProperties,
+  type TSchema,
+  type TUnsafe,
+} from "typebox";
 
 /** A JSON schema whose valid documents are `T`. (An interface of its own keeps errors short.) */
 export interface JsonSchema<T> extends TUnsafe<T> {}
-
-/** Resolves to `unknown` if the documents of schema `S` have exactly the keys of `T`. */
-type Describes<T, S extends TSchema> =
-  Static<S> extends T
-    ? T extends readonly unknown[]
-      ? unknown
-      : [keyof T] extends [keyof Static<S>]
-        ? [keyof Static<S>] extends [keyof T]
-          ? unknown
-          : { readonly "schema has keys that the type lacks": Exclude<keyof Static<S>, keyof T> }
-        : { readonly "schema lacks keys": Exclude<keyof T, keyof Static<S>> }
-    : { readonly "a document of the schema is not of the type": Static<S> };
-
-/** Types a schema: `schemaOf<T>()(schema)`. It doesn't compile unless the schema describes `T`. */
-export function schemaOf<T>(): <S extends TSchema>(schema: S & Describes<T, S>) => JsonSchema<T> {
-  return (schema) => Type.Unsafe(schema);
-}
 
 type Fixed<T> = T extends object ? { readonly [K in keyof T]: Fixed<T[K]> } : T;
 
 /** The documents that a schema allows. Deeply read-only. */
 export type DocumentOf<S extends TSchema> = Fixed<Static<S>>;
+
+/**
+ * Like `Type.Object`, but declaration files list the document's fields as plain types. Users of the
+ * client can then read and compile them without typebox.
+ */
+export function jsonObject<Fields extends TProperties>(
+  fields: Fields,
+  options?: TObjectOptions,
+): JsonSchema<DocumentOf<TObject<Fields>>> {
+  return Type.Unsafe(Type.Object(fields, options));
+}
+
+export const keyFields = {
+  key: Type.Optional(Type.String({ description: "The key, when it is UTF-8" })),
+  keyBase64: Type.Optional(Type.String({ description: "The key in base64, when it is not UTF-8" })),
+};
+
+/** A key in JSON: `key` if its bytes are UTF-8, or else `keyBase64` (RFC 4648 §4, padded). */
+export type JsonKey = DocumentOf<typeof jsonKey>;
+export const jsonKey = jsonObject(keyFields);

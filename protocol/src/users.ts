@@ -1,6 +1,7 @@
 /** Users: the format of their password hashes, and the login that returns a token. */
 import Type from "typebox";
-import { type JsonSchema, schemaOf } from "./schema.ts";
+import { integer, strict, text } from "./fields.ts";
+import { type DocumentOf, jsonObject } from "./schema.ts";
 
 /** The `iss` that policies see for a user. `sub` is the user's name. */
 export const USER_ISSUER = "kvcluster-users";
@@ -30,55 +31,32 @@ export const PASSWORD_HASH_PATTERN: RegExp =
   /^\$scrypt\$ln=14,r=8,p=1\$[A-Za-z0-9+/]{22}\$[A-Za-z0-9+/]{43}$/;
 
 /** A user in the policies file. Policies grant its permissions. */
-export interface User {
-  readonly name: string;
-  /** The user's password hash, or two hashes during a rotation, the newer one first. */
-  readonly passwordHashes: readonly string[];
-}
-
-/** JSON schema of {@link User}. */
-export const userSchema: JsonSchema<User> = schemaOf<User>()(
-  Type.Object(
-    {
-      name: Type.String({ pattern: USER_NAME_PATTERN.source }),
-      passwordHashes: Type.Array(Type.String({ pattern: PASSWORD_HASH_PATTERN.source }), {
-        minItems: 1,
-        maxItems: USER_PASSWORDS_MAX,
-      }),
-    },
-    { additionalProperties: false },
-  ),
+export type User = DocumentOf<typeof userSchema>;
+export const userSchema = jsonObject(
+  {
+    name: Type.String({ pattern: USER_NAME_PATTERN.source }),
+    passwordHashes: Type.Array(Type.String({ pattern: PASSWORD_HASH_PATTERN.source }), {
+      minItems: 1,
+      maxItems: USER_PASSWORDS_MAX,
+      description: "The user's password hash, or two hashes during a rotation, the newer one first",
+    }),
+  },
+  strict,
 );
 
 /** Body of `POST /v1/login`. */
-export interface LoginRequest {
-  readonly name: string;
-  readonly password: string;
-}
-
-/** JSON schema of {@link LoginRequest}. */
-export const loginRequestSchema: JsonSchema<LoginRequest> = schemaOf<LoginRequest>()(
-  Type.Object(
-    { name: Type.String(), password: Type.String() },
-    { title: "LoginRequest", additionalProperties: false },
-  ),
+export type LoginRequest = DocumentOf<typeof loginRequestSchema>;
+export const loginRequestSchema = jsonObject(
+  { name: Type.String(), password: Type.String() },
+  { title: "LoginRequest", ...strict },
 );
 
 /** Response to `POST /v1/login`. */
-export interface LoginResponse {
-  /** A JWT that every node accepts. */
-  readonly token: string;
-  /** Time until the token expires, unless it's used. */
-  readonly ttlMs: number;
-}
-
-/** JSON schema of {@link LoginResponse}. */
-export const loginResponseSchema: JsonSchema<LoginResponse> = schemaOf<LoginResponse>()(
-  Type.Object(
-    {
-      token: Type.String({ description: "A JWT that every node accepts" }),
-      ttlMs: Type.Integer({ description: "Time until the token expires, unless it's used" }),
-    },
-    { title: "LoginResponse" },
-  ),
+export type LoginResponse = DocumentOf<typeof loginResponseSchema>;
+export const loginResponseSchema = jsonObject(
+  {
+    token: text("A JWT that every node accepts"),
+    ttlMs: integer("Time until the token expires, unless it's used"),
+  },
+  { title: "LoginResponse" },
 );

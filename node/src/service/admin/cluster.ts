@@ -8,12 +8,13 @@ import {
   clusterHistorySchema,
   clusterWatchesSchema,
   type JoinBody,
+  type JsonSchema,
+  jsonObject,
   type LeaderResponse,
   leaderResponseSchema,
   type MemberAddressesBody,
   type MemberHistory,
   type MemberWatches,
-  schemaOf,
 } from "@kvcluster/protocol";
 import Type from "typebox";
 import {
@@ -63,13 +64,14 @@ interface DrainRequest {
   readonly durationMs: number | null;
 }
 
-const historyRequestSchema = schemaOf<HistoryRequest>()(
-  Type.Object({ everyMs: Type.Integer({ minimum: 0 }), sinceMs: Type.Integer({ minimum: 0 }) }),
-);
+const historyRequestSchema: JsonSchema<HistoryRequest> = jsonObject({
+  everyMs: Type.Integer({ minimum: 0 }),
+  sinceMs: Type.Integer({ minimum: 0 }),
+});
 
-const drainRequestSchema = schemaOf<DrainRequest>()(
-  Type.Object({ durationMs: Type.Union([Type.Integer({ minimum: 1 }), Type.Null()]) }),
-);
+const drainRequestSchema: JsonSchema<DrainRequest> = jsonObject({
+  durationMs: Type.Union([Type.Integer({ minimum: 1 }), Type.Null()]),
+});
 
 interface ClusterPorts {
   readonly queries: MemberQueries;

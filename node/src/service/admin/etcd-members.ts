@@ -2,7 +2,7 @@
  * The member list for etcd's clients, which connect to the URLs in it. The Raft configuration has
  * only the HTTP addresses, so this node queries each member for the URL of its etcd port.
  */
-import { schemaOf } from "@kvcluster/protocol";
+import type { JsonSchema } from "@kvcluster/protocol";
 import { LRUCache } from "lru-cache";
 import Type from "typebox";
 import type { Config } from "../../config/index.ts";
@@ -18,7 +18,7 @@ const CACHED_MEMBERS_MAX = 256;
 
 type Urls = readonly string[];
 
-const urlsSchema = schemaOf<Urls>()(Type.Array(Type.String(), { maxItems: 1 }));
+const urlsSchema: JsonSchema<Urls> = Type.Unsafe(Type.Array(Type.String(), { maxItems: 1 }));
 
 export class EtcdMembers {
   readonly #gate: Gate;
