@@ -1,16 +1,7 @@
 /** The contents of an archive's objects, before they are encrypted. */
-import {
-  ByteReader,
-  ByteWriter,
-  bytes,
-  type Format,
-  list,
-  oneOf,
-  or,
-  u64,
-} from "../codec/index.ts";
+import { ByteReader, type ByteWriter, bytes, type Format, list, or, u64 } from "../codec/index.ts";
 import { readHeader } from "../kv/index.ts";
-import { type Entry, type EntryType, toLogIndex, toTerm } from "../raft/index.ts";
+import { type Entry, entryTypeFormat, toLogIndex, toTerm } from "../raft/index.ts";
 import type { Subject } from "./names.ts";
 import { type Archive, ArchiveError } from "./ports.ts";
 
@@ -19,18 +10,11 @@ export const NO_BYTES: Uint8Array = new Uint8Array(0);
 /** A part of a full backup: chunks of a snapshot (mvcc/snapshot/format.ts). */
 export const partFormat: Format<readonly Uint8Array[]> = list(bytes);
 
-export function encode<T>(format: Format<T>, value: T, capacity: number = 1024): Uint8Array {
-  const writer = new ByteWriter(capacity);
-  format.write(writer, value);
-  return writer.finish();
-}
-
-const typeFormat = oneOf<EntryType>(["noop", "command", "configuration"]);
 const hashFormat = or(u64, null);
 
 /** A segment is its entries (type, term, data), followed by the state hash if that is known. */
 export function writeEntry(writer: ByteWriter, { type, term, data }: Entry): void {
-  typeFormat.write(writer, type);
+  entryTypeFormat.write(writer, type);
   writer.u64(term).bytes(data);
 }
 
@@ -49,7 +33,7 @@ export function decodeSegment(plain: Uint8Array, first: number, last: number): S
   const reader = new ByteReader(plain);
   const entries: Entry[] = [];
   for (let index = first; index <= last; index += 1) {
-    const type = typeFormat.read(reader);
+    const type = entryTypeFormat.read(reader);
     entries.push({
       index: toLogIndex(index),
       type,

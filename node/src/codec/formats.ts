@@ -2,8 +2,8 @@
  * Builds a binary format from the formats of its parts, so that its writer and its reader can't
  * disagree. Fields and variants are numbered by their order: append to them, and never reorder.
  */
-import { type ByteReader, DecodeError } from "./byte-reader.ts";
-import type { ByteWriter } from "./byte-writer.ts";
+import { ByteReader, DecodeError } from "./byte-reader.ts";
+import { ByteWriter } from "./byte-writer.ts";
 
 export interface Format<T> {
   readonly write: (writer: ByteWriter, value: T) => unknown;
@@ -11,8 +11,30 @@ export interface Format<T> {
   readonly read: (reader: ByteReader) => T;
 }
 
+/** Encodes one value. @param writer an empty one, to choose its capacity or its memory */
+export function encode<T>(
+  format: Format<T>,
+  value: NoInfer<T>,
+  writer: ByteWriter = new ByteWriter(64),
+): Uint8Array {
+  format.write(writer, value);
+  return writer.finish();
+}
+
+/** Decodes one value that fills the whole input. @throws DecodeError */
+export function decode<T>(format: Format<T>, input: Uint8Array): T {
+  const reader = new ByteReader(input);
+  const value = format.read(reader);
+  reader.end();
+  return value;
+}
+
 export const nothing: Format<null> = { write: () => undefined, read: () => null };
 export const u8: Format<number> = { write: (to, value) => to.u8(value), read: (from) => from.u8() };
+export const u32: Format<number> = {
+  write: (to, value) => to.u32(value),
+  read: (from) => from.u32(),
+};
 export const u64: Format<number> = {
   write: (to, value) => to.u64(value),
   read: (from) => from.u64(),
@@ -64,8 +86,11 @@ export function list<T>(format: Format<T>): Format<readonly T[]> {
       for (const item of items) format.write(writer, item);
     },
     read: (reader) => {
+      const count = reader.u32();
+      if (count > reader.remaining)
+        throw new DecodeError(`${count} items do not fit in ${reader.remaining} bytes`);
       const items: T[] = [];
-      for (let left = reader.u32(); left > 0; left -= 1) items.push(format.read(reader));
+      for (let left = count; left > 0; left -= 1) items.push(format.read(reader));
       return items;
     },
   };
@@ -91,27 +116,108 @@ export function struct<T>(fields: NoInfer<Fields<T>>): Format<T> {
   };
 }
 
-type Variants<T extends { readonly type: string }> = {
-  readonly [Type in T["type"]]: Fields<Omit<Extract<T, { readonly type: Type }>, "type">>;
+type Variant<T, Tag extends keyof T, Name> = T extends unknown
+  ? Name extends T[Tag]
+    ? Omit<T, Tag>
+    : never
+  : never;
+
+/** The fields of each variant of the union `T`, by the value of its field `Tag`. */
+type Variants<T, Tag extends keyof T> = {
+  readonly [Name in T[Tag] & string]: Fields<Variant<T, Tag, Name>>;
 };
+
+/** Returns a format for each variant of a union. None of them stores which variant it is. */
+export function variants<T, Tag extends keyof T>(
+  tag: Tag,
+  fieldsByName: NoInfer<Variants<T, Tag>>,
+): Readonly<Record<T[Tag] & string, Format<T>>> {
+  const formats = Object.entries<object>(fieldsByName).map(([name, fields]) => {
+    const constant = { write: nothing.write, read: () => name };
+    const withTag: object = { [tag]: constant, ...fields };
+    return [name, struct<T>(withTag as Fields<T>)];
+  });
+  return Object.fromEntries(formats);
+}
+
+/** Returns the format of a union that is discriminated by its field `tag`. */
+export function unionBy<T, Tag extends keyof T>(
+  tag: Tag,
+  fieldsByName: NoInfer<Variants<T, Tag>>,
+): Format<T> {
+  const formats = variants<T, Tag>(tag, fieldsByName);
+  const names = oneOf(Object.keys(formats) as (T[Tag] & string)[]);
+  return {
+    write: (writer, value) => {
+      const name = value[tag] as T[Tag] & string;
+      names.write(writer, name);
+      formats[name].write(writer, value);
+    },
+    read: (reader) => formats[names.read(reader)].read(reader),
+  };
+}
 
 /** Returns the format of a union that is discriminated by its `type` field. */
 export function union<T extends { readonly type: string }>(
-  variants: NoInfer<Variants<T>>,
+  fieldsByType: NoInfer<Variants<T, "type">>,
 ): Format<T> {
-  const entries = Object.entries(variants) as [T["type"], Fields<T>][];
-  const types = oneOf(entries.map(([type]) => type));
-  const formats = {} as Record<T["type"], Format<T>>;
-  for (const [type, fields] of entries) formats[type] = struct(fields);
+  return unionBy<T, "type">("type", fieldsByType);
+}
+
+/** Returns a format that stores a value as another type. */
+export function convert<T, Stored>(
+  format: Format<Stored>,
+  toStored: (value: T) => Stored,
+  fromStored: (stored: Stored) => T,
+): Format<T> {
   return {
-    write: (writer, value) => {
-      const type: T["type"] = value.type;
-      types.write(writer, type);
-      formats[type].write(writer, value);
-    },
+    write: (writer, value) => format.write(writer, toStored(value)),
+    read: (reader) => fromStored(format.read(reader)),
+  };
+}
+
+/**
+ * Returns a format that passes each decoded value through `refine`, to brand or validate it.
+ * A RangeError from `refine` becomes a DecodeError.
+ */
+export function refined<Raw, T extends Raw>(
+  format: Format<Raw>,
+  refine: (decoded: Raw) => T,
+): Format<T> {
+  return {
+    write: format.write,
     read: (reader) => {
-      const type = types.read(reader);
-      return Object.assign(formats[type].read(reader), { type });
+      const decoded = format.read(reader);
+      try {
+        return refine(decoded);
+      } catch (cause) {
+        throw cause instanceof RangeError ? new DecodeError(cause.message, { cause }) : cause;
+      }
+    },
+  };
+}
+
+/** Returns a format that rejects invalid values: RangeError on writing, DecodeError on reading. */
+export function checked<T>(
+  format: Format<T>,
+  isValid: (value: T) => boolean,
+  problem: string,
+): Format<T> {
+  const check = (value: T): T => {
+    if (!isValid(value)) throw new RangeError(problem);
+    return value;
+  };
+  return { ...refined(format, check), write: (to, value) => format.write(to, check(value)) };
+}
+
+/** Returns a format that starts with a version byte, and rejects any other version. */
+export function versioned<T>(version: number, format: Format<T>): Format<T> {
+  return {
+    write: (writer, value) => format.write(writer.u8(version), value),
+    read: (reader) => {
+      const found = reader.u8();
+      if (found === version) return format.read(reader);
+      throw new DecodeError(`format ${found} is unsupported (expected ${version})`);
     },
   };
 }

@@ -1,13 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ByteReader, ByteWriter, DecodeError, NewerVersionError } from "../codec/index.ts";
-import {
-  FEATURE_VERSION,
-  readClusterSettings,
-  settingsAfter,
-  writeClusterSettings,
-} from "./cluster-settings.ts";
+import { DecodeError, decode, encode, NewerVersionError } from "../codec/index.ts";
+import { FEATURE_VERSION, settingsAfter } from "./cluster-settings.ts";
 import { decodeCommand, encodeCommand, readHeader, stampTimestamp } from "./codec/command.ts";
+import { settingsFormat } from "./codec/settings.ts";
 import { type ClusterSettings, type Command, toRevision } from "./types.ts";
 
 const sealingKey = { id: "k1", fingerprint: "ab".repeat(16) };
@@ -46,9 +42,7 @@ test("cluster settings survive encoding and decoding", () => {
     { featureVersion: 1, sealingKey: null },
     { featureVersion: 1, sealingKey },
   ]) {
-    const writer = new ByteWriter();
-    writeClusterSettings(writer, settings);
-    assert.deepEqual(readClusterSettings(new ByteReader(writer.finish())), settings);
+    assert.deepEqual(decode(settingsFormat, encode(settingsFormat, settings)), settings);
     const command = changeTo(settings);
     assert.deepEqual(decodeCommand(encodeCommand(header, command)), { header, command });
   }
@@ -58,12 +52,12 @@ test("a command from a newer version is distinguished from a damaged one", () =>
   const encoded = encodeCommand(header, changeTo({ featureVersion: 1, sealingKey }));
   const future = Uint8Array.from(encoded);
   future[0] = NEXT;
-  future[1] = 99;
+  future[25] = 99;
   assert.throws(() => decodeCommand(future), isFromTheFuture);
   assert.throws(() => readHeader(future), isFromTheFuture);
   assert.throws(() => stampTimestamp(future, 1), isFromTheFuture);
   const damaged = Uint8Array.from(encoded);
-  damaged[1] = 99;
+  damaged[25] = 99;
   assert.throws(
     () => decodeCommand(damaged),
     (error) => error instanceof DecodeError && !(error instanceof NewerVersionError),

@@ -1,19 +1,11 @@
 /**
  * The replicated cluster settings: the feature version (like etcd's cluster version) and the
- * encryption key in use. This file has the rule for changing them, and their binary format.
- *
- *   settings  version (1), feature version u32, sealing key
- *   key       0 for none; or 1, then id and fingerprint as text
+ * encryption key in use. This file has the rule for changing them.
  *
  * To add a command or a row format, raise FEATURE_VERSION by one, give the command that version in
  * codec/command.ts, and write the new rows only once the settings have it (docs/adr/0006).
  */
-import {
-  type ByteReader,
-  type ByteWriter,
-  DecodeError,
-  NewerVersionError,
-} from "../codec/index.ts";
+import { NewerVersionError } from "../codec/index.ts";
 import { nothingToReencrypt, type ReencryptionView, reencryptionAfter } from "./reencryption.ts";
 import type { ClusterSettings, Command, SealingKey } from "./types.ts";
 
@@ -25,8 +17,6 @@ const FIRST_REVISION = 1;
 
 /** The settings of a new cluster. */
 export const FIRST_SETTINGS: ClusterSettings = { featureVersion: 1, sealingKey: null };
-
-const FORMAT_VERSION = 1;
 
 /** @throws NewerVersionError when this binary doesn't support `needed` */
 export function checkFeatureVersion(needed: number): void {
@@ -87,35 +77,4 @@ function changedSettings(
 
 export function isSameKey(one: SealingKey | null, other: SealingKey | null): boolean {
   return one?.id === other?.id && one?.fingerprint === other?.fingerprint;
-}
-
-export function writeSealingKey(writer: ByteWriter, key: SealingKey | null): void {
-  writer.u8(key === null ? 0 : 1);
-  if (key !== null) writer.text(key.id).text(key.fingerprint);
-}
-
-/** Decodes the ID and fingerprint of the cluster's encryption key. @throws DecodeError */
-export function readSealingKey(reader: ByteReader): SealingKey | null {
-  const flag = reader.u8();
-  if (flag > 1) throw new DecodeError(`sealing key marked with ${flag}`);
-  return flag === 0 ? null : { id: reader.text(), fingerprint: reader.text() };
-}
-
-export function writeClusterSettings(writer: ByteWriter, settings: ClusterSettings): void {
-  writer.u8(FORMAT_VERSION).u32(settings.featureVersion);
-  writeSealingKey(writer, settings.sealingKey);
-}
-
-/**
- * Decodes the settings. The feature version comes first, so that an older binary stops there.
- * @throws DecodeError, NewerVersionError
- */
-export function readClusterSettings(reader: ByteReader): ClusterSettings {
-  const format = reader.u8();
-  const featureVersion = reader.u32();
-  checkFeatureVersion(featureVersion);
-  if (format !== FORMAT_VERSION || featureVersion === 0) {
-    throw new DecodeError(`settings of format ${format} and feature version ${featureVersion}`);
-  }
-  return { featureVersion, sealingKey: readSealingKey(reader) };
 }

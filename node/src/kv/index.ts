@@ -19,17 +19,7 @@ export { tenuresFrom } from "./apply/shard.ts";
 export type { EffectSink, LeaseMarks, RangeDelete, StateView } from "./apply/state.ts";
 export { holdsFor, satisfies } from "./apply/transaction.ts";
 export { archiveStateFormat, changesData, settingsAfterTerm, TIMELINE_ORIGINS } from "./archive.ts";
-export {
-  checkFeatureVersion,
-  FEATURE_VERSION,
-  FIRST_SETTINGS,
-  isSameKey,
-  readClusterSettings,
-  readSealingKey,
-  settingsAfter,
-  writeClusterSettings,
-  writeSealingKey,
-} from "./cluster-settings.ts";
+export { FEATURE_VERSION, FIRST_SETTINGS, isSameKey, settingsAfter } from "./cluster-settings.ts";
 export {
   commandBytes,
   commandFormat,
@@ -48,6 +38,7 @@ export {
   type StoredEvent,
   writeEvent,
 } from "./codec/event.ts";
+export { revision as revisionFormat } from "./codec/fields.ts";
 export {
   decodeRecordBlock,
   decodeRecordInBlock,
@@ -57,7 +48,6 @@ export {
   idempotencyRecordFormat,
   RECORD_KEY_LENGTH_MAX,
 } from "./codec/idempotency.ts";
-export { readImportState, writeImportState } from "./codec/import.ts";
 export { decodeLease, encodeLease } from "./codec/lease.ts";
 export {
   findPackedRecord,
@@ -79,7 +69,8 @@ export {
   valueBytes,
   writeRecord,
 } from "./codec/record.ts";
-export { fromNumbers, isFailure, toNumbers } from "./codec/result.ts";
+export { fromNumbers, isFailure, resultFormat, toNumbers } from "./codec/result.ts";
+export { featureVersionFormat, sealingKeyFormat, settingsFormat } from "./codec/settings.ts";
 export {
   copiedBatchFormat,
   cursorFormat,
@@ -134,12 +125,7 @@ export {
   writeEventKey,
   writeHistoryKey,
 } from "./engine-layout.ts";
-export {
-  nothingToReencrypt,
-  readReencryption,
-  withValue,
-  writeReencryption,
-} from "./reencryption.ts";
+export { nothingToReencrypt, withValue } from "./reencryption.ts";
 export {
   acceptsWrites,
   firstShardState,

@@ -2,42 +2,42 @@
  * The metadata rows of the state, like etcd's `meta` bucket. Each is written in the same batch as
  * the data that it describes. A row that can't be decoded is corruption.
  *
- *   "s"       version (1), applied index, applied term, revision, compact revision, retained
- *             revision, removed revision, keys, batches, lease clock (u64 each), hash u32;
- *             then the sharding index u64, unless it is 0
+ *   "s"       the stats
  *   "n"       batches, counted by the engine: 64 bits, little-endian
- *   "c"       version (1), configuration index u64, configuration as in its log entry
+ *   "c"       the Raft configuration
  *   "e"       sizes of the history segments (history/segments.ts)
- *   "f"       cluster settings (kv/cluster-settings.ts), absent before their first change; then
- *             the re-encryption (kv/reencryption.ts), if one has started; then 0xff and the
- *             import (kv/codec/import.ts), if there was one; then 0xfe and the shard's state
- *             (kv/codec/shard.ts), if there is one; then 0xfd and the archive's state
- *             (kv/archive.ts), if there is one; then 0xfc and a revision u64, if it's demoted
- *   "t"       version (1), replicated clock in ms since 1970, numbers of the oldest idempotency
- *             record and of the next one (u64 each); absent before the first one
- *   "h" slot  version (1), index u64, hash u32
+ *   "f"       cluster settings (kv/codec/settings.ts), absent before their first change
+ *   "t"       idempotency stats, absent before the first idempotency record
+ *   "h" slot  a hash checkpoint
  */
 
-import { ByteReader, ByteWriter, DecodeError } from "../codec/index.ts";
 import {
-  archiveStateFormat,
+  ByteWriter,
+  DecodeError,
+  decode,
+  encode,
+  type Fields,
+  type Format,
+  struct,
+  u32,
+  u64,
+  versioned,
+} from "../codec/index.ts";
+import {
   type ClusterSettings,
   type Revision,
-  readClusterSettings,
-  readImportState,
-  readReencryption,
-  shardStateFormat,
+  revisionFormat,
+  settingsFormat,
   TAG_META,
   toRevision,
-  writeClusterSettings,
-  writeImportState,
-  writeReencryption,
 } from "../kv/index.ts";
 import {
   type Configuration,
-  decodeConfiguration,
+  configurationFormat,
+  indexFormat,
   type LogIndex,
   type Term,
+  termFormat,
   toLogIndex,
   toTerm,
 } from "../raft/index.ts";
@@ -45,7 +45,9 @@ import type { StateSummary } from "../replica/index.ts";
 import type { Engine } from "./engine.ts";
 import { corrupt, decodeRow } from "./errors.ts";
 
-const FORMAT_VERSION = 1;
+function rowFormat<T>(fields: NoInfer<Fields<T>>): Format<T> {
+  return versioned(1, struct<T>(fields));
+}
 
 /** Every member records its state hash at each log index that is a multiple of this. */
 export const HASH_CHECKPOINT_ENTRIES = 1024;
@@ -118,40 +120,27 @@ export function blankStats(): StateStats {
   };
 }
 
+const statsFormat = rowFormat<StateStats>({
+  appliedIndex: indexFormat,
+  appliedTerm: termFormat,
+  revision: revisionFormat,
+  compactRevision: revisionFormat,
+  retainedRevision: revisionFormat,
+  removedRevision: revisionFormat,
+  keys: u64,
+  batches: u64,
+  leaseClockMs: u64,
+  hash: u32,
+  shardingIndex: u64,
+});
+
 export function encodeStats(stats: StateStats): Uint8Array {
-  const writer = new ByteWriter(88, "pooled")
-    .u8(FORMAT_VERSION)
-    .u64(stats.appliedIndex)
-    .u64(stats.appliedTerm)
-    .u64(stats.revision)
-    .u64(stats.compactRevision)
-    .u64(stats.retainedRevision)
-    .u64(stats.removedRevision)
-    .u64(stats.keys)
-    .u64(stats.batches)
-    .u64(stats.leaseClockMs)
-    .u32(stats.hash);
-  if (stats.shardingIndex > 0) writer.u64(stats.shardingIndex);
-  return writer.finish();
+  return encode(statsFormat, stats, new ByteWriter(88, "pooled"));
 }
 
 /** Decodes the state's stats. @throws DecodeError if they are malformed or inconsistent */
 export function decodeStats(bytes: Uint8Array): StateStats {
-  const reader = openRow(bytes);
-  const stats = {
-    appliedIndex: toLogIndex(reader.u64()),
-    appliedTerm: toTerm(reader.u64()),
-    revision: toRevision(reader.u64()),
-    compactRevision: toRevision(reader.u64()),
-    retainedRevision: toRevision(reader.u64()),
-    removedRevision: toRevision(reader.u64()),
-    keys: reader.u64(),
-    batches: reader.u64(),
-    leaseClockMs: reader.u64(),
-    hash: reader.u32(),
-    shardingIndex: reader.remaining > 0 ? reader.u64() : 0,
-  };
-  reader.end();
+  const stats = decode(statsFormat, bytes);
   const { removedRevision: removed, retainedRevision: retained, compactRevision, revision } = stats;
   if (removed > retained || retained > compactRevision || compactRevision > revision) {
     const revisions = `removed ${removed}, retained ${retained}, compacted ${compactRevision}`;
@@ -177,49 +166,27 @@ export const NO_CONFIGURATION: ConfigurationState = {
   index: toLogIndex(0),
 };
 
-/** Encodes the Raft configuration's row. @param data the configuration as in its log entry */
-export function encodeConfigurationRow(index: LogIndex, data: Uint8Array): Uint8Array {
-  return new ByteWriter(9 + data.length).u8(FORMAT_VERSION).u64(index).raw(data).finish();
+const configurationRowFormat = rowFormat<ConfigurationState>({
+  index: indexFormat,
+  configuration: configurationFormat,
+});
+
+export function encodeConfigurationRow(index: LogIndex, configuration: Configuration): Uint8Array {
+  return encode(configurationRowFormat, { index, configuration });
 }
 
 /** Decodes the stored Raft configuration and its log index. @throws DecodeError */
 export function decodeConfigurationRow(bytes: Uint8Array): ConfigurationState {
-  const reader = openRow(bytes);
-  const index = toLogIndex(reader.u64());
-  return { index, configuration: decodeConfiguration(reader.raw(reader.remaining)) };
+  return decode(configurationRowFormat, bytes);
 }
 
-/** Markers of the settings row's optional parts. All exceed a re-encryption's first byte. */
-const IMPORT_MARK = 0xff;
-const SHARDING_MARK = 0xfe;
-const ARCHIVE_MARK = 0xfd;
-const DEMOTION_MARK = 0xfc;
-
 export function encodeSettings(settings: ClusterSettings): Uint8Array {
-  const writer = new ByteWriter();
-  writeClusterSettings(writer, settings);
-  if (settings.reencryption !== undefined) writeReencryption(writer, settings.reencryption);
-  if (settings.import !== undefined) writeImportState(writer.u8(IMPORT_MARK), settings.import);
-  if (settings.sharding) shardStateFormat.write(writer.u8(SHARDING_MARK), settings.sharding);
-  if (settings.archive) archiveStateFormat.write(writer.u8(ARCHIVE_MARK), settings.archive);
-  if (settings.demotedAt !== undefined) writer.u8(DEMOTION_MARK).u64(settings.demotedAt);
-  return writer.finish();
+  return encode(settingsFormat, settings);
 }
 
 /** Decodes the row with the cluster settings. @throws DecodeError, NewerVersionError */
 export function decodeSettings(bytes: Uint8Array): ClusterSettings {
-  const reader = new ByteReader(bytes);
-  let settings = readClusterSettings(reader);
-  if ((bytes[reader.offset] ?? DEMOTION_MARK) < DEMOTION_MARK) {
-    settings = { ...settings, reencryption: readReencryption(reader) };
-  }
-  const takes = (mark: number): boolean => bytes[reader.offset] === mark && reader.u8() === mark;
-  if (takes(IMPORT_MARK)) settings = { ...settings, import: readImportState(reader) };
-  if (takes(SHARDING_MARK)) settings = { ...settings, sharding: shardStateFormat.read(reader) };
-  if (takes(ARCHIVE_MARK)) settings = { ...settings, archive: archiveStateFormat.read(reader) };
-  if (takes(DEMOTION_MARK)) settings = { ...settings, demotedAt: reader.u64() };
-  reader.end();
-  return settings;
+  return decode(settingsFormat, bytes);
 }
 
 /** The replicated clock, and the range of idempotency records that exist. */
@@ -231,39 +198,18 @@ export interface IdempotencyStats {
   next: number;
 }
 
+const idempotencyFormat = rowFormat<IdempotencyStats>({ clockMs: u64, first: u64, next: u64 });
+
 export function encodeIdempotencyStats(stats: IdempotencyStats): Uint8Array {
-  const { clockMs, first, next } = stats;
-  return new ByteWriter(25).u8(FORMAT_VERSION).u64(clockMs).u64(first).u64(next).finish();
+  return encode(idempotencyFormat, stats);
 }
 
 /** Decodes the clock and the range of the idempotency records. @throws DecodeError */
 export function decodeIdempotencyStats(bytes: Uint8Array): IdempotencyStats {
-  const reader = openRow(bytes);
-  const stats = { clockMs: reader.u64(), first: reader.u64(), next: reader.u64() };
-  reader.end();
-  return stats;
+  return decode(idempotencyFormat, bytes);
 }
 
-function encodeCheckpoint(checkpoint: HashCheckpoint): Uint8Array {
-  return new ByteWriter(13).u8(FORMAT_VERSION).u64(checkpoint.index).u32(checkpoint.hash).finish();
-}
-
-/** Decodes a hash checkpoint: a log index and the state hash there. @throws DecodeError */
-function decodeCheckpoint(bytes: Uint8Array): HashCheckpoint {
-  const reader = openRow(bytes);
-  const checkpoint = { index: toLogIndex(reader.u64()), hash: reader.u32() };
-  reader.end();
-  return checkpoint;
-}
-
-function openRow(bytes: Uint8Array): ByteReader {
-  const reader = new ByteReader(bytes);
-  const version = reader.u8();
-  if (version !== FORMAT_VERSION) {
-    throw new DecodeError(`format ${version} is unsupported (expected ${FORMAT_VERSION})`);
-  }
-  return reader;
-}
+const checkpointFormat = rowFormat<HashCheckpoint>({ index: indexFormat, hash: u32 });
 
 /**
  * This member's state hashes at fixed log indexes, for the corruption check (compare etcd's
@@ -280,8 +226,8 @@ export class HashCheckpoints {
     const rows = engine.iterate(CHECKPOINT_RANGE);
     try {
       for (const { key, value } of rows.next(HASH_CHECKPOINTS_MAX)) {
-        const checkpoint = decodeRow({ path: engine.path, key }, value, decodeCheckpoint);
-        checkpoints.#remember(checkpoint);
+        const location = { path: engine.path, key };
+        checkpoints.#remember(decodeRow(location, value, (row) => decode(checkpointFormat, row)));
       }
     } finally {
       rows.close();
@@ -308,7 +254,7 @@ export class HashCheckpoints {
     const checkpoint = { index: toLogIndex(index), hash };
     this.#remember(checkpoint);
     this.#hashes.delete(index - HASH_CHECKPOINT_ENTRIES * HASH_CHECKPOINTS_MAX);
-    return { key: checkpointKey(index), value: encodeCheckpoint(checkpoint) };
+    return { key: checkpointKey(index), value: encode(checkpointFormat, checkpoint) };
   }
 
   /** Rejects a checkpoint after `appliedIndex`, which means that two states' rows were mixed. */

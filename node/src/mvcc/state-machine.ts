@@ -354,7 +354,7 @@ export class StateMachine {
     const configuration = decodeFromLog(entry, decodeConfiguration);
     this.#configuration = { configuration, index: entry.index };
     this.#effects.changeMembers(entry);
-    this.#effects.putMeta(CONFIGURATION_KEY, encodeConfigurationRow(entry.index, entry.data));
+    this.#effects.putMeta(CONFIGURATION_KEY, encodeConfigurationRow(entry.index, configuration));
   }
 
   #advance(entry: Entry): void {

@@ -16,9 +16,15 @@ export type {
 } from "./api.ts";
 export { InvariantViolation } from "./assertion.ts";
 export {
+  configurationFormat,
   decodeConfiguration,
   encodeConfiguration,
-  readIncarnation,
+  entryTypeFormat,
+  incarnationFormat,
+  indexFormat,
+  nodeIdFormat,
+  snapshotMetadataFormat,
+  termFormat,
 } from "./confchange/codec.ts";
 export { ClusterInvariants, checkInvariants, type RaftView } from "./invariants.ts";
 export type { TermRun } from "./log/term-runs.ts";

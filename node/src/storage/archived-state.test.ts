@@ -6,9 +6,9 @@ import { fullAt, SampleArchive, segmentOf } from "../../testing/archive/sample-a
 import { MemoryEngine } from "../../testing/mvcc/memory-engine.ts";
 import { bytes, commandEntry, put, remove } from "../../testing/mvcc/state.ts";
 import { fullPath, partPath, segmentPath } from "../archive/names.ts";
-import { encode, finishSegment, partFormat, writeEntry } from "../archive/objects.ts";
+import { finishSegment, partFormat, writeEntry } from "../archive/objects.ts";
 import { ArchiveError } from "../archive/ports.ts";
-import { ByteWriter } from "../codec/index.ts";
+import { ByteWriter, encode } from "../codec/index.ts";
 import { type Command, decodeRecord, toRevision, valueBytes } from "../kv/index.ts";
 import { type Engine, NO_ORIGIN, recordPages, StateMachine } from "../mvcc/index.ts";
 import { ArchivedState, type ArchivedStateSetup } from "./archived-state.ts";

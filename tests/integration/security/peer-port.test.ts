@@ -119,7 +119,7 @@ test(
       "a frame above the maximum": () => length(defaultTransportLimits.frameBytesMax),
       "a frame shorter than its header": () => length(3),
       "another version": (way) => changed(way, 4),
-      "an unknown type": (way) => changed(way, 5),
+      "an unknown type": (way) => pingOf(way).fill(0xff, 5, 6),
       "another cluster": (way) => changed(way, 6),
       "another sender": (way) => changed(way, 29),
       "another receiver": (way) => changed(way, 37),
@@ -157,10 +157,10 @@ test("a forwarded command that does not decode is never appended", DEADLINE, asy
   };
   const damaged: Readonly<Record<string, Uint8Array>> = {
     "a newer format": with1(0, FEATURE_VERSION + 1),
-    "a newer command": with1(1, 200),
+    "a newer command": with1(25, 200),
     "damaged inside": with1(26, 0xff),
     "cut off": good.subarray(0, good.length - 1),
-    "of another origin": with1(9, 8),
+    "of another origin": with1(8, 8),
     empty: new Uint8Array(0),
   };
   const term = toTerm(port.term);

@@ -7,10 +7,13 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
+import { DecodeError, decode, encode, type Format } from "../../../node/src/codec/index.ts";
+import { failureFormat } from "../../../node/src/kv/codec/result.ts";
 import {
   type Command,
   type Condition,
   encodeCommand,
+  resultFormat,
   toRevision,
 } from "../../../node/src/kv/index.ts";
 import type { EngineRow } from "../../../node/src/mvcc/index.ts";
@@ -20,12 +23,14 @@ import {
   toLogIndex,
   toTerm,
 } from "../../../node/src/raft/index.ts";
+import { methodFormat } from "../../../node/src/shards/rpc/calls.ts";
 import { readWhole } from "../../../node/src/storage/files.ts";
 import { writePeerMessage } from "../../../node/src/transport/codec/peer-message.ts";
 import { SegmentWriter } from "../../../node/src/transport/codec/segment-writer.ts";
-import { route } from "../../../node/src/transport/connection/frame.ts";
-import { DialHandshake } from "../../../node/src/transport/connection/handshake.ts";
+import { FRAME_TYPES, route } from "../../../node/src/transport/connection/frame.ts";
+import { DialHandshake, PURPOSES } from "../../../node/src/transport/connection/handshake.ts";
 import { SAMPLE_IMPORT } from "../../../node/testing/kv/sample-import.ts";
+import { SAMPLE_COMMANDS, SAMPLE_RESULTS } from "../../../node/testing/kv/sample-variants.ts";
 import { SIMULATED_ROOT } from "../../../node/testing/storage/simulated.ts";
 import {
   append,
@@ -245,6 +250,31 @@ test("the bytes that continuous backups write to the disk match the golden file"
     { type: "fence" },
   ] as const;
   compare("archive.txt", diskAfter(steps.map((step) => ({ type: "archive", step }))));
+});
+
+/** Lists the constants of an enumeration in the order of their numbers. */
+function constantsOf<T>(format: Format<T>): readonly T[] {
+  const constants: T[] = [];
+  assert.throws(() => {
+    for (;;) constants.push(decode(format, Uint8Array.of(constants.length)));
+  }, DecodeError);
+  return constants;
+}
+
+test("the bytes of every kind of command, result and constant match the golden file", () => {
+  const header = { origin: 1, sequence: 2, timestampMs: 3 };
+  const found = [
+    ...SAMPLE_COMMANDS.map((command) => {
+      const title = "step" in command ? `${command.type} ${command.step.type}` : command.type;
+      return section(`command ${title}`, toHex(encodeCommand(header, command)));
+    }),
+    ...SAMPLE_RESULTS.map((one) => section(`result ${one.type}`, toHex(encode(resultFormat, one)))),
+    section("failures, numbered from 0", constantsOf(failureFormat)),
+    section("calls to a shard, numbered from 0", constantsOf(methodFormat)),
+    section("frame types, numbered from 0", FRAME_TYPES),
+    section("purposes of a connection, numbered from 0", PURPOSES),
+  ];
+  compare("variants.txt", found.join("\n"));
 });
 
 test("the bytes that nodes send to each other match the golden file", () => {

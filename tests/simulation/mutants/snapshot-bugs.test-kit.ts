@@ -38,11 +38,12 @@ export const snapshotBugs: readonly Mutant[] = [
     seenIn: "this repository, 31f49dd",
     edits: [
       {
-        file: "transport/codec/snapshot-metadata.ts",
-        find: "    configuration: decodeConfiguration(reader.bytes()),",
+        file: "transport/snapshot/frames.ts",
+        find: "  return decode(beginFormat, body);",
         replace:
-          "    configuration: { members: decodeConfiguration(reader.bytes()).members" +
-          ".map(({ demoted: _, ...member }) => member) },",
+          "  const begin = decode(beginFormat, body);\n" +
+          "  for (const member of begin.metadata.configuration.members) delete member.demoted;\n" +
+          "  return begin;",
       },
     ],
     caughtBy: {

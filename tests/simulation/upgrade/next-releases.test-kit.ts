@@ -25,21 +25,21 @@ const knowsNextCommands: readonly Edit[] = [
   },
   {
     file: COMMAND,
-    find: "  const command = readBody(reader, number);\n",
+    find: "  const command = commandFormat.read(reader);\n",
     replace:
-      "  const command = readBody(reader, number);\n" +
-      `  if (bytes[0] === ${NEXT_VERSION}) reader.u8();\n`,
+      "  const command = commandFormat.read(reader);\n" +
+      `  if (data[0] === ${NEXT_VERSION}) reader.u8();\n`,
   },
   {
     file: COMMAND,
-    find: "  writer.u8(neededFeatureVersion(command)).u8(",
-    replace: "  writer.u8(header.featureVersion).u8(",
+    find: "writer.u8(neededFeatureVersion(command))",
+    replace: "writer.u8(header.featureVersion)",
   },
   {
     file: COMMAND,
-    find: "  writeBody(writer, command);\n  return writer.finish();",
+    find: "  commandFormat.write(writer, command);\n  return writer.finish();",
     replace:
-      "  writeBody(writer, command);\n" +
+      "  commandFormat.write(writer, command);\n" +
       `  if (header.featureVersion === ${NEXT_VERSION}) writer.u8(0x55);\n` +
       "  return writer.finish();",
   },
@@ -84,8 +84,8 @@ export const nextCommands: readonly Edit[] = [
 /** An edit that stands in for a new command of the next release. */
 export const nextDeleteRange: Edit = {
   file: "kv/codec/command.ts",
-  find: "  deleteRange: 1,",
-  replace: `  deleteRange: ${NEXT_VERSION},`,
+  find: "number>> = {",
+  replace: `number>> = { deleteRange: ${NEXT_VERSION},`,
 };
 
 export const nextRelease: readonly Edit[] = [...nextCommands, ...writesOwnFiles];

@@ -1,8 +1,9 @@
 /** Uploads a snapshot without history as parts. Each is one request, which can be retried. */
+import { ByteWriter, encode } from "../../codec/index.ts";
 import type { SnapshotSource } from "../../replica/index.ts";
 import { nextChunk, sleep } from "../../shards/index.ts";
 import { type FullBackup, partPath } from "../names.ts";
-import { encode, partFormat } from "../objects.ts";
+import { partFormat } from "../objects.ts";
 import { ArchiveError, isFull } from "../ports.ts";
 import type { EnabledSetup } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
@@ -57,7 +58,7 @@ async function readPart(source: SnapshotSource, bytesMin: number): Promise<Uint8
     chunks.push(chunk);
     bytes += 4 + chunk.length;
   }
-  return chunks.length === 0 ? null : encode(partFormat, chunks, 4 + bytes);
+  return chunks.length === 0 ? null : encode(partFormat, chunks, new ByteWriter(4 + bytes));
 }
 
 async function putPart(

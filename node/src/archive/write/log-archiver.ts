@@ -5,7 +5,7 @@
  * that the timeline is still its own (tenure.ts).
  */
 import type { RestorePoint } from "@kvcluster/protocol";
-import { ByteWriter } from "../../codec/index.ts";
+import { ByteWriter, encode } from "../../codec/index.ts";
 import { type ArchiveState, fingerprintOf, shardStateFormat } from "../../kv/index.ts";
 import { type Entry, toLogIndex } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
@@ -19,7 +19,7 @@ import {
   samplePath,
   segmentPath,
 } from "../names.ts";
-import { encode, finishSegment, timeOf, writeEntry } from "../objects.ts";
+import { finishSegment, timeOf, writeEntry } from "../objects.ts";
 import { pointOf } from "../periods.ts";
 import type { EnabledSetup } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { encodeEventBlock } from "../../../testing/kv/event-block.ts";
 import { type Draw, drawCommand, drawFrom, drawKey } from "../../../testing/kv/random-command.ts";
-import { SAMPLE_IMPORT } from "../../../testing/kv/sample-import.ts";
+import { SAMPLE_COMMANDS } from "../../../testing/kv/sample-variants.ts";
 import { DecodeError } from "../../codec/index.ts";
 import { decodeEventKey, decodeHistoryKey, eventKey, historyKey } from "../engine-layout.ts";
 import { toRevision } from "../types.ts";
@@ -73,7 +73,7 @@ function drawValid(draw: Draw): Uint8Array {
     case 5:
       return packedRow();
     case 6:
-      return encodeCommand(header, SAMPLE_IMPORT[draw(SAMPLE_IMPORT.length)] ?? assert.fail());
+      return encodeCommand(header, SAMPLE_COMMANDS[draw(SAMPLE_COMMANDS.length)] ?? assert.fail());
     default:
       return encodeCommand(header, drawCommand(draw, revision));
   }

@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { drawCommand, drawFrom } from "../../../testing/kv/random-command.ts";
+import { SAMPLE_COMMANDS } from "../../../testing/kv/sample-variants.ts";
 import { DecodeError } from "../../codec/index.ts";
 import { FEATURE_VERSION } from "../cluster-settings.ts";
-import type { Command, CommandHeader } from "../types.ts";
+import { TRANSACTION_DEPTH_MAX } from "../transaction-tree.ts";
+import type { Command, CommandHeader, Transaction } from "../types.ts";
 import { toRevision } from "../types.ts";
 import { decodeCommand, encodeCommand, readHeader, stampTimestamp } from "./command.ts";
 
@@ -23,6 +25,14 @@ test("a command decodes to what was encoded", () => {
     assert.deepEqual(decodeCommand(encoded), { header, command });
     assert.deepEqual(readHeader(encoded), header);
   }
+});
+
+test("every variant of a command decodes to what was encoded", () => {
+  for (const command of SAMPLE_COMMANDS)
+    assert.deepEqual(
+      decodeCommand(encodeCommand(header, command)).command,
+      structuredClone(command),
+    );
 });
 
 test("stamping the leader's time into an encoded command changes nothing else", () => {
@@ -52,9 +62,9 @@ test("a command's encoding matches the documented format", () => {
   const fixed: CommandHeader = { origin: 0x0102_0304_0506, sequence: 7, timestampMs: 8 };
   assert.equal(
     Buffer.from(encodeCommand(fixed, put)).toString("hex"),
-    "010100000102030405060000000000000007000000000000000800000001" +
-      "6b030000000000000005" +
-      "0000000176",
+    "01000001020304050600000000000000070000000000000008" +
+      "00000000016b000000000176" +
+      "03000000000000000500",
   );
 });
 
@@ -81,7 +91,7 @@ test("a command with an unknown version or type, or a trailing byte, is rejected
   const version = Uint8Array.from(encoded);
   version[0] = FEATURE_VERSION + 1;
   const type = Uint8Array.from(encoded);
-  type[1] = 99;
+  type[25] = 99;
   for (const bytes of [version, type, Uint8Array.of(...encoded, 0), encoded.subarray(0, 25)]) {
     assert.throws(() => decodeCommand(bytes), DecodeError);
   }
@@ -94,5 +104,28 @@ test("a batch that claims more operations than its bytes can hold is rejected at
   const encoded = encodeCommand(header, { type: "batch", operations: [] });
   const bytes = Uint8Array.from(encoded);
   new DataView(bytes.buffer).setUint32(26, 0xffff_ffff);
-  assert.throws(() => decodeCommand(bytes), /4294967295 operations do not fit/);
+  assert.throws(() => decodeCommand(bytes), /4294967295 items do not fit/);
+});
+
+test("transactions that are nested more deeply than the limit are rejected", () => {
+  const nested = (depth: number): Transaction & { readonly type: "transaction" } => {
+    const failure = depth === 1 ? [] : [nested(depth - 1)];
+    return { type: "transaction", comparisons: [], success: [], failure };
+  };
+  const encode = (depth: number): Uint8Array =>
+    encodeCommand(header, { ...nested(depth), keysMax: 1, bytesMax: 1 });
+  const deepest = encode(TRANSACTION_DEPTH_MAX);
+  assert.equal(decodeCommand(deepest).command.type, "transaction");
+  assert.throws(() => encode(TRANSACTION_DEPTH_MAX + 1), RangeError);
+  // Repeat the 13 bytes of one level, which follow the header, the type and the limits.
+  const deeper = Buffer.concat([deepest.subarray(0, 34 + 13), deepest.subarray(34)]);
+  assert.throws(() => decodeCommand(deeper), { name: "DecodeError", message: /nested too deeply/ });
+});
+
+test("an idempotent command inside another one is rejected", () => {
+  const mark = { id: new Uint8Array(16), fingerprint: new Uint8Array(16) };
+  const command = { type: "reject", code: "CONFLICT" } as const;
+  const once = encodeCommand(header, { type: "idempotent", mark, command });
+  const twice = Buffer.concat([once.subarray(0, -2), once.subarray(25)]);
+  assert.throws(() => decodeCommand(twice), DecodeError);
 });

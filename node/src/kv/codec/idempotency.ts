@@ -1,66 +1,65 @@
 /**
- * The binary formats of exactly-once writes.
- *
- *   mark    id (16 bytes), fingerprint (16 bytes)
- *   record  mark, when it was made (u64, ms since 1970), result as type u8 and three u64
- *           (result.ts); if the type has the bit 0x80, the start of the mark's key as text
- *   block   version (1), then up to RECORDS_PER_BLOCK records
- *
- * A record's number determines its block and its position in the block.
+ * The binary formats of exactly-once writes. A block is a version byte and up to RECORDS_PER_BLOCK
+ * records. A record's number determines its block and its position in the block.
  */
-import { ByteReader, ByteWriter, DecodeError, type Format } from "../../codec/index.ts";
+import {
+  ByteReader,
+  ByteWriter,
+  checked,
+  DecodeError,
+  encode,
+  type Format,
+  flag,
+  or,
+  struct,
+  text,
+  u64,
+} from "../../codec/index.ts";
 import type { IdempotencyMark, IdempotencyRecord } from "../types.ts";
-import { fromNumbers, toNumbers } from "./result.ts";
+import { resultFormat } from "./result.ts";
 
 const FORMAT_VERSION = 1;
 /** The size of an idempotency ID, and of a request fingerprint. */
 const PART_BYTES = 16;
-export const MARK_BYTES: number = 2 * PART_BYTES;
 /** An idempotency ID starts with this many bytes of a hash of the client's identity. */
 export const ID_CLIENT_BYTES = 2;
-const RECORD_BYTES = MARK_BYTES + 33;
-const HAS_KEY = 0x80;
+/** The size of a record's fields before its key: ID, fingerprint, time and result. */
+const FIXED_BYTES = 2 * PART_BYTES + 33;
 /** An idempotency record stores only this many bytes of the request's key. */
 export const RECORD_KEY_LENGTH_MAX = 64;
 
-export const idempotencyRecordFormat: Format<IdempotencyRecord> = {
-  write: writeRecord,
-  read: readRecord,
+const part = checked<Uint8Array>(
+  { write: (to, value) => to.raw(value), read: (from) => from.raw(PART_BYTES) },
+  ({ length }) => length === PART_BYTES,
+  `an idempotency ID and a fingerprint must have ${PART_BYTES} bytes each`,
+);
+const keyStart: Format<string> = {
+  write: (to, key) => to.text(key.slice(0, RECORD_KEY_LENGTH_MAX)),
+  read: text.read,
 };
 
-/** Encodes an idempotency mark. @throws RangeError if a part has the wrong length (a bug) */
-export function writeMark(writer: ByteWriter, { id, fingerprint }: IdempotencyMark): void {
-  if (id.length !== PART_BYTES || fingerprint.length !== PART_BYTES) {
-    throw new RangeError(`a mark of ${id.length} and ${fingerprint.length} bytes`);
-  }
-  writer.raw(id).raw(fingerprint);
-}
+export const markFormat: Format<IdempotencyMark> = struct({
+  id: part,
+  fingerprint: part,
+  key: or(text, undefined),
+});
 
-/** Decodes an idempotency mark: an ID and a request fingerprint. @throws DecodeError */
-export function readMark(reader: ByteReader): IdempotencyMark {
-  return {
-    id: reader.raw(PART_BYTES),
-    fingerprint: reader.raw(PART_BYTES),
-  };
-}
+export const idempotencyRecordFormat: Format<IdempotencyRecord> = struct({
+  id: part,
+  fingerprint: part,
+  atMs: u64,
+  result: resultFormat,
+  key: or(keyStart, undefined),
+});
 
 export function encodeIdempotencyRecord(record: IdempotencyRecord): Uint8Array {
-  const keyBytes = record.key === undefined ? 0 : 4 + RECORD_KEY_LENGTH_MAX;
-  return writeRecord(new ByteWriter(RECORD_BYTES + keyBytes, "pooled"), record).finish();
-}
-
-function writeRecord(writer: ByteWriter, record: IdempotencyRecord): ByteWriter {
-  const [type, revision, first, second] = toNumbers(record.result);
-  const { key, atMs } = record;
-  writeMark(writer, record);
-  writer.u64(atMs).u8(key === undefined ? type : type | HAS_KEY);
-  writer.u64(revision).u64(first).u64(second);
-  return key === undefined ? writer : writer.text(key.slice(0, RECORD_KEY_LENGTH_MAX));
+  const keyBytes = record.key === undefined ? 1 : 5 + RECORD_KEY_LENGTH_MAX;
+  return encode(idempotencyRecordFormat, record, new ByteWriter(FIXED_BYTES + keyBytes, "pooled"));
 }
 
 /** Joins idempotency records into a block. @param records already encoded */
 export function encodeRecordBlock(records: readonly Uint8Array[]): Uint8Array {
-  const writer = new ByteWriter(1 + records.length * RECORD_BYTES).u8(FORMAT_VERSION);
+  const writer = new ByteWriter(1 + records.length * (FIXED_BYTES + 1)).u8(FORMAT_VERSION);
   for (const record of records) writer.raw(record);
   return writer.finish();
 }
@@ -69,7 +68,7 @@ export function encodeRecordBlock(records: readonly Uint8Array[]): Uint8Array {
 export function decodeRecordBlock(bytes: Uint8Array): readonly IdempotencyRecord[] {
   const reader = openBlock(bytes);
   const records: IdempotencyRecord[] = [];
-  while (reader.remaining > 0) records.push(readRecord(reader));
+  while (reader.remaining > 0) records.push(idempotencyRecordFormat.read(reader));
   return records;
 }
 
@@ -83,10 +82,10 @@ export function decodeRecordInBlock(
 ): IdempotencyRecord | undefined {
   const reader = openBlock(bytes);
   for (let left = position; left > 0 && reader.remaining > 0; left -= 1) {
-    const type = reader.raw(RECORD_BYTES)[MARK_BYTES + 8] ?? 0;
-    if (type & HAS_KEY) reader.bytes();
+    reader.raw(FIXED_BYTES);
+    if (flag.read(reader)) reader.bytes();
   }
-  return reader.remaining === 0 ? undefined : readRecord(reader);
+  return reader.remaining === 0 ? undefined : idempotencyRecordFormat.read(reader);
 }
 
 function openBlock(bytes: Uint8Array): ByteReader {
@@ -94,12 +93,4 @@ function openBlock(bytes: Uint8Array): ByteReader {
   const version = reader.u8();
   if (version !== FORMAT_VERSION) throw new DecodeError(`idempotency block of format ${version}`);
   return reader;
-}
-
-function readRecord(reader: ByteReader): IdempotencyRecord {
-  const mark = readMark(reader);
-  const atMs = reader.u64();
-  const type = reader.u8();
-  const result = fromNumbers([type & ~HAS_KEY, reader.u64(), reader.u64(), reader.u64()]);
-  return { ...mark, atMs, result, ...(type & HAS_KEY ? { key: reader.text() } : {}) };
 }

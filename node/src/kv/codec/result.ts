@@ -2,7 +2,7 @@
  * Encodes a command's result as four numbers: its type, its revision, and two that depend on the
  * type. They are stored in idempotency records, so never reuse or change a type's number.
  */
-import { DecodeError } from "../../codec/index.ts";
+import { DecodeError, type Format, oneOf } from "../../codec/index.ts";
 import {
   type CommandFailure,
   type CommandResult,
@@ -51,12 +51,10 @@ export function isFailure(code: string): code is CommandFailure {
   return FAILURES.some((one) => one === code);
 }
 
-export function numberOfFailure(code: CommandFailure): number {
-  return FAILURES.indexOf(code);
-}
+export const failureFormat: Format<CommandFailure> = oneOf(FAILURES);
 
 /** Returns the failure code that a number encodes. @throws DecodeError if there is none */
-export function failureOf(number: number): CommandFailure {
+function failureOf(number: number): CommandFailure {
   const code = FAILURES[number];
   if (code === undefined) throw new DecodeError(`no failure has the number ${number}`);
   return code;
@@ -68,6 +66,15 @@ export type ResultNumbers = readonly [
   first: number,
   second: number,
 ];
+
+/** The format of a result. Every result has the same size, so that a reader can skip it. */
+export const resultFormat: Format<CommandResult> = {
+  write: (writer, result) => {
+    const [type, revision, first, second] = toNumbers(result);
+    writer.u8(type).u64(revision).u64(first).u64(second);
+  },
+  read: (reader) => fromNumbers([reader.u8(), reader.u64(), reader.u64(), reader.u64()]),
+};
 
 export function toNumbers(result: CommandResult): ResultNumbers {
   const [first, second] = detailsOf(result);
@@ -110,7 +117,7 @@ function detailsOf(result: CommandResult): readonly [number, number] {
     case "repeated":
       return [result.record, 0];
     case "failed":
-      return [numberOfFailure(result.code), result.current];
+      return [FAILURES.indexOf(result.code), result.current];
   }
 }
 

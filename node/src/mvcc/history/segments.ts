@@ -6,13 +6,14 @@
  * boundaries aren't replicated, so they may differ between members.
  */
 
-import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
+import { decode, encode, list, struct, u64, versioned } from "../../codec/index.ts";
 import {
   type ClusterSettings,
   decodeHistoryKey,
   historySegmentRange,
   type KeyRange,
   type Revision,
+  revisionFormat,
   TAG_HISTORY,
   tagRange,
   toRevision,
@@ -21,8 +22,6 @@ import type { Engine, EngineIterator } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
 import { HISTORY_SIZES_KEY } from "../meta.ts";
 
-const FORMAT_VERSION = 1;
-const ENTRY_BYTES = 16;
 /** The row of segment sizes is rewritten after the history has grown by this much. */
 const NOTED_EVERY_BYTES = 1024 * 1024;
 
@@ -31,11 +30,12 @@ interface HistorySegmentSize {
   bytes: number;
 }
 
+const sizeFormat = struct<HistorySegmentSize>({ first: revisionFormat, bytes: u64 });
+const rowFormat = versioned(1, list(sizeFormat));
+
 /**
  * The size of each segment, which is needed to limit the history in bytes. One row stores all
  * sizes. It isn't written with every batch, so a crash may lose the count of the last megabyte.
- *
- *   version (1), then for each segment, oldest first: first revision u64, bytes u64
  */
 export class HistorySizes {
   /** The sizes of the history segments, oldest first. */
@@ -113,20 +113,12 @@ export class HistorySizes {
   takeRow(): Uint8Array | null {
     if (this.#bytesToNote < NOTED_EVERY_BYTES) return null;
     this.#bytesToNote = 0;
-    const writer = new ByteWriter(1 + this.#segments.length * ENTRY_BYTES).u8(FORMAT_VERSION);
-    for (const { first, bytes } of this.#segments) writer.u64(first).u64(bytes);
-    return writer.finish();
+    return encode(rowFormat, this.#segments);
   }
 }
 
 function decodeSizes(row: Uint8Array): HistorySegmentSize[] {
-  const reader = new ByteReader(row);
-  const version = reader.u8();
-  if (version !== FORMAT_VERSION) throw new DecodeError(`history sizes in format ${version}`);
-  const segments: HistorySegmentSize[] = [];
-  while (reader.remaining > 0)
-    segments.push({ first: toRevision(reader.u64()), bytes: reader.u64() });
-  return segments;
+  return [...decode(rowFormat, row)];
 }
 
 /** A new segment starts when the current one reaches either limit. */

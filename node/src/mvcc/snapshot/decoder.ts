@@ -2,14 +2,14 @@
  * Decodes the chunks of a snapshot into rows, and checks that they are complete, undamaged and in
  * order. It holds at most one incomplete row, and rejects an oversized one before buffering it.
  */
-import { DecodeError } from "../../codec/index.ts";
+import { DecodeError, decode } from "../../codec/index.ts";
 import type { EngineRow } from "../engine.ts";
 import {
   decodeChunk,
-  decodeSnapshotHeader,
-  decodeSnapshotTrailer,
   extendCrc,
+  headerFormat,
   type SnapshotHeader,
+  trailerFormat,
 } from "./format.ts";
 
 const LENGTHS_BYTES = 8;
@@ -132,7 +132,7 @@ export class SnapshotDecoder {
     switch (kind) {
       case "header":
         if (this.#header !== null) throw new DecodeError("a second header");
-        this.#header = decodeSnapshotHeader(payload);
+        this.#header = decode(headerFormat, payload);
         return NO_ROWS;
       case "rows":
         this.#crc = extendCrc(this.#crc, bytes);
@@ -151,7 +151,7 @@ export class SnapshotDecoder {
   }
 
   #takeTrailer(payload: Uint8Array): void {
-    const trailer = decodeSnapshotTrailer(payload);
+    const trailer = decode(trailerFormat, payload);
     const isWhole =
       !this.#isComplete &&
       this.#header !== null &&

@@ -6,6 +6,7 @@
  * later log entries depend on it. Its state therefore claims a history that it lacks, and must not
  * serve clients before `forceNewCluster` has run.
  */
+import { encode } from "../../codec/index.ts";
 import {
   currentKey,
   decodeRecord,
@@ -32,10 +33,10 @@ import { type ConfigurationState, HISTORY_SIZES_KEY } from "../meta.ts";
 import {
   type ChunkKind,
   encodeChunk,
-  encodeSnapshotHeader,
-  encodeSnapshotTrailer,
   extendCrc,
+  headerFormat,
   type SnapshotHeader,
+  trailerFormat,
 } from "./format.ts";
 
 const ROWS_MAX = 512;
@@ -237,14 +238,14 @@ export class SnapshotExport {
     switch (this.#stage) {
       case "header":
         this.#stage = "rows";
-        return this.#chunk("header", encodeSnapshotHeader(this.#header));
+        return this.#chunk("header", encode(headerFormat, this.#header));
       case "rows":
         return this.#rowsChunk();
       case "trailer":
         this.#stage = "ended";
         return this.#chunk(
           "trailer",
-          encodeSnapshotTrailer({
+          encode(trailerFormat, {
             rows: this.#payloads.rows,
             bytes: this.#rowBytes,
             crc: this.#crc,

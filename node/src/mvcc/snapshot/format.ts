@@ -10,24 +10,27 @@
  * the chunks with rows.
  */
 import { crc32 } from "node:zlib";
-import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
-import { checkFeatureVersion, type Revision, toRevision } from "../../kv/index.ts";
 import {
-  decodeConfiguration,
-  encodeConfiguration,
-  type SnapshotMetadata,
-  toLogIndex,
-  toTerm,
-} from "../../raft/index.ts";
+  ByteReader,
+  ByteWriter,
+  DecodeError,
+  type Format,
+  oneOf,
+  struct,
+  u32,
+  u64,
+} from "../../codec/index.ts";
+import { featureVersionFormat, type Revision, revisionFormat } from "../../kv/index.ts";
+import { type SnapshotMetadata, snapshotMetadataFormat } from "../../raft/index.ts";
 
 export const CHUNK_BYTES_MAX: number = 256 * 1024;
 const MAGIC = 0x4b565301;
 const CHUNK_HEADER_BYTES = 13;
 const CRC_BYTES = 4;
 export const PAYLOAD_BYTES_MAX: number = CHUNK_BYTES_MAX - CHUNK_HEADER_BYTES - CRC_BYTES;
-const KIND_NUMBERS = { header: 1, rows: 2, trailer: 3 } as const;
 
-export type ChunkKind = keyof typeof KIND_NUMBERS;
+export type ChunkKind = "header" | "rows" | "trailer";
+const kindFormat = oneOf<ChunkKind>(["header", "rows", "trailer"]);
 
 export interface Chunk {
   readonly kind: ChunkKind;
@@ -39,8 +42,8 @@ export interface Chunk {
 export function encodeChunk(chunk: Chunk): Uint8Array {
   const { kind, sequence, payload } = chunk;
   const writer = new ByteWriter(CHUNK_HEADER_BYTES + payload.length + CRC_BYTES);
-  writer.u32(MAGIC).u8(KIND_NUMBERS[kind]).u32(sequence).bytes(payload);
-  const bytes = writer.u32(0).finish();
+  kindFormat.write(writer.u32(MAGIC), kind);
+  const bytes = writer.u32(sequence).bytes(payload).u32(0).finish();
   const body = bytes.subarray(0, bytes.length - CRC_BYTES);
   new DataView(bytes.buffer, bytes.byteOffset + body.length).setUint32(0, crc32(body));
   return bytes;
@@ -51,7 +54,7 @@ export function decodeChunk(bytes: Uint8Array): Chunk {
   if (bytes.length > CHUNK_BYTES_MAX) throw new DecodeError(`a chunk of ${bytes.length} bytes`);
   const reader = new ByteReader(bytes);
   if (reader.u32() !== MAGIC) throw new DecodeError("not a snapshot chunk of version 1");
-  const kind = chunkKind(reader.u8());
+  const kind = kindFormat.read(reader);
   const sequence = reader.u32();
   const payload = reader.bytes();
   const crc = reader.u32();
@@ -59,13 +62,6 @@ export function decodeChunk(bytes: Uint8Array): Chunk {
   const actual = crc32(bytes.subarray(0, bytes.length - CRC_BYTES));
   if (actual !== crc) throw new DecodeError(`chunk ${sequence} has CRC ${actual}, not ${crc}`);
   return { kind, sequence, payload };
-}
-
-function chunkKind(number: number): ChunkKind {
-  if (number === KIND_NUMBERS.header) return "header";
-  if (number === KIND_NUMBERS.rows) return "rows";
-  if (number === KIND_NUMBERS.trailer) return "trailer";
-  throw new DecodeError(`unknown kind of chunk ${number}`);
 }
 
 /** The first chunk of a snapshot. */
@@ -79,38 +75,15 @@ export interface SnapshotHeader {
   readonly featureVersion: number;
 }
 
-export function encodeSnapshotHeader(header: SnapshotHeader): Uint8Array {
-  const { index, term, configuration, configurationIndex } = header.metadata;
-  return new ByteWriter()
-    .u32(header.featureVersion)
-    .u64(index)
-    .u64(term)
-    .u64(configurationIndex)
-    .u64(header.revision)
-    .u64(header.compactRevision)
-    .u64(header.keys)
-    .u32(header.hash)
-    .bytes(encodeConfiguration(configuration))
-    .finish();
-}
-
-/** @throws DecodeError, NewerVersionError when this version can't read the snapshot's rows */
-export function decodeSnapshotHeader(payload: Uint8Array): SnapshotHeader {
-  const reader = new ByteReader(payload);
-  const featureVersion = reader.u32();
-  checkFeatureVersion(featureVersion);
-  const index = toLogIndex(reader.u64());
-  const term = toTerm(reader.u64());
-  const configurationIndex = toLogIndex(reader.u64());
-  const revision = toRevision(reader.u64());
-  const compactRevision = toRevision(reader.u64());
-  const keys = reader.u64();
-  const hash = reader.u32();
-  const configuration = decodeConfiguration(reader.bytes());
-  reader.end();
-  const metadata = { index, term, configuration, configurationIndex };
-  return { metadata, revision, compactRevision, keys, hash, featureVersion };
-}
+/** Decoding throws NewerVersionError if this version can't read the snapshot's rows. */
+export const headerFormat: Format<SnapshotHeader> = struct({
+  featureVersion: featureVersionFormat,
+  metadata: snapshotMetadataFormat,
+  revision: revisionFormat,
+  compactRevision: revisionFormat,
+  keys: u64,
+  hash: u32,
+});
 
 /** The last chunk of a snapshot, with totals to check the earlier chunks against. */
 export interface SnapshotTrailer {
@@ -125,14 +98,4 @@ export function extendCrc(crc: number, chunk: Uint8Array): number {
   return crc32(chunk.subarray(-CRC_BYTES), crc);
 }
 
-export function encodeSnapshotTrailer(trailer: SnapshotTrailer): Uint8Array {
-  return new ByteWriter(20).u64(trailer.rows).u64(trailer.bytes).u32(trailer.crc).finish();
-}
-
-/** Decodes the last chunk of a snapshot. @throws DecodeError */
-export function decodeSnapshotTrailer(payload: Uint8Array): SnapshotTrailer {
-  const reader = new ByteReader(payload);
-  const trailer = { rows: reader.u64(), bytes: reader.u64(), crc: reader.u32() };
-  reader.end();
-  return trailer;
-}
+export const trailerFormat: Format<SnapshotTrailer> = struct({ rows: u64, bytes: u64, crc: u32 });

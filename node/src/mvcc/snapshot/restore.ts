@@ -12,7 +12,7 @@ import {
   type TimelineOrigin,
   valueKey,
 } from "../../kv/index.ts";
-import { type Configuration, encodeConfiguration } from "../../raft/index.ts";
+import type { Configuration } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
 import { type Engine, type EngineRow, ITERATOR_BATCH_BYTES_MAX } from "../engine.ts";
 import { corrupt, decodeRow } from "../errors.ts";
@@ -91,7 +91,6 @@ export function forceNewCluster(
   const [row] = engine.getMany([STATS_KEY]);
   if (row === undefined) throw corrupt(engine.path, "the state is missing");
   const stats = decodeRow({ path: engine.path, key: STATS_KEY }, row, decodeStats);
-  const members = encodeConfiguration(configuration);
   const batch = engine.createBatch();
   const window = { revision, compactRevision: revision, retainedRevision: revision };
   const { settings } = StateMachine.open(engine).summary;
@@ -99,7 +98,7 @@ export function forceNewCluster(
   batch.put(SETTINGS_KEY, encodeSettings({ ...inherited, ...(sharding && { sharding }) }));
   if (sharding !== undefined) stats.shardingIndex = stats.appliedIndex;
   batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
-  batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, members));
+  batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, configuration));
   // Write an empty event block, because the last block must always have the latest revision.
   batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
   engine.write(batch, { sync: true });

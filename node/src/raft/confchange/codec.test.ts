@@ -22,9 +22,9 @@ test("an unknown version or role, members out of order and left-over bytes are r
   const bytes = encodeConfiguration(configuration);
   const damaged = (at: number, value: number): Uint8Array => bytes.with(at, value);
   assert.throws(() => decodeConfiguration(damaged(0, 2)), DecodeError);
-  assert.throws(() => decodeConfiguration(damaged(11, 9)), DecodeError);
-  assert.throws(() => decodeConfiguration(damaged(10, 9)), DecodeError);
-  assert.throws(() => decodeConfiguration(damaged(10, 0)), DecodeError);
+  assert.throws(() => decodeConfiguration(damaged(13, 9)), DecodeError);
+  assert.throws(() => decodeConfiguration(damaged(12, 9)), DecodeError);
+  assert.throws(() => decodeConfiguration(damaged(12, 0)), DecodeError);
   assert.throws(() => decodeConfiguration(new Uint8Array([...bytes, 0])), DecodeError);
 });
 

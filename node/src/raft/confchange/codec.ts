@@ -1,82 +1,82 @@
 /**
- * The one binary form of a Configuration: in log entries, in the state, in snapshots, in messages
- * and in a joining member's files. Begins with a version byte.
- *
- *   u8 version = 1 · u16 members
- *   per member: u64 id, u8 role, text incarnation, name, peer address, client address
+ * The binary formats of Raft's types. A configuration has the same bytes in log entries, in the
+ * state, in snapshots, in messages and in a joining member's files.
  */
-import { ByteReader, ByteWriter, DecodeError } from "../../codec/index.ts";
+import {
+  convert,
+  decode,
+  encode,
+  type Format,
+  list,
+  oneOf,
+  refined,
+  struct,
+  text,
+  u64,
+  versioned,
+} from "../../codec/index.ts";
 import {
   type Configuration,
+  type EntryType,
   type Incarnation,
+  type LogIndex,
   type Member,
+  type NodeId,
+  type SnapshotMetadata,
+  type Term,
   toIncarnation,
+  toLogIndex,
   toNodeId,
+  toTerm,
 } from "../types.ts";
 
-const VERSION = 1;
-const ROLE_VOTER = 0;
-const ROLE_LEARNER = 1;
-const ROLE_DEMOTED = 2;
+export const termFormat: Format<Term> = refined(u64, toTerm);
+export const indexFormat: Format<LogIndex> = refined(u64, toLogIndex);
+export const nodeIdFormat: Format<NodeId> = refined(u64, toNodeId);
+export const incarnationFormat: Format<Incarnation> = refined(text, toIncarnation);
+export const entryTypeFormat: Format<EntryType> = oneOf(["noop", "command", "configuration"]);
+
+/** A member as it's stored. Demotion is a third role, so that no voter can be demoted. */
+type StoredMember = Omit<Member, "role" | "demoted"> & {
+  readonly role: Member["role"] | "demoted";
+};
+
+const member = convert<Member, StoredMember>(
+  struct<StoredMember>({
+    id: nodeIdFormat,
+    role: oneOf(["voter", "learner", "demoted"]),
+    incarnation: incarnationFormat,
+    name: text,
+    peerAddress: text,
+    clientAddress: text,
+  }),
+  (one) => (one.role === "learner" && one.demoted ? { ...one, role: "demoted" } : one),
+  ({ role, ...one }) =>
+    role === "demoted" ? { ...one, role: "learner", demoted: true } : { ...one, role },
+);
+const members = refined(list(member), (all) => {
+  if (all.every(({ id }, at) => id > (all[at - 1]?.id ?? 0))) return all;
+  throw new RangeError("the members of a configuration are out of order");
+});
+
+export const configurationFormat: Format<Configuration> = versioned(
+  1,
+  struct<Configuration>({ members }),
+);
+
+export const snapshotMetadataFormat: Format<SnapshotMetadata> = struct({
+  index: indexFormat,
+  term: termFormat,
+  configurationIndex: indexFormat,
+  configuration: configurationFormat,
+});
 
 /** Encodes a configuration. Equal configurations produce equal bytes. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
-  const writer = new ByteWriter(16 + configuration.members.length * 160);
-  writer.u8(VERSION).u16(configuration.members.length);
-  for (const member of configuration.members) {
-    writer.u64(member.id).u8(roleByte(member)).text(member.incarnation);
-    writer.text(member.name).text(member.peerAddress).text(member.clientAddress);
-  }
-  return writer.finish();
+  return encode(configurationFormat, configuration);
 }
 
 /** @throws DecodeError on an unknown version or role, members out of order, or bytes left over. */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
-  const reader = new ByteReader(bytes);
-  const version = reader.u8();
-  if (version !== VERSION) {
-    throw new DecodeError(`unsupported configuration version ${version} (expected ${VERSION})`);
-  }
-  const count = reader.u16();
-  const members: Member[] = [];
-  for (let n = 0; n < count; n += 1) {
-    const member = readMember(reader);
-    if (member.id <= (members.at(-1)?.id ?? 0)) {
-      throw new DecodeError(`member ${member.id} out of order in a configuration`);
-    }
-    members.push(member);
-  }
-  reader.end();
-  return { members };
-}
-
-function roleByte(member: Member): number {
-  if (member.role === "voter") return ROLE_VOTER;
-  return member.demoted === true ? ROLE_DEMOTED : ROLE_LEARNER;
-}
-
-function readMember(reader: ByteReader): Member {
-  const id = reader.u64();
-  if (id === 0) throw new DecodeError("member 0 in a configuration");
-  const role = reader.u8();
-  if (role > ROLE_DEMOTED) throw new DecodeError(`role ${role} in a configuration`);
-  const member: Member = {
-    id: toNodeId(id),
-    incarnation: readIncarnation(reader),
-    name: reader.text(),
-    peerAddress: reader.text(),
-    clientAddress: reader.text(),
-    role: role === ROLE_VOTER ? "voter" : "learner",
-  };
-  return role === ROLE_DEMOTED ? { ...member, demoted: true } : member;
-}
-
-/** @throws DecodeError */
-export function readIncarnation(reader: ByteReader): Incarnation {
-  const text = reader.text();
-  try {
-    return toIncarnation(text);
-  } catch (cause) {
-    throw new DecodeError("a member without a valid incarnation", { cause });
-  }
+  return decode(configurationFormat, bytes);
 }

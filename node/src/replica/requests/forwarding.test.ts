@@ -126,16 +126,16 @@ test("a leader rejects a whole forwarded message if it can't decode one of its c
   const good = {
     sequence: 3,
     expiresAtMs: LATE,
-    data: altered((bytes) => new DataView(bytes.buffer).setUint32(14, 3)),
+    data: altered((bytes) => new DataView(bytes.buffer).setUint32(13, 3)),
   };
   const bad: Readonly<Record<string, Uint8Array>> = {
     "a newer format": altered((bytes) => bytes.set([FEATURE_VERSION + 1], 0)),
-    "a newer command": altered((bytes) => bytes.set([99], 1)),
+    "a newer command": altered((bytes) => bytes.set([99], 25)),
     "damaged inside": altered((bytes) => bytes.fill(0xff, 26)),
     "cut off": altered(() => undefined).subarray(0, 27),
     "with bytes too many": Buffer.concat([altered(() => undefined), Uint8Array.of(0)]),
-    "of another node": altered((bytes) => bytes.set([8], 9)),
-    "of another sequence": altered((bytes) => bytes.set([5], 17)),
+    "of another node": altered((bytes) => bytes.set([8], 8)),
+    "of another sequence": altered((bytes) => bytes.set([5], 16)),
     empty: new Uint8Array(0),
   };
   for (const [what, data] of Object.entries(bad)) {

@@ -9,7 +9,7 @@ import {
   BACKUP_VERSION_SHARDED,
   encodeBackupEnd,
 } from "@kvcluster/protocol";
-import { ByteWriter } from "../../codec/index.ts";
+import { ByteWriter, encode } from "../../codec/index.ts";
 import { shardStateFormat } from "../../kv/index.ts";
 import type { Identity as NodeIdentity, SnapshotSource, StateAge } from "../../replica/index.ts";
 import { nextChunk, type StoreSnapshot } from "../../shards/index.ts";
@@ -76,11 +76,7 @@ export function encodeShardedBackup(
   origin: Origin & { readonly isPointInTime: boolean },
   { revision, states, parts }: Pick<StoreSnapshot, "revision" | "states" | "parts">,
 ): Parts {
-  const shards = states.map((state) => {
-    const writer = new ByteWriter();
-    shardStateFormat.write(writer, state);
-    return Buffer.from(writer.finish()).toString("base64");
-  });
+  const shards = states.map((one) => Buffer.from(encode(shardStateFormat, one)).toString("base64"));
   const fields = { revision, pointInTime: origin.isPointInTime, shards };
   return encodeFile(encodeHeader(BACKUP_VERSION_SHARDED, origin, fields), interleave(parts));
 }

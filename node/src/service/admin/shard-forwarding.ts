@@ -4,18 +4,7 @@
  * travels between the peer ports, and the administrator's token never leaves this node.
  */
 import { isErrorCode } from "@kvcluster/protocol";
-import {
-  ByteReader,
-  ByteWriter,
-  bytes,
-  type Format,
-  flag,
-  or,
-  struct,
-  text,
-  u64,
-  union,
-} from "../../codec/index.ts";
+import { bytes, decode, encode, flag, or, struct, text, u64, union } from "../../codec/index.ts";
 import { ApiError, toApiError } from "../api-error.ts";
 import type { Caller, Gate, ShardAccess } from "../gate.ts";
 
@@ -58,12 +47,6 @@ const outcomeFormat = union<Outcome>({
   rejected: { code: text, message: text, reason: or(text, undefined), isUnknown: flag },
 });
 
-function encode<T>(format: Format<T>, value: T): Uint8Array {
-  const writer = new ByteWriter();
-  format.write(writer, value);
-  return writer.finish();
-}
-
 function toRejection(error: unknown): Outcome {
   const { code, message, extras } = toApiError(error, true);
   // Rethrow an internal error, so that the shard's server logs it.
@@ -87,7 +70,7 @@ export class ShardForwarding {
   /** Sets the function that executes the requests of other nodes. It must not forward them. */
   serve(respond: (caller: Caller, body: Uint8Array) => Promise<ShardResponse>): void {
     this.#shards?.serveAdmin?.(async (request, deadlineMs) => {
-      const { body, remoteAddress, ...identity } = forwardedFormat.read(new ByteReader(request));
+      const { body, remoteAddress, ...identity } = decode(forwardedFormat, request);
       const caller = { identity, deadlineMs, peer: { remoteAddress } };
       this.#gate.admitForwarded(caller);
       try {
@@ -127,7 +110,7 @@ export class ShardForwarding {
       encode(forwardedFormat, forwarded),
       topology.deadline(caller.deadlineMs),
     );
-    const outcome = outcomeFormat.read(new ByteReader(response));
+    const outcome = decode(outcomeFormat, response);
     if (outcome.type === "responded") return outcome;
     const { code, message, reason, isUnknown } = outcome;
     throw new ApiError(isErrorCode(code) ? code : "INTERNAL", `shard ${shard}: ${message}`, {

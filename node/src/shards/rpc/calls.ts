@@ -33,7 +33,6 @@ import {
   copiedBatchFormat,
   cursorFormat,
   type EventPosition,
-  fromNumbers,
   type IdempotencyRecord,
   type Interval,
   idempotencyRecordFormat,
@@ -41,14 +40,13 @@ import {
   type KvRecord,
   memberFormat,
   type Revision,
-  readSealingKey,
+  resultFormat,
+  revisionFormat as revision,
   type SealingKey,
   type ShardMember,
   type Size,
+  sealingKeyFormat as sealingKey,
   shardStateFormat,
-  toNumbers,
-  toRevision,
-  writeSealingKey,
 } from "../../kv/index.ts";
 import type {
   Announcement,
@@ -177,11 +175,9 @@ export type Handlers = {
   readonly [M in Method]: (request: RequestOf<M>, deadlineMs: number) => Promise<ResponseOf<M>>;
 };
 
-const revision: Format<Revision> = { write: u64.write, read: (from) => toRevision(from.u64()) };
 const position = { revision, sub: u64 };
 const window = oneOf(["visible", "retained"]);
 const failure = { code: oneOf(["REVISION_COMPACTED", "REVISION_IN_FUTURE"]), revision };
-const sealingKey: Format<SealingKey | null> = { write: writeSealingKey, read: readSealingKey };
 const record = struct<KvRecord>({
   modRevision: revision,
   createRevision: revision,
@@ -198,12 +194,6 @@ const lease = struct<LeaseRow>({
   span: or(intervalFormat, undefined),
   weight: or(u64, undefined),
 });
-const result: Format<CommandResult> = {
-  write: (writer, value) => {
-    for (const number of toNumbers(value)) writer.u64(number);
-  },
-  read: (reader) => fromNumbers([reader.u64(), reader.u64(), reader.u64(), reader.u64()]),
-};
 /** Every routed write has this format, so it isn't built with `struct`, which is slower. */
 const proposal: Format<RequestOf<"propose">> = {
   write: (to, { command, writer }) => {
@@ -222,7 +212,7 @@ const usage = list(struct<QuotaUsage>({ prefix: text, keys: u64, bytes: u64 }));
 export const FORMATS: {
   readonly [M in Method]: readonly [Format<RequestOf<M>>, Format<ResponseOf<M>>];
 } = {
-  propose: [proposal, result],
+  propose: [proposal, resultFormat],
   readBarrier: [nothing, nothing],
   boundAge: [struct({ maxAgeMs: or(u64, null) }), or(u64, null)],
   get: [bytes, struct({ record: or(record, undefined), revision: u64 })],

@@ -108,7 +108,7 @@ test("decoding random bytes throws no error other than DecodeError", () => {
   for (let round = 0; round < 5_000; round += 1) {
     const bytes = Uint8Array.from({ length: next() % 80 }, () => next() & 0xff);
     // In half of the rounds, use a valid type byte, so that the later fields are reached.
-    if (round % 2 === 0 && bytes.length > 0) bytes[0] = 1 + (next() % 12);
+    if (round % 2 === 0 && bytes.length > 0) bytes[0] = next() % 12;
     for (const type of types) {
       onlyDecodeError(() => readPeerMessage(type, bytes, direction), `round ${round} ${type}`);
     }

@@ -6,7 +6,6 @@
  */
 import { ByteWriter, DecodeError } from "../../codec/index.ts";
 import type { ClusterId, NodeId } from "../../raft/index.ts";
-import { codeTable } from "../codec/code-table.ts";
 import { SegmentWriter } from "../codec/segment-writer.ts";
 
 /**
@@ -15,55 +14,34 @@ import { SegmentWriter } from "../codec/segment-writer.ts";
  */
 export const PROTOCOL_VERSION = 1;
 
-/** What a frame carries: a message of ports.ts, or the transport's own traffic. */
-export type FrameType =
-  | "ping"
-  | "pong"
-  | "raft"
-  | "forward"
-  | "forwardRejected"
-  | "adminRequest"
-  | "adminResponse"
-  | "leaderClock"
-  | "hashRequest"
-  | "hashReport"
-  | "announcement"
-  | "leaseRequest"
-  | "leaseResponse"
-  | "snapshotBegin"
-  | "snapshotChunk"
-  | "snapshotEnd"
-  | "snapshotAck"
-  | "snapshotResult"
-  | "query"
-  | "queryResponse"
-  | "queryError"
-  | "shardCalls";
+/** The frame types. Each is encoded as its index in this list, so add new ones at the end. */
+export const FRAME_TYPES = [
+  "ping",
+  "pong",
+  "raft",
+  "forward",
+  "forwardRejected",
+  "adminRequest",
+  "adminResponse",
+  "leaderClock",
+  "hashRequest",
+  "hashReport",
+  "announcement",
+  "leaseRequest",
+  "leaseResponse",
+  "snapshotBegin",
+  "snapshotChunk",
+  "snapshotEnd",
+  "snapshotAck",
+  "snapshotResult",
+  "query",
+  "queryResponse",
+  "queryError",
+  "shardCalls",
+] as const;
 
-const types = codeTable<FrameType>("frame type", {
-  ping: 1,
-  pong: 2,
-  raft: 3,
-  forward: 4,
-  forwardRejected: 5,
-  adminRequest: 6,
-  adminResponse: 7,
-  leaderClock: 8,
-  hashRequest: 9,
-  hashReport: 10,
-  announcement: 11,
-  leaseRequest: 12,
-  leaseResponse: 13,
-  snapshotBegin: 16,
-  snapshotChunk: 17,
-  snapshotEnd: 18,
-  snapshotAck: 19,
-  snapshotResult: 20,
-  query: 24,
-  queryResponse: 25,
-  queryError: 26,
-  shardCalls: 27,
-});
+/** What a frame carries: a message of ports.ts, or the transport's own traffic. */
+export type FrameType = (typeof FRAME_TYPES)[number];
 
 /** The size of a frame's length field, a u32 that counts all bytes after it. */
 const LENGTH_BYTES = 4;
@@ -111,7 +89,7 @@ export function encodeFrame(
   for (const segment of segments) bytes += segment.length;
   new DataView(first.buffer, first.byteOffset).setUint32(0, bytes - LENGTH_BYTES);
   first[LENGTH_BYTES] = PROTOCOL_VERSION;
-  first[LENGTH_BYTES + VERSION_BYTES] = types.encode(type);
+  first[LENGTH_BYTES + VERSION_BYTES] = FRAME_TYPES.indexOf(type);
   first.set(way, LENGTH_BYTES + VERSION_BYTES + TYPE_BYTES);
   return { segments, bytes };
 }
@@ -204,7 +182,8 @@ export class FrameReader {
     const reader = new DataView(bytes.buffer, bytes.byteOffset);
     const version = reader.getUint8(0);
     if (version !== PROTOCOL_VERSION) throw new DecodeError(`frame version ${version}`);
-    const type = types.decode(reader.getUint8(VERSION_BYTES));
+    const type = FRAME_TYPES[reader.getUint8(VERSION_BYTES)];
+    if (type === undefined) throw new DecodeError(`frame type ${bytes[VERSION_BYTES]} is unknown`);
     if (
       !isEqual(bytes.subarray(VERSION_BYTES + TYPE_BYTES, FIELDS_BYTES), this.#options.expected)
     ) {

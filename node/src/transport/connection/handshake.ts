@@ -22,7 +22,6 @@ import {
   toIncarnation,
   toNodeId,
 } from "../../raft/index.ts";
-import { codeTable } from "../codec/code-table.ts";
 import { PROTOCOL_VERSION } from "./frame.ts";
 
 /** Minimum size of the peer secret. A shorter one could be guessed from a recorded handshake. */
@@ -33,7 +32,9 @@ export const SECRET_BYTES_MIN = 32;
  * must not wait behind large ones. A trial only shows that a connection could be made. A shard
  * connection carries the calls of a router, which may belong to another Raft group.
  */
-export type Purpose = "messages" | "snapshot" | "urgent" | "trial" | "query" | "shard";
+export type Purpose = (typeof PURPOSES)[number];
+/** A purpose is encoded as its index in this list, so add new ones at the end. */
+export const PURPOSES = ["messages", "snapshot", "urgent", "trial", "query", "shard"] as const;
 
 /** Why a connection was rejected before its first frame; each has a counter. */
 export type RejectionReason =
@@ -126,15 +127,6 @@ export const HELLO_BYTES: number = 4 + 1 + 1 + CLUSTER_BYTES + 2 * NODE_BYTES + 
 const DIALLER_LABEL = "kvcluster peer handshake v1: the dialler knows the secret";
 const ACCEPTOR_LABEL = "kvcluster peer handshake v1: the acceptor knows the secret";
 
-const purposes = codeTable<Purpose>("purpose", {
-  messages: 1,
-  snapshot: 2,
-  urgent: 3,
-  trial: 4,
-  query: 5,
-  shard: 6,
-});
-const PURPOSE_MAX = 6;
 const WAIT: HandshakeStep = { type: "wait" };
 const NOTHING = new Uint8Array(0);
 
@@ -200,7 +192,7 @@ export class DialHandshake implements Handshake {
     this.hello = new ByteWriter(HELLO_BYTES)
       .u32(MAGIC)
       .u8(PROTOCOL_VERSION)
-      .u8(purposes.encode(target.purpose))
+      .u8(PURPOSES.indexOf(target.purpose))
       .raw(Buffer.from(options.clusterId, "hex"))
       .u64(options.self)
       .raw(Buffer.from(options.incarnation, "hex"))
@@ -258,8 +250,8 @@ export class AcceptHandshake implements Handshake {
     const reader = new ByteReader(hello);
     const magic = reader.u32();
     const version = reader.u8();
-    const purpose = reader.u8();
-    if (magic !== MAGIC || version !== PROTOCOL_VERSION || purpose < 1 || purpose > PURPOSE_MAX) {
+    const purpose = PURPOSES[reader.u8()];
+    if (magic !== MAGIC || version !== PROTOCOL_VERSION || purpose === undefined) {
       return rejected("badHello");
     }
     const cluster = Buffer.from(reader.raw(CLUSTER_BYTES)).toString("hex");
@@ -268,16 +260,12 @@ export class AcceptHandshake implements Handshake {
     const to = readNode(reader);
     if (from.id < 1 || from.group !== RAFT_GROUP) return rejected("badHello");
     // Skip the node ID checks for a router: it addresses the shard, and its ID is from another.
-    if (purposes.decode(purpose) !== "shard") {
+    if (purpose !== "shard") {
       if (to.id !== this.#options.self || to.group !== RAFT_GROUP) return rejected("wrongNode");
       if (from.id === this.#options.self) return rejected("ownId");
       if (to.incarnation !== this.#options.incarnation) return rejected("wrongIncarnation");
     }
-    this.#claim = {
-      peer: toNodeId(from.id),
-      incarnation: from.incarnation,
-      purpose: purposes.decode(purpose),
-    };
+    this.#claim = { peer: toNodeId(from.id), incarnation: from.incarnation, purpose };
     const nonce = drawNonce(this.#options);
     this.#challenge = { hello, nonce, binding: this.#options.binding() };
     this.#awaited = new FixedBytes(PROOF_BYTES);

@@ -5,12 +5,11 @@
  * position.
  */
 import { createHash } from "node:crypto";
-import { ByteReader, ByteWriter, DecodeError } from "../../../codec/index.ts";
-import { type Revision, toRevision } from "../../../kv/index.ts";
+import { ByteWriter, bytes, decode, encode, struct, versioned } from "../../../codec/index.ts";
+import { type Revision, revisionFormat } from "../../../kv/index.ts";
 import { ApiError } from "../../../service/index.ts";
 import type { ListRange } from "./parameters.ts";
 
-const FORMAT_VERSION = 1;
 const DIGEST_BYTES = 12;
 /** Maximum length of a continue token: the largest allowed key, plus a margin. */
 const TOKEN_CHARS_MAX = 100_000;
@@ -29,6 +28,8 @@ export interface ContinuePoint {
   readonly start: Uint8Array;
 }
 
+const pointFormat = versioned(1, struct<ContinuePoint>({ revision: revisionFormat, start: bytes }));
+
 function digest(payload: Uint8Array, scope: TokenScope): Uint8Array {
   const list = new ByteWriter().bytes(scope.start).bytes(scope.end);
   if (scope.delimiter !== null) list.bytes(scope.delimiter);
@@ -42,26 +43,12 @@ function digest(payload: Uint8Array, scope: TokenScope): Uint8Array {
 
 /** Encodes a continue token, which is safe to use in a URL. */
 export function encodeContinue(point: ContinuePoint, scope: TokenScope): string {
-  const payload = new ByteWriter()
-    .u8(FORMAT_VERSION)
-    .u64(point.revision)
-    .bytes(point.start)
-    .finish();
+  const payload = encode(pointFormat, point);
   return Buffer.concat([payload, digest(payload, scope)]).toString("base64url");
 }
 
 function reject(why: string, cause?: unknown): ApiError {
   return new ApiError("INVALID_CONTINUE", `the continue token ${why}`, { cause });
-}
-
-function decodePayload(payload: Uint8Array): ContinuePoint {
-  const reader = new ByteReader(payload);
-  const version = reader.u8();
-  if (version !== FORMAT_VERSION) throw new DecodeError(`unknown version ${version}`);
-  const revision = toRevision(reader.u64());
-  const start = reader.bytes();
-  reader.end();
-  return { revision, start };
 }
 
 function isInside(key: Uint8Array, { start, end }: ListRange): boolean {
@@ -73,18 +60,18 @@ export function decodeContinue(token: string, scope: TokenScope): ContinuePoint 
   if (token.length > TOKEN_CHARS_MAX || !/^[A-Za-z0-9_-]+$/.test(token)) {
     throw reject("is not one of this API");
   }
-  const bytes = Buffer.from(token, "base64url");
-  const payload = bytes.subarray(0, Math.max(0, bytes.length - DIGEST_BYTES));
+  const raw = Buffer.from(token, "base64url");
+  const payload = raw.subarray(0, Math.max(0, raw.length - DIGEST_BYTES));
   // Re-encoding detects stray bits after the last byte, which base64 decoders ignore.
-  if (bytes.length <= DIGEST_BYTES || bytes.toString("base64url") !== token) {
+  if (raw.length <= DIGEST_BYTES || raw.toString("base64url") !== token) {
     throw reject("is damaged");
   }
-  if (Buffer.compare(bytes.subarray(payload.length), digest(payload, scope)) !== 0) {
+  if (Buffer.compare(raw.subarray(payload.length), digest(payload, scope)) !== 0) {
     throw reject("was changed or belongs to a list of another range or cluster");
   }
   let point: ContinuePoint;
   try {
-    point = decodePayload(payload);
+    point = decode(pointFormat, payload);
   } catch (cause) {
     throw reject("is of an unknown format", cause);
   }

@@ -1,0 +1,44 @@
+/** The binary formats of the cluster settings. Their feature version serves as format version. */
+import { bytes, type Format, or, refined, struct, text, u32, u64 } from "../../codec/index.ts";
+import { archiveStateFormat } from "../archive.ts";
+import { checkFeatureVersion } from "../cluster-settings.ts";
+import type { ClusterSettings, Reencryption, SealingKey } from "../types.ts";
+import { revision } from "./fields.ts";
+import { importStateFormat } from "./import.ts";
+import { shardStateFormat } from "./shard.ts";
+
+/** Throws NewerVersionError for an unknown version. It comes first, so an older binary stops. */
+export const featureVersionFormat: Format<number> = refined(u32, (version) => {
+  if (version === 0) throw new RangeError("there is no feature version 0");
+  checkFeatureVersion(version);
+  return version;
+});
+
+export const sealingKeyFormat: Format<SealingKey | null> = or(
+  struct<SealingKey>({ id: text, fingerprint: text }),
+  null,
+);
+
+/** Decodes to a copy, because a view would keep the whole input in memory. */
+const copiedBytes = refined(bytes, (view): Uint8Array => new Uint8Array(view));
+const reencryption = struct<Reencryption>({
+  startedAt: u64,
+  keysDone: u64,
+  revision,
+  endedAtMs: u64,
+  next: or(copiedBytes, null),
+});
+const changeable = { featureVersion: featureVersionFormat, sealingKey: sealingKeyFormat };
+
+/** The format of the settings in a `changeSettings` command, which can't set the other fields. */
+export const settingsChangeFormat: Format<ClusterSettings> =
+  struct<Pick<ClusterSettings, keyof typeof changeable>>(changeable);
+
+export const settingsFormat: Format<ClusterSettings> = struct({
+  ...changeable,
+  reencryption: or(reencryption, undefined),
+  import: or(importStateFormat, undefined),
+  sharding: or(shardStateFormat, undefined),
+  archive: or(archiveStateFormat, undefined),
+  demotedAt: or(u64, undefined),
+});

@@ -1,0 +1,171 @@
+/** A sample of every variant of a command and of a result. The compiler reports a missing one. */
+import {
+  type ArchiveStep,
+  type Command,
+  type CommandResult,
+  type Condition,
+  type Move,
+  type ShardMap,
+  type ShardStep,
+  TIMELINE_ORIGINS,
+  toRevision,
+} from "../../src/kv/index.ts";
+import { SAMPLE_IMPORT } from "./sample-import.ts";
+
+type Samples<T extends { readonly type: string }> = {
+  readonly [Type in T["type"]]: Omit<Extract<T, { readonly type: Type }>, "type">;
+};
+
+function each<T extends { readonly type: string }>(samples: NoInfer<Samples<T>>): readonly T[] {
+  return Object.entries<object>(samples).map(([type, fields]) => ({ type, ...fields }) as T);
+}
+
+const key = Uint8Array.of(0x6b);
+const value = Uint8Array.of(0x76);
+const revision = toRevision(2 ** 40);
+const lease = 2n ** 64n - 1n;
+const range = { start: key, end: value };
+const limits = { keysMax: 1, bytesMax: 2 };
+const growthMax = [{ prefix: key, keys: 3, bytes: 4 }];
+const mark = { id: new Uint8Array(16).fill(1), fingerprint: new Uint8Array(16).fill(2), key: "k" };
+
+export const SAMPLE_RESULTS: readonly CommandResult[] = each<CommandResult>({
+  put: { revision, created: true, lease },
+  deleted: { revision, count: 1 },
+  batch: { revision, puts: 1, deletes: 2 },
+  transaction: { revision, succeeded: true, changes: 2 },
+  checkpointed: { revision },
+  granted: { revision, lease },
+  repeated: { revision, record: 1 },
+  compacted: { revision, compactRevision: toRevision(1) },
+  verified: { revision },
+  settings: { revision },
+  failed: { revision, code: "DEMOTED", current: toRevision(1) },
+});
+
+const interval = { start: "a", end: "b" };
+const size = { keys: 1, bytes: 2 };
+const move: Move = { ...interval, id: 3, from: 0, to: 1, reason: "manual", size, startedAtMs: 4 };
+const map: ShardMap = {
+  version: 1,
+  shards: (["filling", "active", "draining"] as const).map((phase) => ({
+    clusterId: "c",
+    members: [{ name: "n", peerAddress: "p" }],
+    phase,
+  })),
+  prefixes: ["p"],
+  wantedPrefixes: ["w"],
+  balances: true,
+  retainMs: 2,
+  goal: { ...interval, to: 1 },
+  move,
+  cancelReason: "r",
+  last: { move, cancelReason: "l" },
+};
+const batch = {
+  cursor: { key: "k", revision: 1, sub: 2, record: 3, isCaughtUp: true },
+  changes: [
+    { key, value, modRevision: revision, createRevision: toRevision(1), version: 2, lease },
+  ],
+  records: [{ ...mark, atMs: 1, result: { type: "verified", revision } as const }],
+};
+const shardSteps: readonly ShardStep[] = [
+  ...each<ShardStep>({
+    configure: { shard: 1, map },
+    advance: { revision },
+    forget: { revision },
+    begin: { move },
+    copy: { move: 1, steps: 2, batch },
+    freeze: { move },
+    thaw: { revision },
+    cancel: { move: 1 },
+    release: { move, copiedRevision: 1, targetRevision: 2, size },
+    adopt: { move: 1, until: 2 },
+    discard: { move: 1 },
+    purge: { move: 1 },
+    widenLease: { lease, span: interval },
+    endGuest: { lease, grantedAt: 1 },
+    pause: {},
+    resume: { revision },
+    reset: { expected: "e", ranges: [interval], revision, map, move: 1 },
+  }),
+  ...(["fill", "drain", "gather", "bytes", "requests"] as const).map(
+    (reason): ShardStep => ({ type: "begin", move: { ...move, reason } }),
+  ),
+];
+
+const progress = { index: 1, revision: 2, timeMs: 3, keys: [], inheritedKeys: ["k"] };
+const timeline = { id: "t", beganAtMs: 1, parent: "p", parentRevision: 2, firstRevision: 3 };
+const begin = { term: 1, clusterId: "c", inheritedShards: ["s"], progress };
+const archiveSteps: readonly ArchiveStep[] = [
+  ...TIMELINE_ORIGINS.toSorted().map(
+    (origin): ArchiveStep => ({ type: "begin", ...begin, timeline: { ...timeline, origin } }),
+  ),
+  ...each<Exclude<ArchiveStep, { readonly type: "begin" }>>({
+    claim: { term: 1, timeline: "t", writer: "w", revisionMin: 2 },
+    checkpoint: { term: 1, timeline: "t", progress },
+    demote: {},
+    fence: {},
+    cancel: { cancellation: "c" },
+    resume: { cancellation: "c" },
+    promote: { clearsFence: true },
+  }),
+];
+
+const conditions = each<Condition>({ none: {}, absent: {}, exists: {}, modRevision: { revision } });
+const put = { type: "put", key, value } as const;
+
+const commands = each<Exclude<Command, { readonly type: "import" | "shard" | "archive" }>>({
+  put: { key, value, lease, condition: { type: "none" }, growthMax },
+  delete: { key, condition: { type: "none" } },
+  deleteRange: { ...range, ...limits },
+  batch: { operations: [put, { ...put, lease: "kept" }, { type: "delete", key }], growthMax },
+  transaction: {
+    ...limits,
+    growthMax,
+    comparisons: [
+      { range, target: "version", operator: "=", operand: 0 },
+      { range, target: "createRevision", operator: ">", operand: -1 },
+      { range, target: "modRevision", operator: "<", operand: 2 ** 53 },
+      { range, target: "lease", operator: "!=", operand: lease },
+      { range: { start: key, end: null }, target: "value", holds: true, keys: 1, revision },
+    ],
+    success: [{ type: "transaction", comparisons: [], success: [], failure: [] }],
+    failure: [
+      { ...put, returnsPrevious: true, lease, mustExist: true },
+      { ...put, returnsPrevious: false, keepsValue: true, valueRevision: revision },
+      { type: "delete", range, returnsPrevious: true },
+      { type: "range", revision },
+      { type: "reject", code: "KEY_NOT_FOUND" },
+    ],
+  },
+  readOnlyTransaction: { revision, succeeded: true },
+  grantLease: { lease, ttlMs: 1, owner: "o", leasesMax: 2 },
+  reject: { code: "CONFLICT" },
+  idempotent: { mark, command: { type: "reject", code: "CONFLICT" } },
+  revokeLease: { lease, prefixes: [key] },
+  expireLease: { lease, term: 1, grantedAt: 2 },
+  checkpointLeases: { term: 1, clockMs: 2, idle: [{ lease, grantedAt: 3 }], renewed: [] },
+  compact: { revision },
+  verifyHash: { index: 1, hash: 2 },
+  changeSettings: {
+    configurationIndex: 2,
+    settings: { featureVersion: 1, sealingKey: { id: "k", fingerprint: "f" } },
+  },
+  beginReencryption: {},
+  reencrypt: {
+    startedAt: 1,
+    keys: 2,
+    from: key,
+    next: value,
+    values: [{ key, modRevision: revision, value }],
+  },
+});
+
+export const SAMPLE_COMMANDS: readonly Command[] = [
+  ...commands,
+  ...conditions.map((condition): Command => ({ ...put, condition })),
+  ...SAMPLE_IMPORT,
+  ...shardSteps.map((step): Command => ({ type: "shard", step })),
+  ...archiveSteps.map((step): Command => ({ type: "archive", step })),
+];
