@@ -2,7 +2,7 @@
 # croner 11.2.0 rejects `0 0/6 * * *` (every six hours) by default. croner 9.1.0 accepts it.
 #
 # Seen: "stepping with numeric prefix ('0/6') is not allowed". With `sloppyRanges`, the next hours
-# are 6,12,18, as in 9.1.0. node/src/backup/archive/destination.ts sets that option. Needs npm.
+# are 6,12,18, as in 9.1.0. node/src/backup/restore/destination.ts sets that option. Needs npm.
 set -euo pipefail
 directory=$(mktemp -d)
 trap 'rm -rf "$directory"' EXIT

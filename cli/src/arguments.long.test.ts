@@ -1,4 +1,4 @@
-/** Tests invalid arguments of the snapshot tool. Every case starts a process. */
+/** Tests invalid arguments of the backup tool. Every case starts a process. */
 import { testLocalCommands, toolCommands } from "../testing/arguments.ts";
 
 testLocalCommands(toolCommands);

@@ -7,10 +7,10 @@ export function version(): string {
   return String(Object(JSON.parse(readFileSync(file, "utf8"))).version);
 }
 
-/** Returns the arguments that run a node tool: from source if `kv` runs from source. */
-export function toolCommand(name: "snapshot-tool" | "backup-tool"): readonly string[] {
+/** Returns the arguments that run the node's backup tool: from source if `kv` runs from source. */
+export function toolCommand(): readonly string[] {
   const isSource = import.meta.filename.endsWith(".ts");
-  const program = isSource ? `src/bin/${name}.ts` : `dist/${name}.js`;
+  const program = isSource ? "src/bin/backup-tool.ts" : "dist/backup-tool.js";
   const path = join(import.meta.dirname, "../../node", program);
   if (existsSync(path)) return [...process.execArgv, path];
   throw new Error("this needs the node's binaries: use the kv in the node's image");

@@ -9,10 +9,15 @@ import { LaunchError } from "./launch-error.ts";
 import type { LocalNode } from "./launch-settings.ts";
 import { nodeEnvironment } from "./node-config.ts";
 import { nodeCommand } from "./node-process.ts";
-import type { RecoveryParts } from "./recovery.ts";
 
 const PROGRESS_MS = 5_000;
 const ERROR_CHARS_MAX = 16_384;
+
+export interface ToolOptions {
+  readonly env: NodeJS.ProcessEnv;
+  readonly signal: AbortSignal;
+  readonly print: (line: string) => void;
+}
 
 /**
  * @param node gets the tool's pid, so that `stopOrphans` finds it if the launcher is killed
@@ -20,7 +25,7 @@ const ERROR_CHARS_MAX = 16_384;
  * @throws LaunchError with the tool's message
  */
 export async function runBackupTool(
-  { env, signal, print }: RecoveryParts,
+  { env, signal, print }: ToolOptions,
   words: readonly string[],
   node?: LocalNode,
 ): Promise<string> {

@@ -78,11 +78,6 @@ function hasTexts<Name extends string>(
   return names.every((name) => typeof Object(value)[name] === "string");
 }
 
-/** Detects a record from a development build. It also has version 1, but another format name. */
-function isDevelopmentRecord(text: string): boolean {
-  return /"format":\s*"kvcluster local cluster"/.test(text);
-}
-
 /** Parses `cluster.json`. Returns the record, or an error that describes what is wrong. */
 function decodeClusterRecord(text: string): ClusterRecord | { readonly error: string } {
   let document: Partial<Record<keyof ClusterRecord, unknown>>;
@@ -303,8 +298,7 @@ export function openClusterDirectory(
   const path = settings.dataDir;
   const names = listDirectory(path);
   const isWhole = names.includes(RECORD_FILE);
-  if (isWhole) assertSupported(path);
-  else assertEmptyOrBegun(settings, names);
+  if (!isWhole) assertEmptyOrBegun(settings, names);
   const lock = lockDirectory(path);
   try {
     const notices: string[] = [];
@@ -336,17 +330,6 @@ function listDirectory(path: string): string[] {
       cause,
     });
   }
-}
-
-/** Checks the directory's format. It runs before locking, which writes to the directory. */
-function assertSupported(path: string): void {
-  if (!isDevelopmentRecord(readFileSync(join(path, RECORD_FILE), "utf8"))) return;
-  throw new LaunchError(
-    `${path} was written by a development build whose format this version can't read ` +
-      "(UNSUPPORTED_FORMAT). Nothing was changed.\n" +
-      "Move or delete the directory, or set KV_DATA to another one.\n" +
-      "To keep the keys, run `kv export` with the build that wrote them, and then `kv import`.",
-  );
 }
 
 /** Returns advice for a missing or damaged file. @param record null if it's unreadable */

@@ -305,7 +305,7 @@ export class Launcher {
     if (shards > 1) return await restoreShards(this.#recoveryParts, restoreFile, shards);
     const signal = this.#stopping.signal;
     const node = describeNode(settings, 1);
-    await restoreNode(node, { restoreFile, secrets: directory.secrets, env, signal });
+    await restoreNode(node, { restoreFile, secrets: directory.secrets, env, signal, print });
   }
 
   /** Recovers from a lost quorum, once the running nodes confirm that it's lost. */

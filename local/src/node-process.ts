@@ -172,7 +172,7 @@ export interface NodeProcessParts {
 const LOG_TAIL_LINES = 12;
 
 /** Returns the arguments that run a node script, from source or from the build like this file. */
-export function nodeCommand(name: "main" | "snapshot-tool" | "backup-tool"): readonly string[] {
+export function nodeCommand(name: "main" | "backup-tool"): readonly string[] {
   const root = join(import.meta.dirname, "../../node");
   const isSource = import.meta.filename.endsWith(".ts");
   const script = join(root, isSource ? `src/bin/${name}.ts` : `dist/${name}.js`);

@@ -26,6 +26,7 @@ import {
   rmSync,
 } from "node:fs";
 import { basename, join } from "node:path";
+import { runBackupTool } from "./backup-tool.ts";
 import type { ClusterDirectory } from "./cluster-directory.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import {
@@ -38,7 +39,7 @@ import { adviseWithoutData } from "./lost-data.ts";
 import { byLogEnd, type LogEnd } from "./lost-quorum.ts";
 import { writeNodeConfig } from "./node-config.ts";
 import { writePrivateFile } from "./private-files.ts";
-import { cannotRestore, runSnapshotTool } from "./restore-node.ts";
+import { cannotRestore } from "./restore-node.ts";
 
 export const UNFINISHED = "recovering";
 /** Name prefix of the per-shard status files in `UNFINISHED`. The shard's number follows. */
@@ -54,7 +55,7 @@ export interface RecoveryParts {
   readonly print: (line: string) => void;
 }
 
-/** The result of `snapshot-tool salvage --dry-run`. */
+/** The result of `backup-tool salvage --dry-run`. */
 type Contents =
   | { readonly state: "blank" }
   | ({ readonly state: "member"; readonly clusterId: string } & LogEnd)
@@ -65,7 +66,7 @@ export async function recover(parts: RecoveryParts): Promise<void> {
   const { settings, directory, print } = parts;
   const survivors: LocalNode[] = [];
   for (const shard of [0, ...directory.shardNumbers()]) {
-    // If a needed shard has no survivor, the snapshot tool restores it from the archive.
+    // If a needed shard has no survivor, the backup tool restores it from the archive.
     const best = await chooseSurvivor(parts, shard);
     if (best !== undefined) survivors.push(best);
   }
@@ -86,8 +87,14 @@ export async function recover(parts: RecoveryParts): Promise<void> {
   const unfinished = join(directory.path, UNFINISHED);
   const target = join(unfinished, basename(first.dataDir));
   const source = ["--salvage", survivor.dataDir, ...archiveFlags(parts)];
-  const words = ["restore", ...source, "--config", first.configFile, `--dataDir=${target}`];
-  const output = await runSnapshotTool(words, { ...parts, node: first }).catch((cause: unknown) => {
+  const words = [
+    "restore-snapshot",
+    ...source,
+    "--config",
+    first.configFile,
+    `--dataDir=${target}`,
+  ];
+  const output = await runBackupTool(parts, words, first).catch((cause: unknown) => {
     const advice = `To use another survivor, move ${survivor.directory} away and try again.`;
     throw cannotSalvage(survivor.name, cause, advice);
   });
@@ -135,7 +142,7 @@ async function recoverShards(parts: RecoveryParts, survivors: readonly LocalNode
   const directories = survivors.map(({ dataDir }) => dataDir);
   const words = ["salvage", ...directories, file, ...archiveFlags(parts)];
   const node = survivors[0] ?? describeNode(settings, 1);
-  const output = await runSnapshotTool(words, { ...parts, node }).catch((cause: unknown) => {
+  const output = await runBackupTool(parts, words, node).catch((cause: unknown) => {
     const advice = "Nothing was changed. To leave a node out, move its directory away.";
     throw cannotSalvage("the store", cause, advice);
   });
@@ -159,7 +166,7 @@ export async function restoreShards(
   commit(parts, outputs, "Restored");
 }
 
-/** Builds the first node of each shard. @returns the snapshot tool's output for each shard */
+/** Builds the first node of each shard. @returns the backup tool's output for each shard */
 async function buildShards(
   parts: RecoveryParts,
   restoreFile: string,
@@ -174,9 +181,9 @@ async function buildShards(
     writeNodeConfig(node, secrets);
     const target = join(shardDirectory(join(path, UNFINISHED), shard), basename(node.dataDir));
     const settings = ["--config", node.configFile, `--dataDir=${target}`];
-    const words = ["restore", restoreFile, ...flags, ...settings];
+    const words = ["restore-snapshot", restoreFile, ...flags, ...settings];
     try {
-      outputs.push(await runSnapshotTool(words, { ...parts, node }));
+      outputs.push(await runBackupTool(parts, words, node));
     } catch (cause) {
       throw cannotRestore({ restoreFile, secrets }, cause);
     }
@@ -245,7 +252,7 @@ async function chooseSurvivor(parts: RecoveryParts, shard: number): Promise<Loca
   const survivors: (LogEnd & { readonly node: LocalNode })[] = [];
   for (const node of directory.nodeIds(shard).map((id) => describeNode(settings, id, shard))) {
     const words = ["salvage", node.dataDir, "--dry-run"];
-    const contents: Contents = JSON.parse(await runSnapshotTool(words, { ...parts, node }));
+    const contents: Contents = JSON.parse(await runBackupTool(parts, words, node));
     print(`  ${node.name}: ${describeContents(contents, clusterId)}`);
     const isOurs =
       contents.state === "member" && (clusterId === null || contents.clusterId === clusterId);

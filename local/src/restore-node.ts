@@ -1,29 +1,25 @@
-/** Runs the snapshot tool for a stopped node of the local cluster, such as for a restore. */
-import { execFile } from "node:child_process";
-import { createReadStream, rmSync, statSync, writeFileSync } from "node:fs";
+/** Restores a backup file into a stopped node of the local cluster. */
+import { createReadStream, statSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
-import { promisify } from "node:util";
 import { BACKUP_HEADER_BYTES_MAX, BACKUP_MAGIC, BACKUP_VERSION_SHARDED } from "@kvcluster/protocol";
+import { runBackupTool, type ToolOptions } from "./backup-tool.ts";
 import type { SecretFiles } from "./cluster-directory.ts";
 import { LaunchError, messageOf } from "./launch-error.ts";
 import type { LocalNode } from "./launch-settings.ts";
-import { nodeEnvironment, writeNodeConfig } from "./node-config.ts";
-import { nodeCommand } from "./node-process.ts";
+import { writeNodeConfig } from "./node-config.ts";
 
-export interface RestoreParts {
+export interface RestoreParts extends ToolOptions {
   readonly restoreFile: string;
   readonly secrets: SecretFiles;
-  readonly env: NodeJS.ProcessEnv;
-  readonly signal: AbortSignal;
 }
 
 /** Restores a backup into a node. @throws LaunchError if it's rejected; the node stays blank */
 export async function restoreNode(node: LocalNode, parts: RestoreParts): Promise<void> {
-  const { restoreFile, secrets, env, signal } = parts;
+  const { restoreFile, secrets } = parts;
   writeNodeConfig(node, secrets);
   try {
-    const words = ["restore", restoreFile, "--config", node.configFile];
-    await runSnapshotTool(words, { node, env, signal });
+    const words = ["restore-snapshot", restoreFile, "--config", node.configFile];
+    await runBackupTool(parts, words, node);
   } catch (cause) {
     throw cannotRestore(parts, cause);
   }
@@ -51,30 +47,7 @@ export async function countShards(file: string): Promise<number> {
     const { shards } = JSON.parse(String(await read(start.length, bytes)));
     return Array.isArray(shards) ? Math.max(1, shards.length) : 1;
   } catch {
-    // The snapshot tool reads the file next, and reports what is wrong with it.
+    // The backup tool reads the file next, and reports what is wrong with it.
     return 1;
-  }
-}
-
-/**
- * Runs the snapshot tool. Its pid goes into the node's pid file, so that `stopOrphans` finds a
- * restore that has outlived a killed launcher.
- * @returns the JSON document that the tool prints
- * @throws LaunchError with the tool's message
- */
-export async function runSnapshotTool(
-  words: readonly string[],
-  { node, env, signal }: Pick<RestoreParts, "env" | "signal"> & { readonly node: LocalNode },
-): Promise<string> {
-  const given = [...nodeCommand("snapshot-tool"), ...words];
-  const run = promisify(execFile)(process.execPath, given, { env: nodeEnvironment(env), signal });
-  try {
-    writeFileSync(node.pidFile, `${run.child.pid}\n`, { mode: 0o600 });
-    return (await run).stdout;
-  } catch (cause) {
-    const stderr = String(Reflect.get(Object(cause), "stderr") ?? "").trim();
-    throw new LaunchError(stderr || String(cause), { cause });
-  } finally {
-    rmSync(node.pidFile, { force: true });
   }
 }

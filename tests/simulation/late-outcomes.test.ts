@@ -29,7 +29,7 @@ async function auditOf(
   const log = await audit.open();
   await using cleanup = new AsyncDisposableStack();
   cleanup.defer(() => log.close());
-  const local = new LocalReplica(trio.replica(at), new Scheduler().reads, "write");
+  const local = new LocalReplica(trio.replica(at), new Scheduler().reads, { access: "write" });
   const port = new AuditedReplica(local, log, actor);
   const ends = commands.map((command) =>
     assert.rejects(port.propose(command, 30), { code: "OUTCOME_UNKNOWN" }),

@@ -6,7 +6,7 @@ import { pathToFileURL } from "node:url";
 
 export type KvModule = typeof import("../../node/src/kv/index.ts");
 type ArchiveModule = typeof import("../../node/src/archive/index.ts");
-type ArchivedStateModule = typeof import("../../node/src/storage/archived-state.ts");
+type ArchivedStateModule = typeof import("../../node/src/backup/restore/archived-state.ts");
 type MvccModule = typeof import("../../node/src/mvcc/index.ts");
 type RaftModule = typeof import("../../node/src/raft/index.ts");
 type ReplicaModule = typeof import("../../node/src/replica/index.ts");
@@ -38,7 +38,7 @@ export async function loadSystem(source: string): Promise<System> {
   return {
     archive: {
       ...(await load<ArchiveModule>("archive/index.ts")),
-      ...(await load<ArchivedStateModule>("storage/archived-state.ts")),
+      ...(await load<ArchivedStateModule>("backup/restore/archived-state.ts")),
     },
     kv: await load<KvModule>("kv/index.ts"),
     mvcc: await load<MvccModule>("mvcc/index.ts"),

@@ -36,9 +36,9 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   "node/kv": below.l0,
   "node/replica": below.l1,
   "node/shards": below.l2,
-  "node/archive": [...below.l2, "node/shards"],
+  "node/archive": below.l2,
   "node/mvcc": below.l2,
-  "node/storage": [...below.l2, "node/mvcc", "node/native", "node/archive"],
+  "node/storage": [...below.l2, "node/mvcc", "node/native"],
   "node/transport": [...below.l2, "node/tls", "node/shards"],
   "node/crypto": [...below.l2, "node/native"],
   "node/config": below.l2,
@@ -55,7 +55,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   ],
   node: [
     ...below.l2,
-    ...["node/storage", "node/transport", "node/crypto", "node/config"],
+    ...["node/mvcc", "node/storage", "node/transport", "node/crypto", "node/config"],
     ...["node/service", "node/auth", "node/api/http", "node/api/etcd", "node/api/grpc"],
     ...["node/api/rpc", "node/metrics", "node/native", "node/shards", "node/archive"],
   ],
@@ -105,8 +105,16 @@ function layerOf(path: string): string | undefined {
   return workspace in layers && workspace !== "node" ? workspace : layerOfNodeRoot(path);
 }
 
+/** The directories of the layer `node`, from the top down. None may import one above it. */
+const NODE_ROOT = ["bin", "server", "backup"];
+
+/** Returns a path's position in `NODE_ROOT`, or -1 if it's elsewhere. */
+function depthInNodeRoot(path: string): number {
+  return NODE_ROOT.findIndex((name) => path.startsWith(`node/src/${name}/`));
+}
+
 function layerOfNodeRoot(path: string): string | undefined {
-  return /^node\/src\/(bin|server|lifecycle|backup)\//.test(path) ? "node" : undefined;
+  return depthInNodeRoot(path) < 0 ? undefined : "node";
 }
 
 interface Import {
@@ -139,6 +147,9 @@ function judgeImport(from: string, path: string, specifier: string): string | un
   const target = posix.join(dirname(path), specifier);
   const to = layerOf(target);
   if (to === undefined) return `${from} imports ${target}, which is in no layer`;
+  if (to === "node" && depthInNodeRoot(target) < depthInNodeRoot(path)) {
+    return `the import ${specifier} points up in the order ${NODE_ROOT.join(", ")}`;
+  }
   if (to === from) return undefined;
   if (to.split("/")[0] !== from.split("/")[0]) {
     return `${from} reaches into another workspace: ${specifier}`;
@@ -229,6 +240,9 @@ test("the layer check detects an import that violates the layering", () => {
     ["node/src/kv/a.ts", 'export { b } from "../codec/byte-reader.ts";'],
     ["node/src/storage/a.ts", 'import { b } from "../transport/index.ts";'],
     ["node/src/storage/a.ts", 'const b = await import("../api/http/index.ts");'],
+    ["node/src/storage/a.ts", 'import { b } from "../archive/index.ts";'],
+    ["node/src/archive/a.ts", 'import { b } from "../shards/index.ts";'],
+    ["node/src/backup/a.ts", 'import { b } from "../server/kv-node.ts";'],
     ["node/src/replica/a.ts", 'import { b } from "../bin/main.ts";'],
     ["node/src/api/http/a.ts", 'import { b } from "@kvcluster/client";'],
     ["node/src/api/http/a.ts", 'import type { b } from "../../replica/index.ts";'],

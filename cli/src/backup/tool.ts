@@ -1,10 +1,11 @@
-/** Runs the node's backup tool, which reads the archive, and shows its progress. */
+/** Runs the node's backup tool, and shows its progress. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
 import { withStops } from "../commands/lock.ts";
 import { exitCodes, ToolError, UsageError } from "../exit-codes.ts";
 import { toolCommand } from "../installed.ts";
@@ -17,7 +18,7 @@ import type { ToolFlags } from "./source.ts";
 const ERROR_CHARS_MAX = 16_384;
 
 export interface ToolCall {
-  /** The backup tool's subcommand and its argument. */
+  /** The backup tool's subcommand and its arguments. A file named `-` is standard input. */
   readonly words: readonly string[];
   readonly flags: ToolFlags;
 }
@@ -56,14 +57,15 @@ export async function* toolOutput(
 ): AsyncGenerator<string, void, void> {
   const { scratch: parent = tmpdir(), ...others } = flags;
   assertNamed("--scratch", String(parent));
-  const args = [...toolCommand("backup-tool"), ...words, ...toArguments(others), "--progress"];
+  const args = [...toolCommand(), ...words, ...toArguments(others), "--progress"];
   // `kv` creates the scratch directory, so that it can remove it even if the tool is killed.
   const scratch =
     "scratch" in flags ? await mkdtemp(join(String(parent), "kv-backup-")) : undefined;
   const child = spawn(process.execPath, [...args, ...toArguments({ scratch })], {
     env: session.streams.env,
-    stdio: ["ignore", "pipe", "pipe"],
   });
+  // The tool may end before it has read everything, and then its own error is the one to report.
+  if (words.includes("-")) pipeline(session.streams.stdin, child.stdin).catch(() => {});
   const stop = (): boolean => child.kill();
   signal.addEventListener("abort", stop);
   const ended = Promise.allSettled([readErrors(session, child.stderr), once(child, "close")]);

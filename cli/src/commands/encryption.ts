@@ -5,7 +5,6 @@ import { escapeControls } from "../output/yaml.ts";
 import { actionOf, type Session } from "../session.ts";
 import { assertNamed } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
-import { runSnapshotTool } from "./snapshot.ts";
 
 async function showStatus(session: Session): Promise<void> {
   const { describeRotation, describeUse, keyUses } = await import("@kvcluster/client/health");
@@ -32,8 +31,10 @@ async function wrapKeys(
   flags: { readonly keyService: string },
 ): Promise<void> {
   assertNamed("--key-service", flags.keyService);
-  const words = [ring, "--key-service", flags.keyService];
-  await session.printDocument(await runSnapshotTool(session, words, "wrap"));
+  assertNamed("the file", ring);
+  const { runTool } = await import("../backup/tool.ts");
+  const words = ["wrap", ring, "--key-service", flags.keyService];
+  await session.printDocument(await runTool(session, words));
 }
 
 export function addEncryptionCommands(program: Command, streams: CliStreams): void {

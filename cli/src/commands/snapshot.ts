@@ -1,16 +1,11 @@
 /** `kv snapshot`: saves a backup of the cluster to a file, and restores from one. */
-import { type ChildProcess, execFile } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { createWriteStream } from "node:fs";
 import { open, rename, rm } from "node:fs/promises";
 import { dirname, join, resolve, sep } from "node:path";
-import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { promisify } from "node:util";
 import type { Command } from "commander";
 import type { SourceFlags } from "../backup/source.ts";
-import { UsageError } from "../exit-codes.ts";
-import { toolCommand } from "../installed.ts";
 import { actionOf, type Session } from "../session.ts";
 import { assertNamed, dataDir } from "../settings.ts";
 import type { CliStreams } from "../streams.ts";
@@ -58,35 +53,11 @@ export async function saveSnapshot(
   );
 }
 
-const USAGE_EXIT_CODE = 2;
-
-function inputOf({ stdin }: ChildProcess): Writable {
-  if (stdin === null) throw new TypeError("execFile always creates a pipe for standard input");
-  return stdin;
-}
-
-/** Runs the node's snapshot tool. @returns the document that it prints */
-export async function runSnapshotTool(
-  session: Session,
-  words: readonly string[],
-  command: "inspect" | "verify" | "salvage" | "restore" | "wrap",
-): Promise<unknown> {
+/** Runs a command of the node's backup tool, and prints its result. */
+async function useTool(session: Session, words: readonly string[], command: string): Promise<void> {
   assertNamed("the file", words[0]);
-  const given = [...toolCommand("snapshot-tool"), command, ...words];
-  const run = promisify(execFile)(process.execPath, given, { env: session.streams.env });
-  // The tool may end before it has read everything, and then its own error is the one to report.
-  if (words.includes("-")) pipeline(session.streams.stdin, inputOf(run.child)).catch(() => {});
-  const { stdout } = await run.catch((error: unknown) => {
-    const [code, stderr] = ["code", "stderr"].map((name) => Reflect.get(Object(error), name));
-    const message = String(stderr ?? "").trim() || String(error);
-    throw code === USAGE_EXIT_CODE ? new UsageError(message) : new Error(message);
-  });
-  return JSON.parse(stdout);
-}
-
-async function useTool(...asked: Parameters<typeof runSnapshotTool>): Promise<void> {
-  const [session] = asked;
-  const document = await runSnapshotTool(...asked);
+  const { runTool } = await import("../backup/tool.ts");
+  const document = await runTool(session, [command, ...words]);
   if (session.wantsDocuments) return await session.printDocument(document);
   await session.printFields(fieldsOf(document));
 }
@@ -156,11 +127,12 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
     ["restore", "start a new cluster from a backup, on an empty node (--config NODE.yaml)"],
   ] as const;
   for (const [name, description] of tools) {
+    const command = name === "restore" ? "restore-snapshot" : name;
     group
       .command(`${name} <file> [settings...]`)
       .description(description)
       .allowUnknownOption()
-      .action(actionOf(streams, (session, words) => useTool(session, words, name)));
+      .action(actionOf(streams, (session, words) => useTool(session, words, command)));
   }
   group
     .command("salvage <data-dir> [more-dirs-and-file...]")

@@ -9,11 +9,11 @@ import { dirname } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { syncDirectory } from "../crypto/index.ts";
 import { firstShardState, isSharded, newestMap, type ShardState } from "../kv/index.ts";
-import type { SnapshotSource } from "../replica/index.ts";
+import { nextChunk, type SnapshotSource } from "../replica/index.ts";
 import { encodeBackup, encodeShardedBackup } from "../service/index.ts";
-import { nextChunk } from "../shards/index.ts";
-import { exportState, type Salvaged, type StoppedMember, summaryOf } from "../storage/index.ts";
-import { NewestData, type RecoveryArchive } from "./archive/recovery.ts";
+import type { Salvaged, StoppedMember } from "../storage/index.ts";
+import { NewestData, type RecoveryArchive } from "./restore/recovery.ts";
+import { exportState, summaryOf } from "./restore/salvaged-state.ts";
 
 const STOP_SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 

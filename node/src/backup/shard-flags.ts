@@ -1,24 +1,19 @@
 /** The flags with which `kv snapshot restore` restores one shard of a sharded backup. */
 import type { Config } from "../config/index.ts";
-import type { ShardChoice } from "../storage/index.ts";
+import type { ShardChoice } from "./restore/restore-shard.ts";
 
 /** The allowed age of `--restore-time`. An old time would reuse earlier IDs and revisions. */
 const AGE_MS = { min: -300_000, max: 86_400_000 };
 
-export interface ShardFlags {
-  readonly shards: string | null;
-  readonly time: string | null;
-}
-
 /** Parses the shard flags. @returns null if unsharded, or an error message if they're wrong */
 export function readShardChoice(
-  { shards, time }: ShardFlags,
+  { shards, "restore-time": time }: { readonly shards?: string; readonly "restore-time"?: string },
   config: Config,
   nowMs: number,
 ): ShardChoice | null | string {
   const { shard } = config.sharding;
-  if (shards === null && time === null && shard <= 0) return null;
-  if (shards === null || time === null || shard < 0)
+  if (shards === undefined && time === undefined && shard <= 0) return null;
+  if (shards === undefined || time === undefined || shard < 0)
     return "restoring a shard needs --shards, --restore-time and the setting sharding.shard";
   const timeMs = /^\d{4}-.*T.*Z$/.test(time) ? Date.parse(time) : Number.NaN;
   if (!(nowMs - timeMs >= AGE_MS.min && nowMs - timeMs <= AGE_MS.max))

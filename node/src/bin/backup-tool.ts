@@ -1,9 +1,11 @@
 /**
- * Runs the commands of `kv backup` that work on an archive, and need no running cluster:
+ * The offline tool. It needs no running cluster. These commands of `kv backup` work on an archive:
  *
  *   keygen|recipient FILE
  *   check|list|versions|plan|test|changes|dump|export|prune URL [flags]
  *   restore URL [flags] [settings of the node, as main.ts takes them]
+ *
+ * The commands for backup files and stopped members are in backup/snapshot-commands.ts.
  *
  * It prints one JSON document (`dump`: JSON lines), or `CODE: message` on standard error.
  */
@@ -11,7 +13,6 @@ import { createHash, randomUUID } from "node:crypto";
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { constants, tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import {
   type BackupProgress,
@@ -20,35 +21,30 @@ import {
   TARGET_FORMS,
 } from "@kvcluster/protocol";
 import { summarize, Timelines } from "../archive/index.ts";
-import { ArchiveKeys, type KeySources } from "../backup/archive/archive-keys.ts";
-import { listChanges } from "../backup/archive/changes.ts";
-import { checkStore, checkUnlessFull } from "../backup/archive/check.ts";
-import { dumpPrefix, exportFile } from "../backup/archive/extract.ts";
+import { keyAccess } from "../backup/key-service.ts";
+import { ArchiveKeys, type KeySources } from "../backup/restore/archive-keys.ts";
+import { listChanges } from "../backup/restore/changes.ts";
+import { checkStore, checkUnlessFull } from "../backup/restore/check.ts";
+import { dumpPrefix, exportFile } from "../backup/restore/extract.ts";
 import {
   generateRecoveryKey,
   pruneTimeline,
   readRecipient,
-} from "../backup/archive/maintenance.ts";
-import { isEmpty, planPromotion, planRestore } from "../backup/archive/plan.ts";
-import { awaitTime, findOwnTimeline } from "../backup/archive/reach.ts";
-import type { Reader } from "../backup/archive/reader.ts";
-import { parsePlan, restoreArchive } from "../backup/archive/restore.ts";
-import { testRestore } from "../backup/archive/restore-test.ts";
-import { withRetries } from "../backup/archive/retrying-store.ts";
-import { writeStatus } from "../backup/archive/standby.ts";
-import { awaitKeyService, KEY_SERVICE_WAIT_MS } from "../backup/key-service.ts";
+} from "../backup/restore/maintenance.ts";
+import { isEmpty, planPromotion, planRestore } from "../backup/restore/plan.ts";
+import { awaitTime, findOwnTimeline } from "../backup/restore/reach.ts";
+import type { Reader } from "../backup/restore/reader.ts";
+import { parsePlan, restoreArchive } from "../backup/restore/restore.ts";
+import { testRestore } from "../backup/restore/restore-test.ts";
+import { withRetries } from "../backup/restore/retrying-store.ts";
+import { writeStatus } from "../backup/restore/standby.ts";
 import { readFirstMembers } from "../backup/shard-flags.ts";
+import { isSnapshotCommand, runSnapshotCommand } from "../backup/snapshot-commands.ts";
 import { assertNeverUsed, listBucketChanges, openStore } from "../backup/stores/open-store.ts";
 import { assertPresent } from "../backup/stores/store-url.ts";
+import { type FlagsOf, flag, readFlags, text, UsageError } from "../backup/tool-flags.ts";
 import { ConfigError, loadConfig } from "../config/index.ts";
-import {
-  type KeyRing,
-  KmsPlugin,
-  loadSavedKeyRing,
-  parseKeyRing,
-  WrappedKeys,
-} from "../crypto/index.ts";
-import { codeOf } from "../shards/index.ts";
+import { codeOf } from "../replica/index.ts";
 
 const exitCodes = { failed: 1, usage: 2 } as const;
 const CHANGES = { default: 100, max: 100_000 };
@@ -57,10 +53,6 @@ const PROGRESS_MS = { json: 200, text: 10_000 };
 const OUTAGE_MS_MAX = 120_000;
 const ending = new AbortController();
 
-class UsageError extends Error {}
-
-const text = { type: "string" } as const;
-const flag = { type: "boolean" } as const;
 const options = {
   "key-ring": text,
   "key-service": text,
@@ -103,18 +95,7 @@ const options = {
   force: flag,
 } as const;
 
-type Flags = ReturnType<typeof parseArgs<{ options: typeof options }>>["values"];
-
-/** Separates this tool's flags from the node's settings. */
-function readFlags(args: readonly string[]): { flags: Flags; settings: readonly string[] } {
-  const { tokens } = parseArgs({ args, options, strict: false, tokens: true });
-  const own = tokens.flatMap((token) => {
-    if (token.kind !== "option" || !Object.hasOwn(options, token.name)) return [];
-    return token.inlineValue === false ? [token.index, token.index + 1] : [token.index];
-  });
-  const { values } = parseArgs({ args: args.filter((_, at) => own.includes(at)), options });
-  return { flags: values, settings: args.filter((_, at) => !own.includes(at)) };
-}
+type Flags = FlagsOf<typeof options>;
 
 function required(value: string | undefined, name: string): string {
   if (value === undefined || value === "") throw new UsageError(`${name} is missing`);
@@ -154,19 +135,6 @@ function createScratch(parent: string): string {
   const path = mkdtempSync(join(parent, "kv-backup-"));
   process.on("exit", () => rmSync(path, { recursive: true, force: true, maxRetries: 3 }));
   return path;
-}
-
-function keyAccess(flags: Flags, socket: string) {
-  const wrapped = new WrappedKeys(socket === "" ? null : new KmsPlugin(socket));
-  // All keys share one deadline for waiting on the key service.
-  const deadlineMs = performance.now() + (flags["wait-for-key-service"] ? KEY_SERVICE_WAIT_MS : 0);
-  const open = (read: () => KeyRing): Promise<KeyRing> =>
-    awaitKeyService(() => wrapped.whenOpened(read), deadlineMs - performance.now());
-  const unwrap = (ring: string, path: string) => open(() => parseKeyRing(ring, path, wrapped));
-  return {
-    load: (path: string) => open(() => loadSavedKeyRing(path, wrapped)),
-    unwrapRing: socket === "" ? null : unwrap,
-  };
 }
 
 function openReader(url: string, flags: Flags, keys: Omit<KeySources, "recoveryKeyFile">): Reader {
@@ -313,7 +281,7 @@ const commands = new Map<string, (reader: Reader, flags: Flags, url: string) => 
 async function run(
   name: string,
   subject: string,
-  { flags, settings }: ReturnType<typeof readFlags>,
+  { flags, rest: settings }: { flags: Flags; rest: readonly string[] },
 ): Promise<unknown> {
   // Reject these flags. Ignoring one would do more than the user has asked for.
   if (flags["dry-run"] && name !== "prune") throw new UsageError(`${name} has no --dry-run`);
@@ -335,16 +303,21 @@ async function run(
   return await command(await reach(reader, waiting), flags, subject);
 }
 
-// Exit on these signals, which PID 1 would ignore, so that the scratch space is removed.
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
-  process.on(signal, () => process.exit(128 + constants.signals[signal]));
+async function runArchiveCommand(name: string, [subject, ...words]: readonly string[]) {
+  // Exit on these signals, which PID 1 would ignore, so that the scratch space is removed.
+  for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
+    process.on(signal, () => process.exit(128 + constants.signals[signal]));
+  const given = readFlags(words, options);
+  const result = await run(name, required(subject, "the archive's URL"), given);
+  return { result, file: given.flags["result-file"] };
+}
 
 try {
-  const [name = "", subject, ...words] = process.argv.slice(2);
-  const given = readFlags(words);
-  const result = await run(name, required(subject, "the archive's URL"), given);
+  const [name = "", ...words] = process.argv.slice(2);
+  const { result, file } = isSnapshotCommand(name)
+    ? await runSnapshotCommand(name, words, ending.signal)
+    : await runArchiveCommand(name, words);
   if (result !== undefined) {
-    const file = given.flags["result-file"];
     if (file !== undefined) writeFileSync(file, JSON.stringify(result));
     process.stdout.write(`${JSON.stringify(result)}\n`);
   }

@@ -255,11 +255,13 @@ export interface NodeService {
   identity(): Identity | null;
   /** Returns the random ID that a blank node picks at each start, and keeps once it's admitted. */
   incarnation(): Incarnation;
+  /** Returns the replica, or null if the node is blank, starting, incompatible or damaged. */
+  replica(): ReplicaService | null;
   /**
-   * Returns the replica, or null if the node is blank, starting, incompatible or damaged.
-   * @param writer the client whose disk allowance the proposals count against; default: none
+   * Returns the checks for clients' writes, if the node has any.
+   * @param writer the client whose disk allowance the proposals count against
    */
-  replica(writer?: ClientIdentity | null): ReplicaService | null;
+  writeGuard?(writer: ClientIdentity | null): WriteGuard | undefined;
   /** Listeners that are called with each revision as it becomes readable. */
   readonly applied: AppliedListeners;
   /**
@@ -286,4 +288,15 @@ export interface NodeService {
    * @throws ReplicaError NOT_BOOTSTRAPPED, SHUTTING_DOWN, CORRUPT
    */
   openSnapshot(): Promise<SnapshotSource>;
+}
+
+/** The checks that a client's write must pass before it's proposed. */
+export interface WriteGuard {
+  /** Delays writes until a leader has compared the cluster with its archive. */
+  readonly hold: {
+    isHolding(): boolean;
+    after<T>(deadlineMs: number, write: (leftMs: number) => Promise<T>): Promise<T>;
+  };
+  /** Returns an error if there's too little disk space for the command, or else null. */
+  rejection(command: Command): ReplicaError | null;
 }

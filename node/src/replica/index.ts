@@ -12,6 +12,7 @@ export type {
   ReplicaErrorCode,
   ReplicaService,
   ReplicaStatus,
+  WriteGuard,
 } from "./api.ts";
 export { type LateOutcome, lateOutcomeOf, ReplicaError, unknownOutcome } from "./api.ts";
 export { announcementOf } from "./cluster-settings/agreement.ts";
@@ -78,3 +79,4 @@ export type {
   ShardPosition,
   StateReader,
 } from "./state-reader.ts";
+export { codeOf, Deadline, nextChunk, sleep, tolerate } from "./tasks.ts";

@@ -17,9 +17,6 @@ import {
 } from "../auth/index.ts";
 import type { Config } from "../config/index.ts";
 import { type Encryption, KmsPlugin, openEncryption, WrappedKeys } from "../crypto/index.ts";
-import { lastReserveBytes } from "../lifecycle/disk-monitor.ts";
-import { HaltedNode, type HaltedPhase, haltedPhaseOf } from "../lifecycle/halted-node.ts";
-import { KvNode, NodeUsage } from "../lifecycle/kv-node.ts";
 import {
   createMetrics,
   type Metrics,
@@ -46,6 +43,9 @@ import {
   type StorageTiming,
 } from "../storage/index.ts";
 import type { CertificateSource } from "../transport/index.ts";
+import { lastReserveBytes } from "./disk-monitor.ts";
+import { HaltedNode, type HaltedPhase, haltedPhaseOf } from "./halted-node.ts";
+import { KvNode, NodeUsage } from "./kv-node.ts";
 import { listenAddress, usableListeners } from "./listen-address.ts";
 import type { StandardOutput } from "./standard-output.ts";
 import { version } from "./version.ts";
@@ -182,7 +182,7 @@ function openAudit({ config, log, stdout }: NodeProcessSetup): Promise<AuditLog 
 /** A node without continuous backups doesn't spend memory on their libraries. */
 async function loadDestination(config: Config, encryption: Encryption) {
   if (config.backup.url === "") return undefined;
-  const { openDestination } = await import("../backup/archive/destination.ts");
+  const { openDestination } = await import("../backup/restore/destination.ts");
   return openDestination(config, encryption);
 }
 

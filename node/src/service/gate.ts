@@ -245,7 +245,7 @@ export class Gate {
    */
   membersFor({ identity }: Caller): readonly Member[] {
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
-    return this.#driver(null).status().raft.configuration.members;
+    return this.#driver().status().raft.configuration.members;
   }
 
   /**
@@ -266,7 +266,7 @@ export class Gate {
    */
   positionFor({ identity }: Pick<Caller, "identity">): Position {
     if (identity === null) throw new ApiError("UNAUTHENTICATED", "the request has no token");
-    const replica = this.#driver(null);
+    const replica = this.#driver();
     const { raft, state } = replica.status();
     return {
       clusterId: this.storeId ?? identityOf(this.#node).clusterId,
@@ -395,7 +395,7 @@ export class Gate {
       ? (this.#routed(permissions, reads, caller.identity) ?? this.#localReader())
       : this.#writePort(caller, permissions, access);
     // During an import the data is incomplete. Only administrators may read it, to verify it.
-    if (this.#driver(null).isImporting() && !this.allows(caller, { verb: "admin", ranges: [] })) {
+    if (this.#driver().isImporting() && !this.allows(caller, { verb: "admin", ranges: [] })) {
       throw rejectionOf("IMPORT_IN_PROGRESS", 0);
     }
     if (this.#audit === null) return replica;
@@ -487,9 +487,10 @@ export class Gate {
   }
 
   #localReader(): ReplicaPort {
-    const driver = this.#driver(null);
+    const driver = this.#driver();
     if (this.#reading?.driver !== driver) {
-      this.#reading = new LocalReplica(driver, this.#tasks, "read");
+      const guard = this.#node.writeGuard?.(null);
+      this.#reading = new LocalReplica(driver, this.#tasks, { access: "read", guard });
     }
     return this.#reading;
   }
@@ -505,15 +506,16 @@ export class Gate {
   }
 
   #localWriter(writer: ClientIdentity | null): ReplicaPort {
-    const driver = this.#driver(writer);
-    if (this.#writing?.driver !== driver) {
-      this.#writing = new LocalReplica(driver, this.#tasks, "write");
+    const driver = this.#driver();
+    const guard = this.#node.writeGuard?.(writer);
+    if (this.#writing?.driver !== driver || this.#writing.guard !== guard) {
+      this.#writing = new LocalReplica(driver, this.#tasks, { access: "write", guard });
     }
     return this.#writing;
   }
 
-  #driver(writer: ClientIdentity | null): ReplicaService {
-    return requireServing(this.#node, this.#node.replica(writer));
+  #driver(): ReplicaService {
+    return requireServing(this.#node, this.#node.replica());
   }
 
   #audited(caller: Pick<Caller, "identity" | "peer">): AdminPort {

@@ -13,7 +13,7 @@ import {
   type ShardMap,
   toBound,
 } from "../kv/index.ts";
-import { ReplicaError } from "../replica/index.ts";
+import { type Deadline, ReplicaError, sleep, tolerate } from "../replica/index.ts";
 import { hasSpaceFor, RANGES_MAX } from "./balancing/balancer.ts";
 import { BOUND_LENGTH_MAX } from "./balancing/census.ts";
 import { sizeIn, survey } from "./balancing/survey.ts";
@@ -22,7 +22,7 @@ import { readPlan } from "./recovery.ts";
 import { describePartition } from "./routing/routed-replica.ts";
 import { stateOf, type Topology } from "./routing/topology.ts";
 import { ShardClient } from "./rpc/shard-client.ts";
-import { type Deadline, sleep, TICK_MS, tolerate } from "./tasks.ts";
+import { TICK_MS } from "./tasks.ts";
 
 type Address = Omit<ShardEntry, "phase">;
 

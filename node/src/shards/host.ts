@@ -2,19 +2,22 @@
 import { clip, keysRead, overlaps, prefixInterval, type ShardMember } from "../kv/index.ts";
 import {
   announcementOf,
+  Deadline,
   type GetResult,
   ReplicaError,
   type ReplicaPort,
   type ScanRequest,
   type ScanResult,
+  sleep,
+  tolerate,
 } from "../replica/index.ts";
-import { OpenSnapshots } from "./backup/open-snapshots.ts";
 import { CensusTaker } from "./balancing/census.ts";
 import { LoadMeter } from "./balancing/load.ts";
 import { readBatch } from "./moves/read-batch.ts";
 import type { QuotaUsage, ShardsSetup } from "./ports.ts";
 import { type Handlers, REPORT_MS, type Report, type RequestOf } from "./rpc/calls.ts";
-import { Deadline, Signal, sleep, tolerate } from "./tasks.ts";
+import { OpenSnapshots } from "./snapshots/open-snapshots.ts";
+import { Signal } from "./tasks.ts";
 
 /** Requests to advance the revision share a log entry, at most one per this interval. */
 const ADVANCE_MS = 10;

@@ -3,8 +3,6 @@
  * moves ranges between shards. Like the replica, it does I/O only through its ports.
  */
 
-export type { StoreSnapshot } from "./backup/backups.ts";
-export { nextChunk } from "./backup/open-snapshots.ts";
 export { findHotspots } from "./balancing/balancer.ts";
 export { hasNewPrefixes, isSettled } from "./balancing/coordinator.ts";
 export { loadIn, type Survey, sizeIn, survey } from "./balancing/survey.ts";
@@ -25,4 +23,4 @@ export { Feed } from "./routing/feed.ts";
 export type { RoutedRequest } from "./routing/routed-replica.ts";
 export { type ShardSet, stateOf, type Topology } from "./routing/topology.ts";
 export { Shards, type UsageRefresh } from "./shards.ts";
-export { codeOf, Deadline, sleep, tolerate } from "./tasks.ts";
+export type { StoreSnapshot } from "./snapshots/backups.ts";

@@ -16,10 +16,9 @@ import {
   type ShardState,
   type ShardStep,
 } from "../kv/index.ts";
-import { ReplicaError } from "../replica/index.ts";
+import { type Deadline, ReplicaError } from "../replica/index.ts";
 import { highestRevision, stateOf } from "./routing/topology.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
-import type { Deadline } from "./tasks.ts";
 
 /**
  * Recovering shard 0 raises the map version to the next multiple of this, because nodes may have

@@ -1,14 +1,15 @@
 /** Sharding on one node: it connects the router, the server and the leader's background work. */
 
 import { isSameKey, prefixInterval, type ShardState, toBound } from "../kv/index.ts";
-import type {
-  MemberAnnouncement,
-  OtherShards,
-  PrefixUsage,
-  ReplicaPort,
+import {
+  type MemberAnnouncement,
+  type OtherShards,
+  type PrefixUsage,
+  type ReplicaPort,
+  sleep,
+  tolerate,
 } from "../replica/index.ts";
 import { ShardAdmin } from "./admin.ts";
-import { Backups } from "./backup/backups.ts";
 import type { Hotspot } from "./balancing/balancer.ts";
 import { Coordinator } from "./balancing/coordinator.ts";
 import { Host } from "./host.ts";
@@ -22,7 +23,8 @@ import { stateOf, Topology } from "./routing/topology.ts";
 import { REPORT_MS, type Report } from "./rpc/calls.ts";
 import { ShardServer } from "./rpc/server.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
-import { BACKGROUND_MS, Signal, sleep, TICK_MS, tolerate } from "./tasks.ts";
+import { Backups } from "./snapshots/backups.ts";
+import { BACKGROUND_MS, Signal, TICK_MS } from "./tasks.ts";
 
 /** Returns a value that changes with each move step that other nodes wait for. */
 function milestoneOf(state: ShardState): string {

@@ -5,6 +5,7 @@
  */
 import assert from "node:assert/strict";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
+import { sealedValueOf } from "../../src/backup/restore/backup-reader.ts";
 import {
   decodeCommand,
   decodeEventBlock,
@@ -30,7 +31,6 @@ import type { Engine, EngineRow } from "../../src/mvcc/engine.ts";
 import { SnapshotImport } from "../../src/mvcc/snapshot/import.ts";
 import type { Entry } from "../../src/raft/index.ts";
 import type { StateSummary } from "../../src/replica/index.ts";
-import { sealedValueOf } from "../../src/storage/backup-reader.ts";
 import { type Draw, drawChange, drawFrom, drawKey, HARD_KEYS } from "../kv/random-command.ts";
 import { MemoryDisk, type ModelDisk, RocksDisk } from "./model-disks.ts";
 import { drawImport } from "./model-import.ts";

@@ -59,7 +59,7 @@ export const recoveredAnnotations = {
 export const SUPERSEDED_LABEL = "kvcluster.io/superseded";
 /** The volume with the certificate that nodes show to clients. */
 export const TLS_VOLUME = "node-tls";
-/** Label on the pods that run `backup-tool`, of all shards: the parent's name. */
+/** Label on the pods that read an archive, of all shards: the parent's name. */
 export const ARCHIVE_LABEL = "kvcluster.io/archive-of";
 /** Annotation on the pod that plans a restore: the hash of the spec's restore request. */
 export const REQUEST_ANNOTATION = "kvcluster.io/restore-request";

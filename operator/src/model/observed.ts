@@ -130,7 +130,7 @@ export type RestoreOutcome =
   /** The pod was evicted, or lost with its Kubernetes node. */
   | { readonly type: "disrupted" };
 
-/** What `snapshot-tool salvage --dry-run` found on a volume. */
+/** What `backup-tool salvage --dry-run` found on a volume. */
 export type VolumeContents =
   | { readonly state: "blank" }
   | { readonly state: "damaged"; readonly reason: string }

@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import type { KVStoreClient } from "@kvcluster/client";
 import type { BackupStatus, ShardBackupStatus, TimelineSummary } from "@kvcluster/protocol";
 import { segmentName } from "../../../node/src/archive/names.ts";
-import { generateRecoveryKey } from "../../../node/src/backup/archive/maintenance.ts";
+import { generateRecoveryKey } from "../../../node/src/backup/restore/maintenance.ts";
 import { programOf } from "../../program.test-kit.ts";
 import { type ClusterOptions, newKey, TestCluster } from "../harness/cluster.test-kit.ts";
 import { readRing, sealWith, writeSecretly } from "../harness/key-ring.test-kit.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFileSync, rmSync } from "node:fs";
-import { generateRecoveryKey } from "../../../node/src/backup/archive/maintenance.ts";
+import { generateRecoveryKey } from "../../../node/src/backup/restore/maintenance.ts";
 import { TestKms } from "../../../node/testing/crypto/kms-plugin.ts";
 import { readRing, writeSecretly } from "../harness/key-ring.test-kit.ts";
 import { kv } from "../local/launched.test-kit.ts";

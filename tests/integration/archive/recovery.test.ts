@@ -15,7 +15,7 @@ import {
 } from "./archive.test-kit.ts";
 
 async function runTool(...words: readonly string[]) {
-  const tool = programOf("node/src/bin/snapshot-tool.ts");
+  const tool = programOf("node/src/bin/backup-tool.ts");
   const { stdout } = await promisify(execFile)(process.execPath, [tool, ...words], { env: {} });
   return JSON.parse(stdout);
 }
@@ -64,7 +64,13 @@ scenario("a salvage takes what the archive has beyond the member", async (archiv
   flipBit(segment);
 
   await wipe(site.node);
-  const restored = await runTool("restore", "--salvage", member, "--config", site.node.configFile);
+  const restored = await runTool(
+    "restore-snapshot",
+    "--salvage",
+    member,
+    "--config",
+    site.node.configFile,
+  );
   assert.match(restored.salvaged.reason, /^the archive .* is ahead of /);
   await site.restart();
   assert.deepEqual(await contentsOf(site.client), { old: "", first: "", second: "" });
@@ -87,7 +93,7 @@ scenario("a salvage crosses a gap with a full backup, and keeps a demotion", asy
   flipBit(part);
   assert.partialDeepStrictEqual(await salvage(), { source: "archive", keys: 4 });
   await wipe(site.node);
-  await runTool("restore", file, "--config", site.node.configFile);
+  await runTool("restore-snapshot", file, "--config", site.node.configFile);
   await site.restart();
   await assert.rejects(site.client.put("new", ""), { code: "DEMOTED" });
 });
@@ -99,7 +105,7 @@ scenario("a salvage keeps the writes that only the member has", async (archive) 
   const member = await copyMember(archive, site, "ahead");
   await wipe(site.node);
   const flags = ["--config", site.node.configFile, "--archive", archive.url];
-  const { keys, salvaged } = await runTool("restore", "--salvage", member, ...flags);
+  const { keys, salvaged } = await runTool("restore-snapshot", "--salvage", member, ...flags);
   assert.deepEqual([keys, salvaged.source], [1, "member"]);
   assert.match(salvaged.reason, /has every write that the archive has/);
 });

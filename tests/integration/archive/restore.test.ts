@@ -120,7 +120,7 @@ scenario(
     const [written, survivor] = [await contentsOf(site.client), await site.cluster.leader()];
     await Promise.all(site.cluster.nodes.map((node) => node.kill()));
     const next = await archive.blank({ shardOf: site.cluster });
-    const tool = [programOf("node/src/bin/snapshot-tool.ts"), "restore"];
+    const tool = [programOf("node/src/bin/backup-tool.ts"), "restore-snapshot"];
     const flags = ["--salvage", survivor.dataDir, "--config", next.node.configFile];
     await promisify(execFile)(process.execPath, [...tool, ...flags], { env: {} });
     await next.restart();

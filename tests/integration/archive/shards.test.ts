@@ -102,7 +102,12 @@ scenario("three shards restore to one point, also during a move", async (archive
   const plan = JSON.stringify(await archive.run("plan", "--to", revision));
   const restore = (configFile = "") =>
     archive.run("restore", "--plan", plan, ...membersOf(store), "--config", configFile);
-  const tool = [programOf("node/src/bin/snapshot-tool.ts"), "restore", file, ...membersOf(store)];
+  const tool = [
+    programOf("node/src/bin/backup-tool.ts"),
+    "restore-snapshot",
+    file,
+    ...membersOf(store),
+  ];
   tool.push("--restore-time", await moment());
   for (const { configFile } of store.nodes)
     await promisify(execFile)(process.execPath, [...tool, "--config", configFile], { env: {} });

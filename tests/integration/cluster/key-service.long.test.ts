@@ -73,7 +73,12 @@ test(
       await kms.stop();
       const survivor = `${node.dataDir}.old`;
       renameSync(node.dataDir, survivor);
-      const tool = [programOf("node/src/bin/snapshot-tool.ts"), "restore", "--salvage", survivor];
+      const tool = [
+        programOf("node/src/bin/backup-tool.ts"),
+        "restore-snapshot",
+        "--salvage",
+        survivor,
+      ];
       const args = [...tool, "--wait-for-key-service", "--config", node.configFile];
       const env = { KVCLUSTER_KEY_SERVICE_SOCKET: kms.socket };
       const salvage = promisify(execFile)(process.execPath, args, { env });

@@ -100,7 +100,7 @@ export class TestCluster {
     await writeFile(backup, (await this.at(node).snapshot()).body);
     await node.terminate();
     rmSync(node.dataDir, { recursive: true });
-    const tool = [programOf("node/src/bin/snapshot-tool.ts"), "restore", backup];
+    const tool = [programOf("node/src/bin/backup-tool.ts"), "restore-snapshot", backup];
     await promisify(execFile)(process.execPath, [...tool, "--config", node.configFile], {
       env: {},
     });

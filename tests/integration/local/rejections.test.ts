@@ -11,7 +11,6 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { describeTree } from "../../directory-tree.test-kit.ts";
 import {
   chooseClusterPorts,
   closeServer,
@@ -93,25 +92,6 @@ test("the launcher reports a damaged or too new cluster record, and a missing se
   );
   assert.match(output, /jwt-secret is missing/);
   assert.equal(existsSync(join(directory, "secrets")), false, "no new secret is made in its place");
-});
-
-test("a directory of a development build is rejected, and nothing in it changes", async () => {
-  const directory = makeDirectory();
-  const record = {
-    format: "kvcluster local cluster",
-    version: 1,
-    createdAt: "2026-01-01T00:00:00Z",
-    clusterId: "0".repeat(32),
-    nodes: 1,
-    peerPortBase: 5100,
-  };
-  writeFileSync(join(directory, "cluster.json"), JSON.stringify(record, null, 2));
-  mkdirSync(join(directory, "node-1/data"), { recursive: true });
-  writeFileSync(join(directory, "node-1/data/FORMAT"), "kvcluster data directory, format 3\n");
-  const before = describeTree(directory);
-  const output = await rejectedWith({ KV_DATA: directory });
-  assert.match(output, /development build .*UNSUPPORTED_FORMAT.*\nMove or delete the directory/);
-  assert.deepEqual(describeTree(directory), before);
 });
 
 test("a data directory that is a file is reported", async () => {

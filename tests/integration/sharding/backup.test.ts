@@ -8,7 +8,7 @@ import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
-import { scanBackup } from "../../../node/src/storage/index.ts";
+import { scanBackup } from "../../../node/src/backup/restore/backup-reader.ts";
 import { programOf } from "../../program.test-kit.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
 import { eventually, WAIT_MS } from "../harness/polling.test-kit.ts";
@@ -54,7 +54,7 @@ async function grant(ttlMs: number): Promise<string> {
 }
 
 async function tool(...words: readonly string[]): Promise<Record<string, unknown>> {
-  const program = programOf("node/src/bin/snapshot-tool.ts");
+  const program = programOf("node/src/bin/backup-tool.ts");
   return JSON.parse(
     (await promisify(execFile)(process.execPath, [program, ...words], { env: {} })).stdout,
   );
@@ -92,7 +92,7 @@ async function restore(shards: number): Promise<void> {
     new Date().toISOString(),
   ];
   const results = await Promise.all(
-    nodes.map(({ configFile }) => tool("restore", file, ...flags, "--config", configFile)),
+    nodes.map(({ configFile }) => tool("restore-snapshot", file, ...flags, "--config", configFile)),
   );
   assert.equal(new Set(results.map(({ revision }) => revision)).size, 1);
   for (const node of nodes) node.start();
@@ -146,11 +146,14 @@ scenario("the restored store has new IDs and each key once, and moves ranges", a
   const ids = async () => (await store.via(0).admin.shards()).shards.map((one) => one.clusterId);
   const old = await ids();
   await wipe();
-  const asOneCluster = tool("restore", file, "--config", store.nodes[0]?.configFile ?? "");
+  const asOneCluster = tool("restore-snapshot", file, "--config", store.nodes[0]?.configFile ?? "");
   await assert.rejects(asOneCluster, /has 2 shards, and can't be restored into one cluster/);
   const [{ name, peerAddress, configFile } = assert.fail()] = store.nodes;
   const tooFew = ["--shards", `${name}=${peerAddress}`, "--restore-time", new Date().toISOString()];
-  await assert.rejects(tool("restore", file, ...tooFew, "--config", configFile), /names 1/);
+  await assert.rejects(
+    tool("restore-snapshot", file, ...tooFew, "--config", configFile),
+    /names 1/,
+  );
   await restore(2);
   assert.equal(new Set([...old, ...(await ids())]).size, 4);
   for (const shard of [1, 0, 1]) {

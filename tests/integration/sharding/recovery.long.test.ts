@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { renameSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { scanBackup } from "../../../node/src/storage/index.ts";
+import { scanBackup } from "../../../node/src/backup/restore/backup-reader.ts";
 import { DEADLINE } from "../harness/cluster.test-kit.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { ShardedStore } from "../harness/sharded-store.test-kit.ts";

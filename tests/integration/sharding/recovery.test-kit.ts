@@ -29,8 +29,8 @@ export async function salvage(store: ShardedStore, shard: number): Promise<void>
   await node.destroy();
   if (existsSync(survivor)) rmSync(node.dataDir, { recursive: true, force: true });
   else renameSync(node.dataDir, survivor);
-  const tool = programOf("node/src/bin/snapshot-tool.ts");
-  const words = [tool, "restore", "--salvage", survivor, "--config", node.configFile];
+  const tool = programOf("node/src/bin/backup-tool.ts");
+  const words = [tool, "restore-snapshot", "--salvage", survivor, "--config", node.configFile];
   await promisify(execFile)(process.execPath, words, { env: {} });
   rmSync(survivor, { recursive: true });
   node.start();

@@ -11,8 +11,12 @@ import type {
 } from "../../../node/src/archive/index.ts";
 import { directoryOf, type LogRange, segmentName } from "../../../node/src/archive/names.ts";
 import { mergeRanges, rangeAt } from "../../../node/src/archive/periods.ts";
-import type { ReplicaService, Runtime, Storage } from "../../../node/src/replica/index.ts";
-import { tolerate } from "../../../node/src/shards/index.ts";
+import {
+  type ReplicaService,
+  type Runtime,
+  type Storage,
+  tolerate,
+} from "../../../node/src/replica/index.ts";
 import { assertProperty, Violation } from "../checks/violation.test-kit.ts";
 import type { NodeProcess } from "../simulator/process.test-kit.ts";
 import { Auditor } from "./auditor.test-kit.ts";

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { BackupStatus, RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
 import type { ShardReport, StoreCatalog, Timelines } from "../../../node/src/archive/index.ts";
-import type { ArchivedState } from "../../../node/src/storage/archived-state.ts";
+import type { ArchivedState } from "../../../node/src/backup/restore/archived-state.ts";
 import { sameRecord } from "../checks/model.test-kit.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
 import { type Bucket, LATE_US_MAX, type Surroundings } from "./bucket.test-kit.ts";

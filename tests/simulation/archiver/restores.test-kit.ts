@@ -9,6 +9,7 @@ import type {
   StoreCatalog,
 } from "../../../node/src/archive/index.ts";
 import { directoryOf } from "../../../node/src/archive/names.ts";
+import type { ArchivedState } from "../../../node/src/backup/restore/archived-state.ts";
 import {
   type ClusterSettings,
   decodeRecord,
@@ -19,8 +20,7 @@ import {
 } from "../../../node/src/kv/index.ts";
 import type { Engine } from "../../../node/src/mvcc/index.ts";
 import { readValue } from "../../../node/src/mvcc/snapshot/restore.ts";
-import { codeOf } from "../../../node/src/shards/index.ts";
-import type { ArchivedState } from "../../../node/src/storage/archived-state.ts";
+import { codeOf } from "../../../node/src/replica/index.ts";
 import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
 import type { CommittedLog, LogModel } from "../checks/committed-log.test-kit.ts";
 import { sameRecord } from "../checks/model.test-kit.ts";

@@ -15,7 +15,7 @@ import {
   Timelines,
 } from "../../../node/src/archive/index.ts";
 import type { Segment } from "../../../node/src/archive/names.ts";
-import { ArchivedState } from "../../../node/src/storage/archived-state.ts";
+import { ArchivedState } from "../../../node/src/backup/restore/archived-state.ts";
 import { MemoryStore } from "../../../node/testing/archive/memory-store.ts";
 import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
 import { ShardMachine } from "../../../node/testing/mvcc/shard-machine.ts";

@@ -1,7 +1,8 @@
 /** Makes the first disks of a store: blank ones, or ones with a restored state. */
+
+import { chooseShard } from "../../../node/src/backup/restore/restore-shard.ts";
 import { restoreShards, type TimelineOrigin, toRevision } from "../../../node/src/kv/index.ts";
 import { toClusterId, toNodeId } from "../../../node/src/raft/index.ts";
-import { chooseShard } from "../../../node/src/storage/data-dir/restore-shard.ts";
 import type { Volume } from "./node.test-kit.ts";
 import type { BuiltStore } from "./replay.test-kit.ts";
 import { createDisk, describeMember, hostOf } from "./site.test-kit.ts";

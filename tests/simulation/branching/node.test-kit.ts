@@ -1,6 +1,5 @@
 /** One process of a site: the shipped replica, router and archiver on a simulated disk. */
 import type { Archiver, BackupAction, ObjectStore } from "../../../node/src/archive/index.ts";
-import { GuardedReplica } from "../../../node/src/lifecycle/disk-monitor.ts";
 import { toNodeId } from "../../../node/src/raft/index.ts";
 import type { Replica, ReplicaPort, Runtime } from "../../../node/src/replica/index.ts";
 import type { Shards } from "../../../node/src/shards/index.ts";
@@ -43,8 +42,8 @@ export class Node {
   readonly clusterId: string;
   readonly nodeProcess: NodeProcess<ProcessWatch>;
   readonly replica: Replica;
-  /** The replica, wrapped so that the archiver can hold back writes. */
-  readonly service: GuardedReplica;
+  /** The replica's port, at which the archiver can hold back writes. */
+  readonly service: ReplicaPort;
   readonly archiver: Archiver;
   readonly shards: Shards | null;
   readonly #world: World;
@@ -103,7 +102,10 @@ export class Node {
       },
       log: { info: this.#log, warn: this.#log },
     });
-    this.service = new GuardedReplica(this.replica, { rejection: () => null }, this.archiver.hold);
+    const guard = { hold: this.archiver.hold, rejection: () => null };
+    this.service = localPort(this.replica, { runtime: this.#runtime, guard }, (error) => {
+      throw error;
+    });
     nodeProcess.run(() => {
       this.replica.start();
       this.shards?.start();
@@ -123,7 +125,7 @@ export class Node {
     if (!this.nodeProcess.isAlive) resolve(null);
     this.nodeProcess.onEnd(() => resolve(null));
     this.nodeProcess.run(() => {
-      request().catch(this.#world.system.shards.tolerate).then(resolve, this.#world.failed);
+      request().catch(this.#world.system.replica.tolerate).then(resolve, this.#world.failed);
     });
     return promise;
   }
@@ -147,7 +149,6 @@ export class Node {
   #createShards(): Shards {
     const { system, scenario } = this.#world;
     const { raft, tickMs } = scenario.options;
-    let port: ReplicaPort | undefined;
     return new system.shards.Shards({
       ...{ shard: this.volume.shard, clusterId: this.clusterId, keys: noKeys },
       ...{ electionTimeoutMs: raft.electionTimeoutTicks * tickMs, imbalanceMs: 1000 },
@@ -155,12 +156,7 @@ export class Node {
       network: this.#site.links.plugIn(this.nodeProcess),
       log: { info: this.#log, warn: this.#log },
       driver: () => this.replica,
-      port: () => {
-        port ??= localPort(this.service, this.#runtime, (error) => {
-          throw error;
-        });
-        return port;
-      },
+      port: () => this.service,
       backup: async (action, deadlineMs) =>
         JSON.stringify(await this.archiver.execute(action as BackupAction, deadlineMs)),
       usage: () => [],

@@ -1,7 +1,7 @@
 /** Checks that the restore points in a listing or a site's status are and stay restorable. */
 import type { RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
 import type { StoreCatalog } from "../../../node/src/archive/index.ts";
-import { codeOf } from "../../../node/src/shards/index.ts";
+import { codeOf } from "../../../node/src/replica/index.ts";
 import { assertProperty, Violation } from "../checks/violation.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
 import type { Contents } from "./client-record.test-kit.ts";

@@ -1,8 +1,8 @@
 /** Builds a store's shards from the archive like the backup tool. Pause simulated time first. */
 import type { RestoreTarget } from "@kvcluster/protocol";
 import type { Catalog, StoreCatalog } from "../../../node/src/archive/index.ts";
+import type { ArchivedState } from "../../../node/src/backup/restore/archived-state.ts";
 import type { ShardState } from "../../../node/src/kv/index.ts";
-import type { ArchivedState } from "../../../node/src/storage/archived-state.ts";
 import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
 import { recordsOf } from "../archiver/restores.test-kit.ts";
 import type { Contents } from "./client-record.test-kit.ts";

@@ -104,7 +104,7 @@ export class Tool {
       await (async () => {
         const store = await timelines.select(this.#timeline, LATEST);
         if (this.#isFollowing) await world.pause(() => this.#replay.build(store, LATEST));
-      })().catch(world.system.shards.tolerate);
+      })().catch(world.system.replica.tolerate);
       await world.sleep(FOLLOW_EVERY_US);
     }
   }
@@ -260,8 +260,8 @@ export class Tool {
       return site;
     } catch (error) {
       world.record(`tool ${this.#id}`, `fails in ${what}`, error);
-      world.coverage.count(`${what} ended by ${world.system.shards.codeOf(error)}`);
-      return world.system.shards.tolerate(error);
+      world.coverage.count(`${what} ended by ${world.system.replica.codeOf(error)}`);
+      return world.system.replica.tolerate(error);
     }
   }
 }

@@ -12,6 +12,7 @@ const SIMULATED = [
   ...["archive", "codec", "raft", "kv", "mvcc", "replica", "shards", "storage", "transport"].map(
     (layer) => `node/src/${layer}`,
   ),
+  "node/src/backup/restore",
   "node/testing/mvcc",
   "node/testing/storage",
 ];

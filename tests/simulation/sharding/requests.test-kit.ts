@@ -15,9 +15,13 @@ import {
   toBound,
   toRevision,
 } from "../../../node/src/kv/index.ts";
-import type { ReplicaPort, ScanRequest } from "../../../node/src/replica/index.ts";
+import {
+  codeOf,
+  type ReplicaPort,
+  type ScanRequest,
+  sleep,
+} from "../../../node/src/replica/index.ts";
 import type { Shards } from "../../../node/src/shards/index.ts";
-import { codeOf, sleep } from "../../../node/src/shards/tasks.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
 import {

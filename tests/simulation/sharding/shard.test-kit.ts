@@ -2,7 +2,12 @@
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ShardEntry } from "../../../node/src/kv/index.ts";
 import { type ClusterId, toClusterId } from "../../../node/src/raft/index.ts";
-import type { ReplicaPort, ReplicaService, Runtime } from "../../../node/src/replica/index.ts";
+import type {
+  ReplicaPort,
+  ReplicaService,
+  Runtime,
+  WriteGuard,
+} from "../../../node/src/replica/index.ts";
 import type { TaskQueue } from "../../../node/src/service/limits/scheduler.ts";
 import { LocalReplica } from "../../../node/src/service/replica/local-replica.ts";
 import type { Shards } from "../../../node/src/shards/index.ts";
@@ -48,12 +53,12 @@ export interface ShardNode {
 /** Builds the real local port, without the scheduler and get batching, which use real timers. */
 export function localPort(
   driver: ReplicaService,
-  runtime: Runtime,
+  { runtime, guard }: { readonly runtime: Runtime; readonly guard?: WriteGuard },
   onError: (error: unknown) => never,
 ): ReplicaPort {
   const run = <T>(task: () => T): Promise<T> =>
     new Promise<void>((resolve) => runtime.defer(resolve)).then(task).catch(onError);
-  const port = new LocalReplica(driver, { run } as TaskQueue, "write");
+  const port = new LocalReplica(driver, { run } as TaskQueue, { access: "write", guard });
   const scan = port.scan.bind(port);
   port.scan = (request) => scan(request).catch(onError);
   port.get = async (key, deadlineMs) => {
@@ -161,7 +166,7 @@ export class Shard {
       log: { info: log, warn: log },
       driver,
       port: () => {
-        port ??= localPort(driver(), runtime, onReadError);
+        port ??= localPort(driver(), { runtime }, onReadError);
         return port;
       },
       usage: () => [],

@@ -1,7 +1,7 @@
 /** Simulated clients, watchers and an administrator who keeps moving ranges, all via any node. */
 import { ALL_KEYS, fromBound } from "../../../node/src/kv/index.ts";
+import { codeOf } from "../../../node/src/replica/index.ts";
 import type { Shards } from "../../../node/src/shards/index.ts";
-import { codeOf } from "../../../node/src/shards/tasks.ts";
 import type { Random } from "../random.test-kit.ts";
 import { DIRECTORIES } from "./oracle.test-kit.ts";
 import { DEADLINE_MS, MOVED_PREFIXES, Requests } from "./requests.test-kit.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SampleArchive } from "../../../testing/archive/sample-archive.ts";
-import { codeOf } from "../../shards/index.ts";
+import { codeOf } from "../../replica/index.ts";
 import { readLog } from "./downloads.ts";
 
 /** Reads the entries 2 to 8. Returns their indexes, followed by the error code if it fails. */

@@ -4,8 +4,7 @@
  */
 import type { BackupStatus, RestorablePeriod, ShardBackupStatus } from "@kvcluster/protocol";
 import type { ArchiveState, ClusterSettings } from "../../kv/index.ts";
-import { ReplicaError } from "../../replica/index.ts";
-import { Deadline, sleep, tolerate } from "../../shards/index.ts";
+import { Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
 import { createId, directoryOf } from "../names.ts";
 import { advertised, isOngoing, restrict } from "../periods.ts";
 import { Leadership, type LeadershipStatus, POLL_MS, REPORTED_MAX } from "./leadership.ts";

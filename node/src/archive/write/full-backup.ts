@@ -1,6 +1,5 @@
 /** Uploads a snapshot without history as parts. Each is one request, which can be retried. */
-import type { SnapshotSource } from "../../replica/index.ts";
-import { nextChunk, sleep } from "../../shards/index.ts";
+import { nextChunk, type SnapshotSource, sleep } from "../../replica/index.ts";
 import { type FullBackup, partPath } from "../names.ts";
 import { encode, partFormat } from "../objects.ts";
 import { ArchiveError, isFull } from "../ports.ts";

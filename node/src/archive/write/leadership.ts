@@ -4,7 +4,7 @@
  */
 import type { BackupProblem, ShardBackupStatus } from "@kvcluster/protocol";
 import type { ArchiveState } from "../../kv/index.ts";
-import { sleep, tolerate } from "../../shards/index.ts";
+import { sleep, tolerate } from "../../replica/index.ts";
 import type { Catalog } from "../catalog.ts";
 import { lastTestOf } from "../markers.ts";
 import { createId, type FullBackup, fullPath, type Marker } from "../names.ts";

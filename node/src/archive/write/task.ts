@@ -1,5 +1,5 @@
 /** Background work that never overlaps itself, and is retried with a growing delay. */
-import { codeOf } from "../../shards/index.ts";
+import { codeOf } from "../../replica/index.ts";
 import type { ArchiverSetup } from "./setup.ts";
 
 const RETRY_MS_MIN = 500;

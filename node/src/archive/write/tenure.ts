@@ -6,7 +6,7 @@
  * other and branches, without a conditional write. history.ts decides what a listing means.
  */
 import type { ArchiveState, ArchiveStep, Timeline } from "../../kv/index.ts";
-import { codeOf, Deadline, sleep } from "../../shards/index.ts";
+import { codeOf, Deadline, sleep } from "../../replica/index.ts";
 import { type Catalog, findLastSegment, lastIndexOf, listMarkers } from "../catalog.ts";
 import { branchOf, decide, predecessorsOf, revisionAbove, type Tail } from "../history.ts";
 import { fencesOf } from "../markers.ts";

@@ -3,8 +3,7 @@
  * that was down may have been replaced by a standby, or may have started from an outdated disk.
  * A node that joins a running cluster doesn't wait, and none waits for a bucket that fails.
  */
-import { ReplicaError } from "../../replica/index.ts";
-import { Deadline, sleep } from "../../shards/index.ts";
+import { Deadline, ReplicaError, sleep } from "../../replica/index.ts";
 import { POLL_MS } from "./leadership.ts";
 import type { ArchiverSetup } from "./setup.ts";
 

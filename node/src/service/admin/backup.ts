@@ -11,8 +11,13 @@ import {
 } from "@kvcluster/protocol";
 import { ByteWriter } from "../../codec/index.ts";
 import { shardStateFormat } from "../../kv/index.ts";
-import type { Identity as NodeIdentity, SnapshotSource, StateAge } from "../../replica/index.ts";
-import { nextChunk, type StoreSnapshot } from "../../shards/index.ts";
+import {
+  type Identity as NodeIdentity,
+  nextChunk,
+  type SnapshotSource,
+  type StateAge,
+} from "../../replica/index.ts";
+import type { StoreSnapshot } from "../../shards/index.ts";
 
 type Parts = AsyncGenerator<Uint8Array, null>;
 interface Origin {

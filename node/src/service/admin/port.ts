@@ -13,7 +13,7 @@ export type ReplicaAdmin = Pick<
 >;
 
 /** The admin interface of this node, in any phase. `NodeService` documents the methods. */
-export interface AdminPort extends Omit<NodeService, "replica" | "applied"> {
+export interface AdminPort extends Omit<NodeService, "replica" | "writeGuard" | "applied"> {
   /** Returns the replica, or null if the node is blank, starting, incompatible or damaged. */
   replica(): ReplicaAdmin | null;
 }

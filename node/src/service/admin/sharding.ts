@@ -25,6 +25,7 @@ import {
   partitionOf,
   toBound,
 } from "../../kv/index.ts";
+import { tolerate } from "../../replica/index.ts";
 import type { DryRunClient } from "../../shards/index.ts";
 import {
   findHotspots,
@@ -37,7 +38,6 @@ import {
   stateOf,
   survey,
   type Topology,
-  tolerate,
 } from "../../shards/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { Caller, Gate } from "../gate.ts";

@@ -3,12 +3,13 @@
  * the state reader. Reads of keys and events are synchronous and may wait for the disk, so they run
  * in the scheduler's time slices.
  */
-import type {
-  Command,
-  CommandResult,
-  EventPosition,
-  IdempotencyRecord,
-  Revision,
+import {
+  type Command,
+  type CommandResult,
+  changesData,
+  type EventPosition,
+  type IdempotencyRecord,
+  type Revision,
 } from "../../kv/index.ts";
 import type { LogIndex } from "../../raft/index.ts";
 import type {
@@ -26,6 +27,7 @@ import type {
   ScanRequest,
   ScanResult,
   StateAge,
+  WriteGuard,
 } from "../../replica/index.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
@@ -35,15 +37,22 @@ import { ReadBatcher, readCurrent } from "./read-batcher.ts";
 /** Maximum number of keys in one call to the storage engine. */
 const BATCH_KEYS_MAX = 512;
 
+interface LocalReplicaOptions {
+  readonly access: "read" | "write";
+  readonly guard?: WriteGuard | undefined;
+}
+
 /** Methods that only pass on a promise aren't `async`, which would add a microtask. */
 export class LocalReplica implements ReplicaPort {
   readonly driver: ReplicaService;
+  readonly guard: WriteGuard | undefined;
   readonly #tasks: TaskQueue;
   readonly #batcher: ReadBatcher;
   readonly #isReadOnly: boolean;
 
-  constructor(driver: ReplicaService, tasks: TaskQueue, access: "read" | "write") {
+  constructor(driver: ReplicaService, tasks: TaskQueue, { access, guard }: LocalReplicaOptions) {
     this.driver = driver;
+    this.guard = guard;
     this.#tasks = tasks;
     this.#batcher = new ReadBatcher(driver, tasks, BATCH_KEYS_MAX);
     this.#isReadOnly = access === "read";
@@ -52,7 +61,10 @@ export class LocalReplica implements ReplicaPort {
   propose(command: Command, deadlineMs: number): Promise<CommandResult> {
     // A proposal during a read would bypass both the authorizer and the audit log.
     if (this.#isReadOnly) return Promise.reject(new Error(`a read proposed a ${command.type}`));
-    return this.driver.propose(command, deadlineMs);
+    if (this.guard?.hold.isHolding() && changesData(command))
+      return this.guard.hold.after(deadlineMs, (leftMs) => this.propose(command, leftMs));
+    const rejection = this.guard?.rejection(command);
+    return rejection ? Promise.reject(rejection) : this.driver.propose(command, deadlineMs);
   }
 
   readBarrier(deadlineMs: number): Promise<LogIndex> {
@@ -113,6 +125,8 @@ export class LocalReplica implements ReplicaPort {
     if (request.renews && this.driver.status().state.settings.demotedAt !== undefined) {
       return Promise.reject(rejectionOf("DEMOTED", 0));
     }
+    if (request.renews && this.guard?.hold.isHolding())
+      return this.guard.hold.after(deadlineMs, (leftMs) => this.timeToLive(request, leftMs));
     return this.driver.lease(request, deadlineMs);
   }
 

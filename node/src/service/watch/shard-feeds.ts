@@ -7,7 +7,8 @@
  */
 
 import { type Interval, keyInterval, overlaps } from "../../kv/index.ts";
-import { Feed, type ShardSet, type Shards, tolerate } from "../../shards/index.ts";
+import { tolerate } from "../../replica/index.ts";
+import { Feed, type ShardSet, type Shards } from "../../shards/index.ts";
 import { ApiError } from "../api-error.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import type { Sealer } from "../sealer.ts";

@@ -11,9 +11,9 @@ import {
   type ShardState,
   toBound,
 } from "../../kv/index.ts";
+import { sleep } from "../../replica/index.ts";
 import type { ShardsSetup } from "../ports.ts";
 import type { Census, Chunk } from "../rpc/calls.ts";
-import { sleep } from "../tasks.ts";
 
 /** Maximum length of a range's bound. It's limited because every shard state stores bounds. */
 export const BOUND_LENGTH_MAX = 512;

@@ -12,11 +12,12 @@ import {
   type ShardMap,
   type ShardMember,
 } from "../../kv/index.ts";
+import { tolerate } from "../../replica/index.ts";
 import { CANCELED_BY_ADMIN } from "../admin.ts";
 import type { ShardsSetup } from "../ports.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { BACKGROUND_MS, tolerate } from "../tasks.ts";
+import { BACKGROUND_MS } from "../tasks.ts";
 import {
   type BalanceFacts,
   drain,

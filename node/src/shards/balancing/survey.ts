@@ -8,10 +8,10 @@ import {
   type Size,
   type Tenure,
 } from "../../kv/index.ts";
+import { tolerate } from "../../replica/index.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import type { Census } from "../rpc/calls.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { tolerate } from "../tasks.ts";
 
 const SURVEY_MS = 2000;
 

@@ -1,9 +1,10 @@
 /** Executes the steps that plan.ts chooses, on a shard's leader. */
 import { type CommandResult, type Incoming, toRevision } from "../../kv/index.ts";
+import { sleep } from "../../replica/index.ts";
 import { updateMap } from "../admin.ts";
 import type { ShardsSetup } from "../ports.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
-import { BACKGROUND_MS, sleep, TICK_MS } from "../tasks.ts";
+import { BACKGROUND_MS, TICK_MS } from "../tasks.ts";
 import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
 
 /** Initial limit on a move's write freeze if the target is slow, unless elections take longer. */

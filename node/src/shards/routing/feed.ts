@@ -3,9 +3,9 @@
  * every shard has reached its revision, so the feed advances those that lag.
  */
 import { type EventPosition, toRevision } from "../../kv/index.ts";
-import type { EventsResult } from "../../replica/index.ts";
+import { type EventsResult, tolerate } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { READ_MS, tolerate } from "../tasks.ts";
+import { READ_MS } from "../tasks.ts";
 import { highestRevision, type ShardSet, type Topology } from "./topology.ts";
 
 export class Feed {

@@ -20,9 +20,15 @@ import {
   toBound,
   toRevision,
 } from "../../kv/index.ts";
-import { type LeaseRow, ReplicaError, unknownOutcome } from "../../replica/index.ts";
+import {
+  type Deadline,
+  type LeaseRow,
+  ReplicaError,
+  tolerate,
+  unknownOutcome,
+} from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { BACKGROUND_MS, type Deadline, READ_MS, tolerate } from "../tasks.ts";
+import { BACKGROUND_MS, READ_MS } from "../tasks.ts";
 import type { Reads } from "./reads.ts";
 import { shardsOf, stateOf, type Topology } from "./topology.ts";
 

@@ -12,6 +12,7 @@ import {
   toRevision,
 } from "../../kv/index.ts";
 import type {
+  Deadline,
   GetResult,
   HistoryWindow,
   ReadFailure,
@@ -19,7 +20,7 @@ import type {
   ScanResult,
 } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { BACKGROUND_MS, type Deadline, READ_MS } from "../tasks.ts";
+import { BACKGROUND_MS, READ_MS } from "../tasks.ts";
 import { highestRevision, type Piece, type Topology } from "./topology.ts";
 
 type Failed = Extract<GetResult, { readonly type: "failed" }>;

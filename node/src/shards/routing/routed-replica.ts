@@ -33,6 +33,7 @@ import {
   type Consistency,
   type CurrentRecord,
   type CurrentRecords,
+  type Deadline,
   type EventsResult,
   type GetResult,
   type HistoryWindow,
@@ -44,10 +45,11 @@ import {
   type ScanRequest,
   type ScanResult,
   type StateAge,
+  tolerate,
 } from "../../replica/index.ts";
 import type { ShardsSetup } from "../ports.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { type Deadline, READ_MS, tolerate } from "../tasks.ts";
+import { READ_MS } from "../tasks.ts";
 import type { DryRun } from "./dry-run.ts";
 import type { ShardedLeases } from "./leases.ts";
 import { first, type Reads } from "./reads.ts";

@@ -16,9 +16,8 @@ import {
   toInterval,
   toRevision,
 } from "../../kv/index.ts";
-import { ReplicaError } from "../../replica/index.ts";
+import { codeOf, type Deadline, ReplicaError } from "../../replica/index.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { codeOf, type Deadline } from "../tasks.ts";
 import { stateOf, type Topology } from "./topology.ts";
 
 type Splittable = Extract<Command, { readonly type: "batch" | "deleteRange" }>;

@@ -16,11 +16,11 @@ import {
   type ShardState,
   type Tenure,
 } from "../../kv/index.ts";
-import { ReplicaError } from "../../replica/index.ts";
+import { Deadline, ReplicaError } from "../../replica/index.ts";
 import type { Host } from "../host.ts";
 import type { ShardsSetup } from "../ports.ts";
 import { ShardClient } from "../rpc/shard-client.ts";
-import { Deadline, Signal, TICK_MS } from "../tasks.ts";
+import { Signal, TICK_MS } from "../tasks.ts";
 
 /** The part of a key interval that lies within one range that a shard owns or owned. */
 export interface Piece extends Interval {

@@ -1,8 +1,14 @@
 /** Serves the calls of routers, and keeps each of them informed about this shard (calls.ts). */
 import { ByteReader, ByteWriter } from "../../codec/index.ts";
-import { type LateOutcome, lateOutcomeOf, type ShardPosition } from "../../replica/index.ts";
+import {
+  codeOf,
+  type LateOutcome,
+  lateOutcomeOf,
+  type ShardPosition,
+  tolerate,
+} from "../../replica/index.ts";
 import type { Channel, ChannelHandlers, ShardsSetup } from "../ports.ts";
-import { codeOf, Signal, tolerate } from "../tasks.ts";
+import { Signal } from "../tasks.ts";
 import {
   FORMATS,
   FRAME_BYTES,

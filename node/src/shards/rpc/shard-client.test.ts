@@ -1,8 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ReplicaError } from "../../replica/index.ts";
+import { Deadline, ReplicaError } from "../../replica/index.ts";
 import type { ShardsSetup } from "../ports.ts";
-import { Deadline } from "../tasks.ts";
 import type { Handlers } from "./calls.ts";
 import { ShardClient } from "./shard-client.ts";
 

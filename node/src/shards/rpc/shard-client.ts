@@ -4,9 +4,17 @@
  * never older than a response.
  */
 import type { CommandResult, ShardEntry, ShardMember, ShardStep } from "../../kv/index.ts";
-import { ReplicaError, type ShardPosition, unknownOutcome } from "../../replica/index.ts";
+import {
+  codeOf,
+  Deadline,
+  ReplicaError,
+  type ShardPosition,
+  sleep,
+  tolerate,
+  unknownOutcome,
+} from "../../replica/index.ts";
 import type { ShardsSetup } from "../ports.ts";
-import { BACKGROUND_MS, codeOf, Deadline, Signal, sleep, TICK_MS, tolerate } from "../tasks.ts";
+import { BACKGROUND_MS, Signal, TICK_MS } from "../tasks.ts";
 import {
   type Handlers,
   isChange,

@@ -154,22 +154,6 @@ describe("unusable data directories", () => {
     });
   });
 
-  it("a development build's data directory is rejected and left unchanged", async () => {
-    for (const format of [1, 2, 3]) {
-      await withPath((path) => {
-        bootstrapped(path);
-        writeFileSync(join(path, "FORMAT"), `kvcluster data directory, format ${format}\n`);
-        // Opening the directory would create LOCK and remove member.new.
-        rmSync(join(path, "LOCK"));
-        mkdirSync(join(path, "member.new"));
-        const before = describeTree(path);
-        const message = /development build .* Nothing was changed\. .*empty directory.*kv export/;
-        assert.throws(() => open(path), { code: "UNSUPPORTED_FORMAT", message });
-        assert.deepEqual(describeTree(path), before);
-      });
-    }
-  });
-
   it("a later release's data directory is rejected and left unchanged", async () => {
     await withPath((path) => {
       bootstrapped(path);

@@ -5,7 +5,7 @@
  *   FORMAT       version of this layout; written first (format.ts)
  *   LOCK         see lock.ts
  *   member/      see member-files.ts; absent on a blank node
- *   standby/     see bookmark.ts; removed when a member opens the directory
+ *   standby/     a standby's state; removed when a member opens the directory
  *   keys-in-use  the encryption keys that the data may need; written by crypto/
  *   logins       the login tokens that are in use; written by auth/
  */
@@ -13,7 +13,13 @@ import { randomBytes } from "node:crypto";
 import { mkdirSync, readdirSync } from "node:fs";
 import { resolve } from "node:path";
 import { ioError, StorageError } from "../../mvcc/index.ts";
-import { type Incarnation, toClusterId, toIncarnation } from "../../raft/index.ts";
+import {
+  type Incarnation,
+  type LogIndex,
+  type Term,
+  toClusterId,
+  toIncarnation,
+} from "../../raft/index.ts";
 import type { Identity, JoinRequest } from "../../replica/index.ts";
 import { removeEngine } from "../engine/recreate.ts";
 import { realFiles } from "../files.ts";
@@ -31,13 +37,14 @@ import {
   STANDBY_DIRECTORY,
 } from "./format.ts";
 import { type DirectoryLock, lockDirectory } from "./lock.ts";
-import { MEMBER_DIRECTORY, readMember, UNFINISHED_MEMBER_DIRECTORY } from "./member-files.ts";
 import {
-  type Restored,
-  type RestoreRequest,
-  restoreMember,
-  type StateSource,
-} from "./restore-member.ts";
+  beginMember,
+  finishMember,
+  MEMBER_DIRECTORY,
+  readMember,
+  stateName,
+  UNFINISHED_MEMBER_DIRECTORY,
+} from "./member-files.ts";
 
 export interface DataDirOptions {
   /** The name of this node. Another node's data directory is rejected. */
@@ -52,11 +59,11 @@ export interface BootstrapAddresses {
   readonly clientAddress: string;
 }
 
-/** The data to restore, and the addresses of the node that it's restored to. */
-export interface RestoreSource
-  extends BootstrapAddresses,
-    Pick<RestoreRequest, "revisionAfter" | "onValue" | "beforeCommit"> {
-  readonly from: StateSource;
+/** The member that a restore has built. */
+interface RestoredMember {
+  readonly identity: Identity;
+  /** The last log entry that its state includes. */
+  readonly base: { readonly index: LogIndex; readonly term: Term };
 }
 
 /** An open, locked data directory. Use `openDataDir` to get one. */
@@ -98,15 +105,35 @@ export class DataDir {
   }
 
   /**
-   * Creates a one-node cluster on this blank node from a backup or a stopped member.
-   * @throws StorageError ALREADY_BOOTSTRAPPED, DISK_FULL; BackupError: the node stays blank
+   * Creates a one-node cluster on this blank node from existing data. The member directory is
+   * renamed into place at the end, so a failed or interrupted restore leaves the node blank.
+   * @param build writes the new cluster's state to the given path
+   * @throws StorageError ALREADY_BOOTSTRAPPED, DISK_FULL; whatever `build` throws
    */
-  async restore({ from, ...source }: RestoreSource): Promise<Restored> {
+  async restore<T extends RestoredMember>(
+    addresses: BootstrapAddresses,
+    build: (path: string, cluster: BootstrapRequest) => Promise<T>,
+  ): Promise<Omit<T, "base">> {
     this.#assertBlank();
-    const request = { ...source, ...this.#newCluster(source), log: this.#logOptions() };
-    const restored = await restoreMember(this.path, request, from);
-    this.#identity = restored.identity;
-    return restored;
+    const unfinished = beginMember(realFiles, this.path);
+    try {
+      const path = `${unfinished}/${stateName(1)}`;
+      const { base, ...restored } = await build(path, this.#newCluster(addresses));
+      finishMember(realFiles, this.path, {
+        identity: restored.identity,
+        provisional: { members: [] },
+        hardState: { currentTerm: base.term, votedFor: null },
+        entries: [],
+        // The log begins after the snapshot, so members that join receive the state.
+        base,
+        log: this.#logOptions(),
+      });
+      this.#identity = restored.identity;
+      return restored;
+    } catch (error) {
+      realFiles.removeTree(unfinished);
+      throw error;
+    }
   }
 
   /**

@@ -23,9 +23,6 @@ const FORMAT_TEXT = `KVCluster data directory, format ${FORMAT}\n`;
 
 const FORMAT_PATTERN = /^KVCluster data directory, format ([1-9]\d{0,8})\n$/;
 
-/** The FORMAT text of development builds, whose format numbers overlap with released ones. */
-const DEVELOPMENT_FORMAT_PATTERN = /^kvcluster data directory, format \d+\n$/;
-
 export const OUR_NAMES: readonly string[] = [
   FORMAT_FILE,
   `${FORMAT_FILE}.tmp`,
@@ -69,7 +66,7 @@ export function hasMember(path: string): boolean {
   return true;
 }
 
-/** Rejects a foreign or old directory. Runs before locking, which would write into it. */
+/** Rejects a foreign or newer directory. Runs before locking, which would write into it. */
 export function assertOurs(path: string): void {
   const ours = [...OUR_NAMES, ...IGNORED_NAMES];
   const names = readdirSync(path);
@@ -102,10 +99,9 @@ export function checkFormat(path: string, hasFormat: boolean, isMember: boolean)
     throw corrupt(file, `unexpected content ${JSON.stringify(text.slice(0, 80))}`);
 }
 
-/** Rejects other builds' formats. Unrecognized text is left to `checkFormat` to report. */
+/** Rejects other releases' formats. Unrecognized text is left to `checkFormat` to report. */
 function assertSupported(path: string): void {
   const text = readFormat(path);
-  if (DEVELOPMENT_FORMAT_PATTERN.test(text)) throw developmentFormatError(path);
   const found = Number(FORMAT_PATTERN.exec(text)?.[1] ?? FORMAT);
   if (found === FORMAT) return;
   const file = `${path}/${FORMAT_FILE}`;
@@ -114,13 +110,4 @@ function assertSupported(path: string): void {
 
 function readFormat(path: string): string {
   return new TextDecoder().decode(readWhole(readOnlyFiles, `${path}/${FORMAT_FILE}`));
-}
-
-function developmentFormatError(path: string): StorageError {
-  return new StorageError(
-    "UNSUPPORTED_FORMAT",
-    `${path} was written by a development build whose format this version can't read ` +
-      "(UNSUPPORTED_FORMAT). Nothing was changed. Start a new cluster in an empty directory. To " +
-      "keep the keys, run `kv export` with the build that wrote them, and then `kv import`",
-  );
 }

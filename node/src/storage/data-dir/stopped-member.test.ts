@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { commandEntry } from "../../../testing/mvcc/state.ts";
 import { ORIGIN, putEntries, putEntry } from "../../../testing/storage/storage.ts";
+import { restoreMember } from "../../backup/restore/restore-member.ts";
 import { StateMachine } from "../../mvcc/index.ts";
 import { type Entry, toLogIndex, toTerm } from "../../raft/index.ts";
 import { ROCKS_DEFAULTS, RocksEngine } from "../engine/rocksdb.ts";
@@ -182,9 +183,9 @@ test("a restore from a stopped member checks every value, or leaves the node bla
     beforeCommit: () => undefined,
   };
   const onValue = (): never => assert.fail("wrong key");
-  await assert.rejects(directory.restore({ ...source, onValue }), /wrong key/);
+  await assert.rejects(restoreMember(directory, { ...source, onValue }), /wrong key/);
   assert.deepEqual(fs.readdirSync(path).sort(), ["FORMAT", "LOCK", "LOCK.owner"]);
-  const { identity, keys, revision } = await directory.restore(source);
+  const { identity, keys, revision } = await restoreMember(directory, source);
   member.close();
   assert.deepEqual([keys, revision, sizes], [17, 1060, Array(17).fill(3000)]);
   assert.notEqual(identity.clusterId, member.identity.clusterId);

@@ -1,4 +1,4 @@
-/** The pods that run `snapshot-tool` or `backup-tool`, with the results that they reported. */
+/** The pods that run `backup-tool`, with the results that they reported. */
 import {
   backupLimits,
   INTENT_ANNOTATION,
@@ -130,7 +130,7 @@ function outcomeOf<Result>(
   return { type: "failed", why: errorIn(why) };
 }
 
-/** @param message the document that `snapshot-tool restore` writes */
+/** @param message the document that `backup-tool restore-snapshot` writes */
 function restoredFrom(message: string): RestoreOutcome {
   const result = parse(message);
   if (at(result, "isUnused") === true)
@@ -167,7 +167,7 @@ function recoveredFrom(message: string): RecoveryOutcome {
   return contents === null ? restoredFrom(message) : { type: "inspected", contents };
 }
 
-/** @param result the document that `snapshot-tool salvage --dry-run` writes */
+/** @param result the document that `backup-tool salvage --dry-run` writes */
 function contentsOf(result: unknown): VolumeContents | null {
   const state = at(result, "state");
   if (state === "blank") return { state };

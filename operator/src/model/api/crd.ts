@@ -8,10 +8,7 @@ import { type JsonObject, objectIn } from "./json.ts";
 import { restoreStructure } from "./restore-schema.ts";
 import { rootStructure } from "./schema.ts";
 
-/**
- * The CRD's annotation with its schema version. Development builds used another one,
- * `kvcluster.io/schema-version`, whose higher numbers must not be mistaken for later releases.
- */
+/** The CRD's annotation with its schema version. */
 export const SCHEMA_VERSION_ANNOTATION = "kvcluster.io/crd-schema-version";
 
 /** The CRD schema version that this operator needs at least. */

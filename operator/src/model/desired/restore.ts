@@ -133,7 +133,7 @@ export function buildRestorePod(inputs: DesiredInputs, restore: RestoreSpec): Ku
   const { args, volume } = sourceOf(restore);
   return buildToolPod(inputs, {
     name: restorePodName(name),
-    command: "restore",
+    command: "restore-snapshot",
     args: [...args, ...shardArguments(cluster), "--if-blank"],
     source: volume,
     target: claimVolume(claimName(name, 0, cluster.status?.volumeGeneration)),
@@ -210,7 +210,7 @@ export function buildSalvagePod(
   const archive = backup ? ["--archive", escapeArgument(archiveUrl(backup))] : ["--skip-archive"];
   return buildToolPod(inputs, {
     ...readingVolume(job),
-    command: "restore",
+    command: "restore-snapshot",
     args: ["--salvage", sourceDirectory, ...archive, "--if-blank"],
     target: claimVolume(claimName(cluster.metadata.name, 0, job.generation)),
     ...(backup && { labels: { [ARCHIVE_LABEL]: storeOf(cluster).name } }),
@@ -249,9 +249,7 @@ export interface ToolPod {
   readonly name: string;
   readonly annotations?: Readonly<Record<string, string>>;
   readonly labels?: Readonly<Record<string, string>>;
-  /** The binary that the pod runs. Default: `snapshot-tool`. */
-  readonly tool?: "backup-tool";
-  readonly command: "restore" | "salvage" | "plan" | "test";
+  readonly command: "restore" | "restore-snapshot" | "salvage" | "plan" | "test";
   readonly args: readonly string[];
   /** The volume that is mounted read-only at `paths.backup`. */
   readonly source: JsonObject | null;
@@ -269,7 +267,7 @@ export interface ToolPod {
 export function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
   const { cluster } = inputs;
   const { name } = cluster.metadata;
-  const { source, target, readinessProbe, tool = "snapshot-tool" } = pod;
+  const { source, target, readinessProbe } = pod;
   const resultFile = "/dev/termination-log";
   const data = { name: dataVolumeName(cluster), ...target };
   const needsKeyService = target !== null && cluster.spec.encryption.keyServiceSocket !== undefined;
@@ -277,7 +275,7 @@ export function buildToolPod(inputs: DesiredInputs, pod: ToolPod): KubeObject {
   const container = {
     name: RESTORE_CONTAINER,
     ...baseContainer(inputs, [{ name: NAME_VARIABLE, value: podName(name, 0) }]),
-    command: ["node", `/app/node/dist/${tool}.js`, pod.command],
+    command: ["node", "/app/node/dist/backup-tool.js", pod.command],
     args: [
       ...pod.args,
       ...(needsKeyService ? ["--wait-for-key-service"] : []),

@@ -30,7 +30,7 @@ test("nodes get the backup settings and optional credentials, but never the reco
   assert.doesNotMatch(JSON.stringify(volumes), /recovery/);
 });
 
-test("every backup-tool pod gets the key service, the service account and the egress rules", () => {
+test("every archive pod gets the key service, the service account and the egress rules", () => {
   const volumeMounts = [{ name: "kms", mountPath: "/run/kms" }];
   const egress = [{ ports: [{ port: 9000 }] }];
   const spec = {

@@ -1,4 +1,4 @@
-/** The pods that run `backup-tool`: to plan a restore, to restore, to follow, and to test. */
+/** The pods that read an archive: to plan a restore, to restore, to follow, and to test. */
 import { formatTarget, parseTarget } from "@kvcluster/protocol";
 import { RESTORE_TIMEOUT_SECONDS } from "../../api/bootstrap-schema.ts";
 import type { ArchiveLocation, KVCluster } from "../../api/types.ts";
@@ -49,7 +49,6 @@ function buildPod(inputs: DesiredInputs, location: ArchiveLocation, pod: Archive
   const args = [archiveUrl(location), ...pod.args, "--scratch", paths.volume];
   return buildToolPod(inputs, {
     ...pod,
-    tool: "backup-tool",
     // Escape the arguments, because a restore plan contains user-defined prefixes.
     args: args.map(escapeArgument),
     source: null,

@@ -11,18 +11,17 @@ import {
   decide,
   type History,
 } from "../../archive/index.ts";
+import type { Engine } from "../../mvcc/index.ts";
 import {
-  ArchivedState,
-  type Engine,
-  extendState,
   recreateEngine,
   type Salvaged,
   type SalvagedState,
   type SalvageSource,
   type StoppedMember,
   StorageError,
-  summaryOf,
 } from "../../storage/index.ts";
+import { ArchivedState } from "./archived-state.ts";
+import { extendState, summaryOf } from "./salvaged-state.ts";
 
 /** The archive for a recovery. `unknown`: the user hasn't said whether the cluster has one. */
 export type RecoveryArchive = (Archive & { readonly history: History }) | "skipped" | "unknown";

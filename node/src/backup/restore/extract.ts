@@ -16,8 +16,9 @@ import {
   prefixInterval,
   toBound,
 } from "../../kv/index.ts";
+import { recordPages } from "../../mvcc/index.ts";
 import { encodeBackup, encodeShardedBackup } from "../../service/index.ts";
-import { type ArchivedState, recordPages } from "../../storage/index.ts";
+import type { ArchivedState } from "./archived-state.ts";
 import { buildShard, createState, type Reader, scratchLayout, select } from "./reader.ts";
 
 type BuiltShard = RestoredShard & ArchivedState["built"];

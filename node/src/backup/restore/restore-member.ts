@@ -1,7 +1,6 @@
 /**
  * Makes a blank node the first member of a new cluster, with the data of a backup or a stopped
- * member (like `etcdutl snapshot restore`). The member directory is renamed into place at the end,
- * so an interrupted restore leaves a blank node and can be repeated.
+ * member (like `etcdutl snapshot restore`).
  */
 
 import { isSharded, type Revision, type ShardState, TAG_KEY, toRevision } from "../../kv/index.ts";
@@ -15,17 +14,21 @@ import {
 } from "../../mvcc/index.ts";
 import { type LogIndex, type Member, toClusterId, toNodeId } from "../../raft/index.ts";
 import type { Identity, StateSummary } from "../../replica/index.ts";
-import { BackupError, isRestored, readBackup, sealedValueOf } from "../backup-reader.ts";
-import { ROCKS_DEFAULTS, RocksEngine } from "../engine/rocksdb.ts";
-import { realFiles } from "../files.ts";
-import type { LogOptions } from "../log/log.ts";
-import type { BootstrapRequest } from "./bootstrap.ts";
-import { beginMember, finishMember, stateName } from "./member-files.ts";
+import {
+  type BootstrapAddresses,
+  type BootstrapRequest,
+  type DataDir,
+  ROCKS_DEFAULTS,
+  RocksEngine,
+  type Salvaged,
+  type SalvageSource,
+} from "../../storage/index.ts";
+import { BackupError, isRestored, readBackup, sealedValueOf } from "./backup-reader.ts";
 import { chooseShard, restoreOnlyShard, type ShardChoice } from "./restore-shard.ts";
-import type { Salvaged, SalvageSource } from "./stopped-member.ts";
 
-export interface RestoreRequest extends BootstrapRequest {
-  readonly log: LogOptions;
+/** The data to restore, and the addresses of the node that it's restored to. */
+export interface RestoreSource extends BootstrapAddresses {
+  readonly from: StateSource;
   /** Returns the new cluster's first revision, given the backup's and the lowest allowed. */
   readonly revisionAfter: (revision: number, revisionMin?: number) => number;
   /** Called with each key and its encrypted value. Throwing an error aborts the restore. */
@@ -33,6 +36,8 @@ export interface RestoreRequest extends BootstrapRequest {
   /** Called when the state is complete, while the node is still blank. */
   readonly beforeCommit: () => void;
 }
+
+type RestoreRequest = RestoreSource & BootstrapRequest;
 
 /** A state that was built from an archive. The restore closes its engine. */
 export interface BuiltState extends Pick<NewCluster, "origin" | "isReadOnly"> {
@@ -60,35 +65,17 @@ export interface Restored {
 }
 
 /** @throws BackupError, StorageError: the node is still blank */
-export async function restoreMember(
-  root: string,
-  request: RestoreRequest,
-  source: StateSource,
-): Promise<Restored> {
-  const unfinished = beginMember(realFiles, root);
-  try {
-    const path = `${unfinished}/${stateName(1)}`;
-    const { state, ...origin } = await restoreState(path, request, source);
-    const { appliedIndex, appliedTerm, keys, revision } = state;
-    const { incarnation, name, log } = request;
-    const sharding = source.type === "member" ? undefined : state.settings.sharding;
-    const clusterId = toClusterId((sharding?.map.shards[sharding.shard] ?? request).clusterId);
-    const identity = { clusterId, nodeId: toNodeId(appliedIndex), incarnation, name };
-    request.beforeCommit();
-    finishMember(realFiles, root, {
-      identity,
-      provisional: { members: [] },
-      hardState: { currentTerm: appliedTerm, votedFor: null },
-      entries: [],
-      // The log begins after the snapshot, so members that join receive the state.
-      base: { index: appliedIndex, term: appliedTerm },
-      log,
-    });
-    return { identity, keys, revision, ...origin };
-  } catch (error) {
-    realFiles.removeTree(unfinished);
-    throw error;
-  }
+export function restoreMember(directory: DataDir, source: RestoreSource): Promise<Restored> {
+  return directory.restore(source, async (path, cluster) => {
+    const { state, ...origin } = await restoreState(path, { ...source, ...cluster }, source.from);
+    const { appliedIndex: index, appliedTerm: term, keys, revision } = state;
+    const { incarnation, name } = cluster;
+    const sharding = source.from.type === "member" ? undefined : state.settings.sharding;
+    const clusterId = toClusterId((sharding?.map.shards[sharding.shard] ?? cluster).clusterId);
+    const identity = { clusterId, nodeId: toNodeId(index), incarnation, name };
+    source.beforeCommit();
+    return { identity, base: { index, term }, keys, revision, ...origin };
+  });
 }
 
 type BackupSource = Extract<StateSource, { readonly type: "backup" }>;

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShardMachine } from "../../../testing/mvcc/shard-machine.ts";
 import type { ShardStep } from "../../kv/index.ts";
+import { Deadline } from "../../replica/index.ts";
 import type { ShardsSetup } from "../ports.ts";
 import type { Topology } from "../routing/topology.ts";
-import { Deadline } from "../tasks.ts";
 import { Backups } from "./backups.ts";
 import { OPEN_SNAPSHOTS_MAX, OpenSnapshots, SNAPSHOT_IDLE_MS } from "./open-snapshots.ts";
 

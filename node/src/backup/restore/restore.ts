@@ -10,23 +10,22 @@ import { ArchiveError, directoryOf, inheritedIdOf } from "../../archive/index.ts
 import type { Config } from "../../config/index.ts";
 import { type KeyRing, KeyUse, keyOf, ValueCipher } from "../../crypto/index.ts";
 import { isSameKey, type ShardMember } from "../../kv/index.ts";
+import { adoptKey, type Resealer } from "../../mvcc/index.ts";
 import {
-  type ArchivedState,
-  adoptKey,
-  type BuiltState,
-  chooseShard,
   forkEngine,
   KEY_USE_FILE,
   openDataDir,
-  type Resealer,
-  removeBookmark,
   removeEngine,
   reopenEngine,
   STANDBY_DIRECTORY,
   StorageError,
 } from "../../storage/index.ts";
+import type { ArchivedState } from "./archived-state.ts";
+import { removeBookmark } from "./bookmark.ts";
 import { planRestore } from "./plan.ts";
 import { buildShard, createState, layoutOf, type Reader, select } from "./reader.ts";
+import { type BuiltState, restoreMember } from "./restore-member.ts";
+import { chooseShard } from "./restore-shard.ts";
 import { follow, type Standby } from "./standby.ts";
 
 export interface ArchiveRestore {
@@ -84,7 +83,7 @@ export async function restoreArchive(reader: Reader, request: ArchiveRestore): P
         throw error;
       }
     };
-    const restored = await directory.restore({
+    const restored = await restoreMember(directory, {
       ...config.advertise,
       from: { type: "archive", build },
       revisionAfter: () => firstRevision,

@@ -6,30 +6,16 @@
  * process.
  */
 import { statfs } from "node:fs/promises";
-import type { WriteHold } from "../archive/index.ts";
 import type { Config } from "../config/index.ts";
+import { allPuts, type Command, decodeCommand } from "../kv/index.ts";
+import type { Member, NodeId } from "../raft/index.ts";
 import {
-  allPuts,
-  type Command,
-  type CommandResult,
-  changesData,
-  decodeCommand,
-} from "../kv/index.ts";
-import type { LogIndex, Member, NodeId } from "../raft/index.ts";
-import {
-  type AdminRequest,
-  type LeaseQuery,
   type PeerMessage,
   ReplicaError,
-  type ReplicaService,
-  type ReplicaStatus,
   type Runtime,
-  type StateReader,
-  type StorageStats,
   type Transport,
   type TransportHandlers,
 } from "../replica/index.ts";
-import { ApiError } from "../service/index.ts";
 import { allowanceOf } from "./disk-allowances.ts";
 
 /** How often free space is checked. Clients can fill much of the reserve within a second. */
@@ -226,58 +212,6 @@ export class DiskMonitor {
     const isLow = freeBytes < reserveBytes(this.#options.freeBytesMin, blocks * bsize);
     if (isLow !== this.#isLow) this.#options.onChange(isLow, freeBytes);
     this.#isLow = isLow;
-  }
-}
-
-/** Wraps a replica, and checks each proposal against the free space and the archiver's hold. */
-export class GuardedReplica implements ReplicaService {
-  readonly reader: StateReader;
-  readonly #replica: ReplicaService;
-  readonly #monitor: Pick<DiskMonitor, "rejection">;
-  readonly #hold: WriteHold | undefined;
-
-  constructor(replica: ReplicaService, monitor: Pick<DiskMonitor, "rejection">, hold?: WriteHold) {
-    this.#hold = hold;
-    this.reader = replica.reader;
-    this.#replica = replica;
-    this.#monitor = monitor;
-  }
-
-  propose(command: Command, deadlineMs: number): Promise<CommandResult> {
-    if (this.#hold?.isHolding() && changesData(command))
-      return this.#hold.after(deadlineMs, (leftMs) => this.propose(command, leftMs));
-    const rejection = this.#monitor.rejection(command);
-    return rejection === null
-      ? this.#replica.propose(command, deadlineMs)
-      : Promise.reject(rejection);
-  }
-  readBarrier(deadlineMs: number): Promise<LogIndex> {
-    return this.#replica.readBarrier(deadlineMs);
-  }
-  lease(ask: LeaseQuery, deadlineMs: number): Promise<number> {
-    if (!(ask.renews && this.#hold?.isHolding())) return this.#replica.lease(ask, deadlineMs);
-    return this.#hold.after(deadlineMs, (leftMs) => {
-      if (this.status().state.settings.demotedAt === undefined) return this.lease(ask, leftMs);
-      throw new ApiError("DEMOTED", "the store has become read-only");
-    });
-  }
-  touchHistory(revision: number): void {
-    this.#replica.touchHistory(revision);
-  }
-  isImporting(): boolean {
-    return this.#replica.isImporting();
-  }
-  stalenessMs(): number | null {
-    return this.#replica.stalenessMs();
-  }
-  admin(request: AdminRequest, deadlineMs: number): Promise<LogIndex> {
-    return this.#replica.admin(request, deadlineMs);
-  }
-  status(): ReplicaStatus {
-    return this.#replica.status();
-  }
-  storageStats(): StorageStats {
-    return this.#replica.storageStats();
   }
 }
 

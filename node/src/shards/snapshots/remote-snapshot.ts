@@ -1,9 +1,9 @@
 /** Reads one shard's part of a backup from a single member, even if the leader changes. */
-import { ReplicaError, type Runtime } from "../../replica/index.ts";
+import { Deadline, ReplicaError, type Runtime, sleep, tolerate } from "../../replica/index.ts";
 import { type Method, RETRY, type RequestOf, type ResponseOf } from "../rpc/calls.ts";
 import { CallError, type Link } from "../rpc/link.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { BACKGROUND_MS, Deadline, READ_MS, sleep, TICK_MS, tolerate } from "../tasks.ts";
+import { BACKGROUND_MS, READ_MS, TICK_MS } from "../tasks.ts";
 
 export class RemoteSnapshot {
   readonly #runtime: Runtime;

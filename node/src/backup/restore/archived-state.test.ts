@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RestoreTarget } from "@kvcluster/protocol";
-import { fullAt, SampleArchive, segmentOf } from "../../testing/archive/sample-archive.ts";
-import { MemoryEngine } from "../../testing/mvcc/memory-engine.ts";
-import { bytes, commandEntry, put, remove } from "../../testing/mvcc/state.ts";
-import { fullPath, partPath, segmentPath } from "../archive/names.ts";
-import { encode, finishSegment, partFormat, writeEntry } from "../archive/objects.ts";
-import { ArchiveError } from "../archive/ports.ts";
-import { ByteWriter } from "../codec/index.ts";
-import { type Command, decodeRecord, toRevision, valueBytes } from "../kv/index.ts";
-import { type Engine, NO_ORIGIN, recordPages, StateMachine } from "../mvcc/index.ts";
+import { fullAt, SampleArchive, segmentOf } from "../../../testing/archive/sample-archive.ts";
+import { MemoryEngine } from "../../../testing/mvcc/memory-engine.ts";
+import { bytes, commandEntry, put, remove } from "../../../testing/mvcc/state.ts";
+import { fullPath, partPath, segmentPath } from "../../archive/names.ts";
+import { encode, finishSegment, partFormat, writeEntry } from "../../archive/objects.ts";
+import { ArchiveError } from "../../archive/ports.ts";
+import { ByteWriter } from "../../codec/index.ts";
+import { type Command, decodeRecord, toRevision, valueBytes } from "../../kv/index.ts";
+import { type Engine, NO_ORIGIN, recordPages, StateMachine } from "../../mvcc/index.ts";
 import { ArchivedState, type ArchivedStateSetup } from "./archived-state.ts";
 
 const LATEST = { type: "latest" } as const;

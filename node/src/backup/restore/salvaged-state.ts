@@ -1,10 +1,8 @@
 /** Exports and extends a salvaged state, which no node is running on. */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { type Archive, ArchiveError, type Catalog, readLog } from "../archive/index.ts";
-import { type Engine, NO_ORIGIN, StateMachine } from "../mvcc/index.ts";
-import type { SnapshotSource, StateSummary } from "../replica/index.ts";
-
-export type { Engine };
+import { type Archive, ArchiveError, type Catalog, readLog } from "../../archive/index.ts";
+import { type Engine, NO_ORIGIN, StateMachine } from "../../mvcc/index.ts";
+import type { SnapshotSource, StateSummary } from "../../replica/index.ts";
 
 export function summaryOf(engine: Engine): StateSummary {
   return StateMachine.open(engine).summary;

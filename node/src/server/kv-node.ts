@@ -8,7 +8,7 @@ import { statfsSync } from "node:fs";
 import type { Alarm, ShardBackupStatus } from "@kvcluster/protocol";
 import type { Logger } from "pino";
 import { Archiver, BACKUP_ACTIONS, type ShardReport } from "../archive/index.ts";
-import type { CountedDestination, RequestCount } from "../backup/archive/destination.ts";
+import type { CountedDestination, RequestCount } from "../backup/restore/destination.ts";
 import type { Config } from "../config/index.ts";
 import { type Command, isSharded, toBound } from "../kv/index.ts";
 import type { Incarnation } from "../raft/index.ts";
@@ -31,9 +31,8 @@ import {
   type SealingKeys,
   type SnapshotSource,
   type UsageMeter,
+  type WriteGuard,
 } from "../replica/index.ts";
-import { listenAddress } from "../server/listen-address.ts";
-import { replicaOptions } from "../server/replica-settings.ts";
 import type { PeerQueries, ShardAccess } from "../service/index.ts";
 import { type QuotaUsage, Shards, type ShardsSetup } from "../shards/index.ts";
 import {
@@ -58,13 +57,14 @@ import {
   DiskMonitor,
   type DiskSpace,
   diskShares,
-  GuardedReplica,
   GuardedTransport,
   lastReserveBytes,
   reserveBytes,
   writeBufferWithin,
 } from "./disk-monitor.ts";
 import { type HaltedPhase, haltedPhaseOf } from "./halted-node.ts";
+import { listenAddress } from "./listen-address.ts";
+import { replicaOptions } from "./replica-settings.ts";
 
 /** Log lines for replicas whose hashes differ: who agrees, and whose copy is wrong. */
 type LogLine = readonly [fields: object, message: string];
@@ -166,7 +166,7 @@ const HISTORY_SEGMENTS_MIN = 4;
 /** The components that run once the node has an identity. */
 interface Running {
   readonly replica: Replica;
-  readonly guarded: ReplicaService;
+  readonly guard: WriteGuard;
   readonly monitor: DiskMonitor;
   readonly failures: WriteFailures;
   readonly stopSampling: () => void;
@@ -272,14 +272,18 @@ export class KvNode implements NodeService {
     return this.#setup.directory.incarnation;
   }
 
-  replica(writer: ClientIdentity | null = null): ReplicaService | null {
-    if (this.#running === null) return null;
-    const { guarded, monitor } = this.#running;
+  replica(): ReplicaService | null {
+    return this.#running?.replica ?? null;
+  }
+
+  writeGuard(writer: ClientIdentity | null): WriteGuard | undefined {
+    if (this.#running === null) return undefined;
+    const { guard, monitor } = this.#running;
     const allowanceBytes = writer === null ? null : monitor.allowanceBytes();
-    if (writer === null || allowanceBytes === null) return guarded;
+    if (writer === null || allowanceBytes === null) return guard;
     const rejection = (command: Command): ReplicaError | null =>
-      this.#allowances.rejection(writer, command, allowanceBytes);
-    return new GuardedReplica(guarded, { rejection });
+      this.#allowances.rejection(writer, command, allowanceBytes) ?? guard.rejection(command);
+    return { ...guard, rejection };
   }
 
   dataError(): string | null {
@@ -495,10 +499,9 @@ export class KvNode implements NodeService {
     const failures = new WriteFailures();
     const stopSampling = runtime.every(SAMPLE_MS, () => failures.sample(replica.status().counters));
     const archiver = this.#startArchiver(replica, opened, shards);
-    const guarded = new GuardedReplica(replica, monitor, archiver.hold);
     return {
       replica,
-      guarded,
+      guard: { hold: archiver.hold, rejection: (command) => monitor.rejection(command) },
       monitor,
       failures,
       stopSampling,

@@ -2,10 +2,9 @@
  * The snapshots that this member streams to the nodes that coordinate backups. Each is identified
  * by the revision at which its shard paused, and is closed if its coordinator stops reading.
  */
-import { ReplicaError, type SnapshotSource } from "../../replica/index.ts";
+import { nextChunk, ReplicaError, type SnapshotSource, tolerate } from "../../replica/index.ts";
 import type { ShardsSetup } from "../ports.ts";
 import type { RequestOf, ResponseOf } from "../rpc/calls.ts";
-import { tolerate } from "../tasks.ts";
 
 /** Maximum open snapshots. Each keeps old data on disk and one chunk in memory. */
 export const OPEN_SNAPSHOTS_MAX = 8;
@@ -21,16 +20,6 @@ interface OpenSnapshot {
 type Setup = Pick<ShardsSetup, "openSnapshot"> & {
   readonly runtime: Pick<ShardsSetup["runtime"], "monotonicMs">;
 };
-
-/** @throws ReplicaError OVERLOADED if the state was replaced and its old copy deleted */
-export function nextChunk(source: SnapshotSource): Promise<Uint8Array | null> {
-  return new Promise((resolve, reject) => {
-    source.next(resolve, () => {
-      const why = "this node received two snapshots from the leader while it sent the backup";
-      reject(new ReplicaError("OVERLOADED", why));
-    });
-  });
-}
 
 export class OpenSnapshots {
   readonly #setup: Setup;

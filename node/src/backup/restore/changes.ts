@@ -15,8 +15,9 @@ import {
   Timelines,
 } from "../../archive/index.ts";
 import { isVisibleEvent, toBound, toRevision } from "../../kv/index.ts";
+import { EngineReader } from "../../mvcc/index.ts";
 import { keyToJson } from "../../service/index.ts";
-import { type ArchivedState, EngineReader } from "../../storage/index.ts";
+import type { ArchivedState } from "./archived-state.ts";
 import { createState, type Reader } from "./reader.ts";
 
 const DEFAULT_PERIOD_MS = 3_600_000;

@@ -10,8 +10,9 @@ import {
   type StoreCatalog,
   Timelines,
 } from "../../archive/index.ts";
-import { ArchivedState, type ArchivedStateSetup, recreateEngine } from "../../storage/index.ts";
+import { recreateEngine } from "../../storage/index.ts";
 import type { ArchiveKeys } from "./archive-keys.ts";
+import { ArchivedState, type ArchivedStateSetup } from "./archived-state.ts";
 
 export interface Reader extends Archive {
   readonly cipher: ArchiveKeys;

@@ -22,8 +22,8 @@ import {
   readLog,
   readObject,
   timeOf,
-} from "../archive/index.ts";
-import { readsValue } from "../kv/index.ts";
+} from "../../archive/index.ts";
+import { readsValue } from "../../kv/index.ts";
 import {
   type Engine,
   NO_ORIGIN,
@@ -35,8 +35,8 @@ import {
   STATE_MACHINE_DEFAULTS,
   StateMachine,
   StorageError,
-} from "../mvcc/index.ts";
-import type { Entry } from "../raft/index.ts";
+} from "../../mvcc/index.ts";
+import type { Entry } from "../../raft/index.ts";
 import {
   type Bookmark,
   checkBookmark,

@@ -11,8 +11,8 @@ import {
   Timelines,
 } from "../../archive/index.ts";
 import { CryptoError } from "../../crypto/index.ts";
-import { codeOf } from "../../shards/index.ts";
-import type { ArchivedState } from "../../storage/index.ts";
+import { codeOf } from "../../replica/index.ts";
+import type { ArchivedState } from "./archived-state.ts";
 import { markDamage } from "./markers.ts";
 import { POLL_MS } from "./plan.ts";
 import type { Reader } from "./reader.ts";

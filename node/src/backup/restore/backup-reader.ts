@@ -11,7 +11,7 @@ import {
   BACKUP_VERSION_SHARDED,
   isBackupEnd,
 } from "@kvcluster/protocol";
-import { ByteReader, DecodeError, NewerVersionError } from "../codec/index.ts";
+import { ByteReader, DecodeError, NewerVersionError } from "../../codec/index.ts";
 import {
   decodeRecord,
   findInterval,
@@ -29,14 +29,14 @@ import {
   TAG_VALUE,
   toBound,
   valueOwner,
-} from "../kv/index.ts";
+} from "../../kv/index.ts";
 import {
   CHUNK_BYTES_MAX,
   decodeSettings,
   type EngineRow,
   SETTINGS_KEY,
   SnapshotDecoder,
-} from "../mvcc/index.ts";
+} from "../../mvcc/index.ts";
 
 /** The origin and size of a backup. */
 export interface BackupSummary {
@@ -167,8 +167,6 @@ function decoding<T>(decode: () => T): T {
 }
 
 const LENGTH_BYTES = 4;
-/** The magic of development builds' backups, whose format numbers overlap with released ones. */
-const DEVELOPMENT_MAGIC = "KVSNAP";
 
 /** Thrown if a file isn't a backup, or is incomplete or damaged. */
 export class BackupError extends Error {
@@ -234,13 +232,6 @@ class ByteStream {
 
 async function readHeader(stream: ByteStream): Promise<BackupHeader> {
   const start = await stream.take(BACKUP_MAGIC.length + 1);
-  if (start.toString("latin1").startsWith(DEVELOPMENT_MAGIC)) {
-    throw new BackupError(
-      "the backup was written by a development build whose format this version can't read " +
-        "(UNSUPPORTED_FORMAT). To keep its keys, restore it and run `kv export` with that " +
-        "build, and then `kv import`",
-    );
-  }
   if (start.toString("latin1", 0, BACKUP_MAGIC.length) !== BACKUP_MAGIC) {
     throw new BackupError("the file is not a KVCluster backup");
   }

@@ -4,13 +4,13 @@
  * node can coordinate this. If it dies, each leader ends its own shard's pause.
  */
 import { isSharded, type ShardState } from "../../kv/index.ts";
-import { ReplicaError } from "../../replica/index.ts";
+import { codeOf, type Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
 import { freezeMsOf } from "../moves/mover.ts";
 import type { ShardsSetup } from "../ports.ts";
 import { first } from "../routing/reads.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
-import { codeOf, type Deadline, sleep, TICK_MS, tolerate } from "../tasks.ts";
+import { TICK_MS } from "../tasks.ts";
 import { RemoteSnapshot } from "./remote-snapshot.ts";
 
 /** How often the backup pause limit may double after timeouts, so slow shards get a backup. */

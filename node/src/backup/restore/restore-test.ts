@@ -13,8 +13,11 @@ import {
   type StoreCatalog,
   Timelines,
 } from "../../archive/index.ts";
-import { codeOf } from "../../shards/index.ts";
-import { ArchivedState, checkState, isRestored, recreateEngine } from "../../storage/index.ts";
+import { checkState } from "../../mvcc/index.ts";
+import { codeOf } from "../../replica/index.ts";
+import { recreateEngine } from "../../storage/index.ts";
+import { ArchivedState } from "./archived-state.ts";
+import { isRestored } from "./backup-reader.ts";
 import { markDamage, record, unmarkRepaired } from "./markers.ts";
 import { buildShard, layoutOf, type Reader } from "./reader.ts";
 

@@ -5,8 +5,8 @@
  */
 import { createHash } from "node:crypto";
 import { isSharded, restoreShards, type ShardMember, type ShardState } from "../../kv/index.ts";
-import { BackupError, type BackupHeader, onlyOneShard } from "../backup-reader.ts";
-import type { BootstrapRequest } from "./bootstrap.ts";
+import type { BootstrapRequest } from "../../storage/index.ts";
+import { BackupError, type BackupHeader, onlyOneShard } from "./backup-reader.ts";
 
 /** Which shard of a sharded backup to restore. */
 export interface ShardChoice {

@@ -15,9 +15,10 @@ import { type Command, toRevision } from "../../kv/index.ts";
 import { StateMachine } from "../../mvcc/index.ts";
 import { type Entry, toLogIndex } from "../../raft/index.ts";
 import type { Applied } from "../../replica/index.ts";
-import { BackupError } from "../backup-reader.ts";
-import { type OpenedStorage, openStorage } from "../open-storage.ts";
-import { openDataDir, type RestoreSource } from "./data-dir.ts";
+import { openDataDir } from "../../storage/data-dir/data-dir.ts";
+import { type OpenedStorage, openStorage } from "../../storage/open-storage.ts";
+import { BackupError } from "./backup-reader.ts";
+import { type RestoreSource, restoreMember } from "./restore-member.ts";
 
 const ENTRIES = 100;
 const BUMP = 1_000_000;
@@ -90,7 +91,7 @@ async function write({ storage }: OpenedStorage, entry: Entry): Promise<Applied>
 test("a restored node is a new cluster whose revisions are ahead of the backup's", async () => {
   await withDirectory(async (path) => {
     const directory = openDataDir(path, { name: "node-1" });
-    const restored = await directory.restore(sourceOf(makeBackup()));
+    const restored = await restoreMember(directory, sourceOf(makeBackup()));
     directory.close();
     const revision = ENTRIES + BUMP;
     assert.deepEqual([restored.keys, restored.revision], [17, revision]);
@@ -128,7 +129,7 @@ test("leases are restored with their keys, and the next leader starts their time
   );
   await withDirectory(async (path) => {
     const directory = openDataDir(path, { name: "node-1" });
-    await directory.restore(sourceOf(backup));
+    await restoreMember(directory, sourceOf(backup));
     directory.close();
     await useStorage(path, async (opened) => {
       const { reader } = opened.storage;
@@ -165,23 +166,9 @@ test("restoring a damaged, incomplete or non-backup file leaves the node blank",
       Buffer.alloc(100_000, "<html>"),
     ];
     for (const [at, bytes] of rejected.entries()) {
-      await assert.rejects(directory.restore(sourceOf(bytes)), BackupError, `file ${at}`);
+      await assert.rejects(restoreMember(directory, sourceOf(bytes)), BackupError, `file ${at}`);
       assert.equal(directory.identity, null);
       assert.equal(existsSync(join(path, "member.new")), false);
-    }
-    directory.close();
-  });
-});
-
-test("a backup of a development build is rejected, whatever its format number is", async () => {
-  await withDirectory(async (path) => {
-    const directory = openDataDir(path, { name: "node-1" });
-    const rest = makeBackup().subarray("KVBACKUP".length + 1);
-    for (const format of [1, 2]) {
-      const backup = Buffer.concat([bytesOf("KVSNAP"), Buffer.of(format), rest]);
-      const message = /development build .*UNSUPPORTED_FORMAT.*kv export/;
-      await assert.rejects(directory.restore(sourceOf(backup)), { name: "BackupError", message });
-      assert.equal(directory.identity, null);
     }
     directory.close();
   });
@@ -195,7 +182,10 @@ test("restoring a value that can't be decrypted leaves the node blank", async ()
       values += 1;
       if (values === 10) throw new Error("no key");
     };
-    await assert.rejects(directory.restore({ ...sourceOf(makeBackup()), onValue }), /no key/);
+    await assert.rejects(
+      restoreMember(directory, { ...sourceOf(makeBackup()), onValue }),
+      /no key/,
+    );
     assert.equal(directory.identity, null);
     assert.equal(existsSync(join(path, "member.new")), false);
     directory.close();
@@ -208,8 +198,8 @@ test("a restore that a crash interrupted can be repeated, one that succeeded can
     mkdirSync(join(path, "member.new", "state-1"), { recursive: true });
     writeFileSync(join(path, "member.new", "state-1", "000004.log"), "half a write");
     const directory = openDataDir(path, { name: "node-1" });
-    assert.equal((await directory.restore(sourceOf(makeBackup()))).keys, 17);
-    await assert.rejects(directory.restore(sourceOf(makeBackup())), {
+    assert.equal((await restoreMember(directory, sourceOf(makeBackup()))).keys, 17);
+    await assert.rejects(restoreMember(directory, sourceOf(makeBackup())), {
       code: "ALREADY_BOOTSTRAPPED",
     });
     directory.close();

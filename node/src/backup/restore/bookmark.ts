@@ -12,9 +12,9 @@ import {
   listSegments,
   readObject,
   segmentPath,
-} from "../archive/index.ts";
-import { corrupt, type Engine, type EngineBatch } from "../mvcc/index.ts";
-import type { StateSummary } from "../replica/index.ts";
+} from "../../archive/index.ts";
+import { corrupt, type Engine, type EngineBatch } from "../../mvcc/index.ts";
+import type { StateSummary } from "../../replica/index.ts";
 
 /** The bookmark's key. It sorts before all rows of the state, so no snapshot includes it. */
 const BOOKMARK_KEY = Uint8Array.of(0, 1);
