@@ -26,7 +26,7 @@ function reports(site: Site, cause: RegExp): Promise<unknown> {
 }
 
 scenario(
-  "scenario 6: retention keeps advertised points, and spares a running restore",
+  "retention keeps advertised points, and spares a running restore",
   async (archive) => {
     archive.url = server.url("retention");
     const site = await archive.start({ settings: { backup: EAGER_RETENTION } });
@@ -68,7 +68,7 @@ scenario(
 );
 
 scenario(
-  "scenario 8: a silent or dead bucket stops no write, and fills no disk",
+  "a silent or dead bucket stops no write, and fills no disk",
   async (archive) => {
     archive.url = server.url("outage");
     const log = { ...SHORT_LOG, bytesMax: 4 * MIB, segmentBytes: MIB };
@@ -100,7 +100,7 @@ scenario(
   },
 );
 
-scenario("scenario 9: turning off a failing backup releases the log", async (archive) => {
+scenario("turning off a failing backup releases the log", async (archive) => {
   archive.url = server.url("off");
   const site = await archive.start({ settings: { log: SHORT_LOG } });
   proxy.fault = "5xx";
@@ -114,7 +114,7 @@ scenario("scenario 9: turning off a failing backup releases the log", async (arc
   await assert.rejects(site.client.admin.startFullBackup(), { code: "BACKUP_DISABLED" });
 });
 
-scenario("scenario 9: in a rolling restart, each leader continues at once", async (archive) => {
+scenario("in a rolling restart, each leader continues at once", async (archive) => {
   // Make checkpoints rare, to show that a new leader doesn't wait for one.
   const settings = { log: SHORT_LOG, backup: { checkpointMs: 3_600_000 } };
   const site = await archive.start({ nodes: 3, settings });
@@ -136,7 +136,7 @@ scenario("scenario 9: in a rolling restart, each leader continues at once", asyn
 });
 
 scenario(
-  "scenario 10: the status names wrong credentials, CA, region or settings",
+  "the status names wrong credentials, CA, region or settings",
   async (archive) => {
     const site = await archive.start();
     const restartWith = (parameters: Record<string, string | null>) => {
@@ -169,7 +169,7 @@ scenario(
 );
 
 scenario(
-  "scenario 11: retention with a nested prefix, new members and denied deletes",
+  "retention with a nested prefix, new members and denied deletes",
   async (archive) => {
     archive.url = server.url("team/prod/shop");
     const neighbor = openStore(server.url("team/prod/shop-2"));

@@ -5,7 +5,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 import { flipBit, scenario, wipe } from "./archive.test-kit.ts";
 
 scenario(
-  "scenario 7: damage fails the test and shrinks the period; retention goes on",
+  "damage fails the test and shrinks the period; retention goes on",
   async (archive) => {
     const site = await archive.start();
     const [good, bad] = [await site.save("a"), await site.save("b")];

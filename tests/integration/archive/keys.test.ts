@@ -5,7 +5,7 @@ import { readRing } from "../harness/key-ring.test-kit.ts";
 import { contentsOf, loseAll, scenario } from "./archive.test-kit.ts";
 
 scenario(
-  "scenario 15: after two rotations, the bucket and a recovery key suffice",
+  "after two rotations, the bucket and a recovery key suffice",
   async (archive) => {
     const site = await archive.start();
     for (const key of ["key-2", "key-3", null]) {

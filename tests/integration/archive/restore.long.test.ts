@@ -8,7 +8,7 @@ import { archived, contentsOf, loseAll, moment, scenario } from "./archive.test-
 type Changes = { changes: ArchivedChange[]; omitted: number };
 
 scenario(
-  "scenario 2: a lease that has run out before the replay still has its key",
+  "a lease that has run out before the replay still has its key",
   async (archive) => {
     const site = await archive.start();
     const revision = Number((await site.http("PUT", "/v1/kv/leased?ttl=2000"))["revision"]);
@@ -21,7 +21,7 @@ scenario(
 );
 
 scenario(
-  "scenario 3: a recreated cluster never starts blank, or restores over data",
+  "a recreated cluster never starts blank, or restores over data",
   async (archive) => {
     assert.deepEqual(await archive.run("plan", "--allow-empty"), { isEmpty: true });
     await assert.rejects(archive.run("plan"), /ARCHIVE_EMPTY/);
@@ -53,7 +53,7 @@ scenario(
   },
 );
 
-scenario("scenario 5: a time that is idle, in a gap, too early or too late", async (archive) => {
+scenario("a restore handles a time without writes, in a gap, or outside the archive", async (archive) => {
   const early = await moment();
   const site = await archive.start();
   const revision = await site.save("before");
@@ -71,7 +71,7 @@ scenario("scenario 5: a time that is idle, in a gap, too early or too late", asy
 });
 
 scenario(
-  "scenario 13: the jump in revision after a restore creates no extra work",
+  "the jump in revision after a restore creates no extra work",
   async (archive) => {
     const site = await archive.start();
     await archive.restore(site);

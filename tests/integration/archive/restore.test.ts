@@ -8,7 +8,7 @@ import { archived, contentsOf, scenario } from "./archive.test-kit.ts";
 
 type Changes = { changes: ArchivedChange[]; omitted: number };
 
-scenario("scenario 4: a second restore has the writes since the first", async (archive) => {
+scenario("a second restore has the writes since the first", async (archive) => {
   const site = await archive.start();
   const good = await site.save("first");
   const bad = await site.save("undone");
@@ -31,14 +31,14 @@ scenario("scenario 4: a second restore has the writes since the first", async (a
 });
 
 scenario(
-  "scenario 16: one volume of three has all writes, and continues the archive",
+  "one volume of three has all writes, and continues the archive",
   async (archive) => {
     const site = await archive.start({ nodes: 3, settings: { backup: { intervalMs: 3_600_000 } } });
     await Promise.all(Array.from({ length: 50 }, (_, at) => site.client.put(`key-${at}`, "")));
     const [written, survivor] = [await contentsOf(site.client), await site.cluster.leader()];
     await Promise.all(site.cluster.nodes.map((node) => node.kill()));
     const next = await archive.blank({ shardOf: site.cluster });
-    const tool = [programOf("node/src/bin/snapshot-tool.ts"), "restore"];
+    const tool = [programOf("node/src/bin/backup-tool.ts"), "restore-snapshot"];
     const flags = ["--salvage", survivor.dataDir, "--config", next.node.configFile];
     await promisify(execFile)(process.execPath, [...tool, ...flags], { env: {} });
     await next.restart();

@@ -15,7 +15,7 @@ import {
   Timelines,
 } from "../../../node/src/archive/index.ts";
 import type { Segment } from "../../../node/src/archive/names.ts";
-import { ArchivedState } from "../../../node/src/storage/archived-state.ts";
+import { ArchivedState } from "../../../node/src/backup/restore/archived-state.ts";
 import { MemoryStore } from "../../../node/testing/archive/memory-store.ts";
 import { MemoryEngine } from "../../../node/testing/mvcc/memory-engine.ts";
 import { ShardMachine } from "../../../node/testing/mvcc/shard-machine.ts";
@@ -116,7 +116,7 @@ async function startSingle(keys = new MemberKeys([])): Promise<ArchivedCluster> 
   return new ArchivedCluster(cluster, keys);
 }
 
-test("scenario 1: the archive handles two leaders' overlapping segments, wherever a backup ends", async () => {
+test("the archive handles two leaders' overlapping segments, wherever a backup ends", async () => {
   const cluster = await startTrio();
   const archive = new ArchivedCluster(cluster);
   const archivers = cluster.living.map((at) => archive.start(at, { intervalMs: 200 }));
@@ -170,7 +170,7 @@ test("scenario 1: the archive handles two leaders' overlapping segments, whereve
   assert.equal((await restore((await archive.list()).home, LATEST)).revision, 19);
 });
 
-test("scenario 12: an idle archiver makes a bounded number of requests per day", async (t) => {
+test("an idle archiver makes a bounded number of requests per day", async (t) => {
   const archive = await startSingle();
   const archiver = archive.start(0, {}, 5000);
   await archive.pass(DAY_MS);
@@ -182,7 +182,7 @@ test("scenario 12: an idle archiver makes a bounded number of requests per day",
   assert.ok(period && period.to.timeMs - period.from.timeMs > DAY_MS - 180_000);
 });
 
-test("scenario 12: the backup status has a bounded size after 10,000 backups", async () => {
+test("the backup status has a bounded size after 10,000 backups", async () => {
   const archive = await startSingle();
   for (let round = 0; round < 10; round += 1) await archive.cluster.write(1000);
   for (let index = 1; index <= 10_000; index += 1) {

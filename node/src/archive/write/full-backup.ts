@@ -1,7 +1,6 @@
 /** Uploads a snapshot without history as parts. Each is one request, which can be retried. */
 import { ByteWriter, encode } from "../../codec/index.ts";
-import type { SnapshotSource } from "../../replica/index.ts";
-import { nextChunk, sleep } from "../../shards/index.ts";
+import { nextChunk, type SnapshotSource, sleep } from "../../replica/index.ts";
 import { type FullBackup, partPath } from "../names.ts";
 import { partFormat } from "../objects.ts";
 import { ArchiveError, isFull } from "../ports.ts";

@@ -4,13 +4,13 @@ import { parseSchedule } from "./destination.ts";
 
 const MINUTE_MS = 60_000;
 
-test("scenario 14: a backup schedule needs five fields and a known time zone", () => {
+test("a backup schedule needs five fields and a known time zone", () => {
   for (const schedule of ["0 0 3 * * *", "0 3 * *", "61 3 * * *"])
     assert.throws(() => parseSchedule(schedule, "Etc/UTC"));
   assert.throws(() => parseSchedule("0 3 * * *", "Europe/Nowhere"));
 });
 
-test("scenario 14: a daily backup runs once on each day of a daylight saving change", () => {
+test("a daily backup runs once on each day of a daylight saving change", () => {
   for (const [timeZone, schedule, firstDay] of [
     ["Europe/Berlin", "30 2 * * *", "2027-03-27"],
     ["Europe/Berlin", "30 2 * * *", "2027-10-30"],
