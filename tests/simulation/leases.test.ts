@@ -4,6 +4,7 @@ import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { Command, CommandResult } from "../../node/src/kv/index.ts";
 import { SAMPLE_IMPORT, SAMPLE_LEASE } from "../../node/testing/kv/sample-import.ts";
+import { isLong } from "../budget.test-kit.ts";
 import { startTrio, WITHIN_US } from "./three-nodes.test-kit.ts";
 
 const LEASE = 2n ** 64n - 1n;
@@ -86,7 +87,7 @@ async function startWithLease(): Promise<{ readonly trio: VirtualCluster; readon
 
 test("a renewed lease survives leader changes, and expires on time once renewals stop", async () => {
   const { trio, owner } = await startWithLease();
-  for (let death = 0; death < 5; death += 1) {
+  for (let death = 0; death < (isLong ? 5 : 2); death += 1) {
     await owner.renew(3 * TTL_MS);
     const leader = await trio.elect();
     trio.kill(leader, death % 2 === 0);
@@ -125,7 +126,7 @@ for (const [what, change] of Object.entries(changes)) {
   test(`a lease ends if and only if it's abandoned while leaders ${what}`, async () => {
     const { trio, owner } = await startWithLease();
     const TERM_MS = TTL_MS / 5;
-    for (let term = 0; term < 20; term += 1) {
+    for (let term = 0; term < (isLong ? 20 : 8); term += 1) {
       await change(trio, owner);
       // The lease is renewed only in some terms, so some leaders never see a renewal.
       if (term % 3 === 1) await owner.renew(TERM_MS);

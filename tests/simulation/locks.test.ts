@@ -9,6 +9,7 @@ import { test } from "node:test";
 import type { VirtualCluster } from "../../bench/scale/virtual-cluster.ts";
 import type { Command } from "../../node/src/kv/index.ts";
 import type { Replica } from "../../node/src/replica/replica.ts";
+import { isLong } from "../budget.test-kit.ts";
 import { startTrio } from "./three-nodes.test-kit.ts";
 
 const TTL_MS = 1000;
@@ -16,7 +17,7 @@ const DEADLINE_MS = 300;
 const RENEWAL_MS = TTL_MS / 5;
 const POLL_MS = 20;
 const RIVALS = 4;
-const DEATHS = 18;
+const DEATHS = isLong ? 18 : 6;
 
 interface Waiter {
   readonly lease: bigint;

@@ -5,18 +5,20 @@ import { after, test } from "node:test";
 import { isLong } from "../budget.test-kit.ts";
 import { SeedRange } from "./seed-range.test-kit.ts";
 
-const range = await SeedRange.load(1, isLong ? 30 : 21);
+/** `make test` plays five short runs that have different kinds of faults. */
+const SEEDS = isLong ? Array.from({ length: 30 }, (_, at) => at + 1) : [7, 12, 20, 21, 25];
 
-for (const [first, last] of range.portions(10)) {
-  test(`seeds ${first} to ${last} satisfy every property and make progress`, () =>
-    range.play(first, last));
+const range = await SeedRange.load();
+
+for (const seed of SEEDS) {
+  test(`seed ${seed} satisfies every property and makes progress`, () => range.play(seed));
 }
 
 test("the simulations covered all the situations that they are meant to test", () =>
   range.assertReached());
 
 test("the simulation is deterministic: the same seed gives the same trace", async () => {
-  for (const seed of [1, 2, 3]) await range.assertRepeatable(seed);
+  for (const seed of isLong ? [1, 2, 3] : [12]) await range.assertRepeatable(seed);
 });
 
 const regressions = JSON.parse(

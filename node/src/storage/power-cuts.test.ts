@@ -1,6 +1,7 @@
 // Tests the order of the storage's writes, with power cuts at each step on a simulated disk.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { isLong } from "../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../tests/seeded-random.test-kit.ts";
 import { SimulatedDisk } from "../../testing/storage/simulated-disk.ts";
 import { SimulatedCrash } from "../../testing/storage/simulated-files.ts";
@@ -136,8 +137,9 @@ function checkRecovered(test: TestStorage, expected: Expected): void {
 
 describe("storage across power cuts", () => {
   it("acknowledged entries survive power cuts, and the log and the state stay consistent", () => {
+    const seeds = isLong ? 60 : 12;
     let crashes = 0;
-    for (let seed = 1; seed <= 60; seed += 1) {
+    for (let seed = 1; seed <= seeds; seed += 1) {
       const random = seededRandom(seed);
       const disk = newDisk(seed * 31);
       const expected: Expected = { entries: [putEntry(1)], pending: [], applied: 0, term: 1 };
@@ -151,7 +153,7 @@ describe("storage across power cuts", () => {
         checkRecovered(test, expected);
       }
     }
-    assert.equal(crashes, 480);
+    assert.equal(crashes, 8 * seeds);
   });
 });
 

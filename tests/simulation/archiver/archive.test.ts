@@ -1,6 +1,7 @@
 /** Simulates continuous backups with fixed seeds. See also ../new-seeds.long.test.ts. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import { Coverage } from "../checks/coverage.test-kit.ts";
 import { describeFailure } from "../report.test-kit.ts";
 import { ShardedSimulation } from "../sharding/simulation.test-kit.ts";
@@ -9,8 +10,8 @@ import { loadSystem, shippedSource } from "../system.test-kit.ts";
 
 /** Seeds whose runs are short. The long tests use random seeds. */
 const RUNS = [
-  { name: "a cluster", Simulator: Simulation, seeds: [7, 8, 11, 12, 14] },
-  { name: "three shards", Simulator: ShardedSimulation, seeds: [11, 16, 19] },
+  { name: "a cluster", Simulator: Simulation, seeds: isLong ? [7, 8, 11, 12, 14] : [11, 12, 14] },
+  { name: "three shards", Simulator: ShardedSimulation, seeds: isLong ? [11, 16, 19] : [16] },
 ];
 const REACHED = [
   "bucket delete",
@@ -18,13 +19,13 @@ const REACHED = [
   "demotions archived",
   "fault bucket outage",
   "fault clockJump",
-  "gaps in the archive",
   "layouts from samples",
   "reported points checked",
   "committed reencrypt",
   "restores inside a move, by revision",
   "restores inside a move, by time",
-  "snapshots installed",
+  // These are too rare for the few seeds of `make test`.
+  ...(isLong ? ["gaps in the archive", "snapshots installed"] : []),
 ];
 
 const system = await loadSystem(shippedSource);

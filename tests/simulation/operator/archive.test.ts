@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { KVClusterSpec } from "../../../operator/src/model/index.ts";
 import { clusterWith } from "../../../operator/testing/model/desired.ts";
+import { draw, isLong } from "../../budget.test-kit.ts";
 import { condition, ShardedStage, sharded } from "./shards.test-kit.ts";
 
 function archiving(archive?: object): Partial<KVClusterSpec> {
@@ -61,7 +62,7 @@ test("a new store starts blank only after it has found the archive empty", async
 });
 
 test("all shards are restored with one plan, whichever pods are lost", async () => {
-  for (let seed = 1; seed <= 6; seed += 1) {
+  for (let seed = 1; seed <= (isLong ? 6 : 3); seed += 1) {
     const count = 1 + (seed % 3);
     const stage = begin(count, { ...archiving(), ...sharded(3) }, seed);
     await losePods(stage);
@@ -131,14 +132,13 @@ test("a standby follows with every shard, and a promotion reuses its restore pod
 });
 
 test("a planned promotion can be forced, also after the primary was resharded", async () => {
-  for (const [seed, [from, to]] of (
-    [
-      [2, 3],
-      [3, 2],
-      [3, 3],
-      [1, 1],
-    ] as const
-  ).entries()) {
+  const shardCounts = [
+    [2, 3],
+    [3, 2],
+    [3, 3],
+    [1, 1],
+  ] as const;
+  for (const [seed, [from, to]] of draw([...shardCounts.entries()], 2)) {
     const stage = begin(to, { ...archiving({ follow: true }), ...sharded(3) }, seed);
     const { parent } = stage;
     parent.restore.archive.shards = from;

@@ -21,7 +21,7 @@ for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
     const wanted = endState(undisturbed.world);
     // Most scenarios start with the same install, so each one draws from another offset.
     const all = killsAround(undisturbed.writes);
-    const kills = draw([...all.slice(3 * index), ...all.slice(0, 3 * index)], 41);
+    const kills = draw([...all.slice(3 * index), ...all.slice(0, 3 * index)], 127);
     for (const kill of kills) {
       const { world, wasKilled } = await run(steps, { kill });
       const { write, moment } = kill;
@@ -54,7 +54,7 @@ test("the daily replacement limit holds wherever in a replacement the operator i
   assert.ok(removal > 0);
   const crashPoints = [...writes.keys()].slice(removal - 2);
   // Always tests the writes around the removal, where the replacement could go uncounted.
-  for (const write of [...crashPoints.slice(0, 4), ...draw(crashPoints.slice(4), 4)]) {
+  for (const write of [...crashPoints.slice(0, 4), ...draw(crashPoints.slice(4), 12)]) {
     await loseTwo({ write, moment: "after" });
   }
 });

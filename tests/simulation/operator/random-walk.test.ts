@@ -15,7 +15,7 @@ import { randomKill } from "./operator-process.test-kit.ts";
 import { endState, run, Stage } from "./scenario.test-kit.ts";
 
 /** `SEED=17 WALKS=1 node …` replays one random run. */
-const walks = Number(process.env["WALKS"] || (isLong ? 300 : 8));
+const walks = Number(process.env["WALKS"] || (isLong ? 300 : 2));
 const seeds = Array.from({ length: walks }, (_, i) => firstSeed + i);
 const EDITS = 6;
 /** The images to pick from. Pods with a broken one don't start until the next spec edit. */

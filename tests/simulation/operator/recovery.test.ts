@@ -118,7 +118,7 @@ test("killing the operator around any write doesn't change the result of a recov
   // Always tests the crash points around the recovery's commit.
   const commit = stage.writes.findIndex((write) => write.startsWith("commitRecovery"));
   const isClose = ({ write }: { write: number }): boolean => write >= commit && write < commit + 4;
-  for (const kill of [...all.filter(isClose), ...draw(all, 11)]) {
+  for (const kill of [...all.filter(isClose), ...draw(all, 31)]) {
     const { world, wasKilled } = (await loseTwoAndRecover({ kill })).stage;
     const what = `killed ${kill.moment} ${stage.writes[kill.write]}`;
     assert.ok(wasKilled, what);
@@ -129,7 +129,7 @@ test("killing the operator around any write doesn't change the result of a recov
 
 test("lagging caches only delay a recovery", async () => {
   const wanted = endState((await loseTwoAndRecover()).stage.world);
-  for (const offset of [0, 1, 2]) {
+  for (const offset of draw([0, 1, 2], 3)) {
     const { stage } = await loseTwoAndRecover({ lateBy: 8, seed: seed + offset });
     assert.deepEqual(endState(stage.world), wanted, `seed ${seed + offset}`);
   }
@@ -188,7 +188,7 @@ test("a recovery request for another cluster ID, a second one or a repeated one 
 
 test("deleting a KVRestore at any point either cancels the recovery or lets it finish", async () => {
   const outcomes = new Set<number>();
-  for (const after of draw([...Array(24).keys()], 3)) {
+  for (const after of draw([...Array(24).keys()], 7)) {
     const stage = await install();
     const { world } = stage;
     await lose(stage, 0, 1);

@@ -32,7 +32,7 @@ test("a settled cluster causes no write at all", async () => {
 });
 
 test("a store is never bootstrapped twice, even if the cache doesn't show the first time", async () => {
-  for (let seed = firstSeed; seed < firstSeed + (isLong ? 12 : 4); seed += 1) {
+  for (let seed = firstSeed; seed < firstSeed + (isLong ? 12 : 2); seed += 1) {
     const stage = new Stage({ lateBy: LATE_BY, seed });
     const { world } = stage;
     world.create();

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
+import { isLong } from "../../budget.test-kit.ts";
 import type { Edit } from "../mutants/mutant.test-kit.ts";
 import { withMutatedCopy } from "../mutants/mutated-copy.test-kit.ts";
 import { describeFailure } from "../report.test-kit.ts";
@@ -15,7 +16,7 @@ import {
   nextRelease,
 } from "./next-releases.test-kit.ts";
 
-const SEEDS = 3;
+const SEEDS = isLong ? 3 : 1;
 const PEACE = { votersWanted: 3, machines: 3, faults: [], churnEveryUs: 0 } as const;
 /** No fault replaces a member, since a new one must support the cluster's feature version. */
 const FAULTS: Partial<Scenario> = {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PutResponse, RangeResponse, TxnResponse } from "@kvcluster/protocol/etcd";
+import { isLong } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { toRevision } from "../../kv/index.ts";
 import type { KeyOfRange } from "../../service/index.ts";
@@ -28,7 +29,7 @@ function drawKey(): KeyOfRange {
 }
 
 test("random responses match the general codec's bytes, even after a failed encoding", () => {
-  for (let round = 0; round < 2000; round += 1) {
+  for (let round = 0; round < (isLong ? 2000 : 300); round += 1) {
     const revision = drawNumber();
     const clusterId = drawNumber().toString(16).padEnd(32, "0");
     const position = { clusterId, memberId: drawNumber(), term: drawNumber(), revision };

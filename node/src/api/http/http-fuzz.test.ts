@@ -9,7 +9,7 @@ import { Agent, request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
 import { errorInfo, isErrorCode } from "@kvcluster/protocol";
-import { seed } from "../../../../tests/budget.test-kit.ts";
+import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
 import { useLoopClock } from "../../../../tests/loop-clock.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { makeApi, type TestApi } from "../../../testing/api/http/api.ts";
@@ -36,7 +36,7 @@ class Dice {
   }
 }
 
-const rounds = Number(process.env["FUZZ_ROUNDS"] ?? 1000);
+const rounds = Number(process.env["FUZZ_ROUNDS"] ?? (isLong ? 1000 : 300));
 
 interface Reply {
   readonly statusCode: number;

@@ -102,18 +102,16 @@ test("checking a random range agrees with checking each short key in it", () => 
   const inside = (key: Uint8Array, start: Uint8Array, end: Uint8Array): boolean =>
     Buffer.compare(key, start) >= 0 && (end.length === 0 || Buffer.compare(key, end) < 0);
   let checked = 0;
-  for (const prefix of all.filter((key) => key.length < 3)) {
-    const grant = readBytes(prefix);
-    for (const start of all) {
-      for (const end of all) {
-        const wanted = all.filter((key) => inside(key, start, end));
-        if (wanted.length === 0) continue;
-        const covered = wanted.every((key) =>
-          Buffer.from(key).subarray(0, prefix.length).equals(prefix),
-        );
-        const allowed = allowsRange([grant], "read", { start, end });
-        if (allowed) assert.equal(covered, true, `${prefix} must not allow [${start}, ${end})`);
+  const prefixes = all.filter((key) => key.length < 3);
+  for (const start of all) {
+    for (const end of all) {
+      const wanted = all.filter((key) => inside(key, start, end));
+      if (wanted.length === 0) continue;
+      for (const prefix of prefixes) {
         checked += 1;
+        if (!allowsRange([readBytes(prefix)], "read", { start, end })) continue;
+        const covered = wanted.every((key) => prefix.every((byte, at) => key[at] === byte));
+        assert.ok(covered, `${prefix} must not allow [${start}, ${end})`);
       }
     }
   }

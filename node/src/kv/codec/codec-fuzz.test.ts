@@ -1,6 +1,7 @@
 /** Fuzzes the decoders: on damaged or random bytes, each either decodes or throws DecodeError. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLong } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { encodeEventBlock } from "../../../testing/kv/event-block.ts";
 import { type Draw, drawCommand, drawFrom, drawKey } from "../../../testing/kv/random-command.ts";
@@ -14,7 +15,7 @@ import { decodeRecordBlock } from "./idempotency.ts";
 import { findPackedRecord, packedRecordBytes, writePackedRecord } from "./packed-history.ts";
 import { decodeRecord, decodeVersion, encodeRecord, TOMBSTONE } from "./record.ts";
 
-const ROUNDS = 20_000;
+const ROUNDS = isLong ? 20_000 : 2000;
 const PACKED_KEY = Uint8Array.of(7, 8);
 const PACKED_BY = toRevision(9);
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLong } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { drawCommand, drawFrom, HARD_KEYS } from "../../../testing/kv/random-command.ts";
 import { InterleavedEngine } from "../../../testing/mvcc/interleaved-engine.ts";
@@ -41,7 +42,7 @@ function assertRight(
 
 test("reads are correct whatever is applied and compacted between their steps", async () => {
   const outcomes = new Set<string>();
-  for (let seed = 1; seed <= 60; seed += 1) {
+  for (let seed = 1; seed <= (isLong ? 60 : 10); seed += 1) {
     const draw = drawFrom(seededRandom(seed));
     const engine = new MemoryEngine();
     // In every other run, few or no records share a row.

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isLong } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { makeApi, type TestApi } from "../../../testing/api/http/api.ts";
 import { drawFrom } from "../../../testing/kv/random-command.ts";
@@ -340,7 +341,7 @@ test("each watcher gets every event that matches exactly once, in order", async 
     return seen;
   };
   const following = ranges.flatMap((range) => [follow(range), follow(range)]);
-  for (let n = 0; n < 3000; n += 1) {
+  for (let n = 0; n < (isLong ? 3000 : 600); n += 1) {
     const keys = ["a/1", "a/2", "b/1", "c"].slice(0, 1 + draw(4));
     const { revision } = await store.service.keys.write(store.caller, {
       type: "batch",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { seed } from "../../../../tests/budget.test-kit.ts";
+import { isLong, seed } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import { drawFrom } from "../../../testing/kv/random-command.ts";
 import { toOrder } from "./changes.ts";
@@ -12,7 +12,7 @@ test("the range index finds the same first and last events as a linear search", 
   const key = () => Buffer.from(Array.from({ length: draw(4) }, () => 85 * draw(4)));
   const index = new RangeIndex();
   const model = new Set<WatchedRange<unknown>>();
-  for (let step = 0; step < 3000; step += 1) {
+  for (let step = 0; step < (isLong ? 3000 : 1000); step += 1) {
     const keys = { start: key(), end: draw(3) === 0 ? null : key() };
     const added = index.intern(new WatchedRange(keys, draw(4) === 0 ? "delete" : null));
     assert.deepEqual(added.keys, keys);

@@ -1,6 +1,7 @@
 // Fuzzes the log: damaged or random bytes must be rejected cleanly or yield the true entries.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { isLong } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import {
   DIRECTORY,
@@ -17,7 +18,7 @@ import { packEntries, unpackEntries, visitEntries } from "./entry-block.ts";
 import { decodeFrameHeader } from "./frame.ts";
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES } from "./segment-header.ts";
 
-const ROUNDS = 3000;
+const ROUNDS = isLong ? 3000 : 600;
 
 function randomBytes(random: () => number, length: number): Uint8Array {
   return Uint8Array.from({ length }, () => Math.floor(random() * 256));

@@ -2,6 +2,7 @@
 // acknowledged append must survive, and any other must be either complete or absent.
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
+import { isLong } from "../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../tests/seeded-random.test-kit.ts";
 import {
   entries,
@@ -153,7 +154,7 @@ function recover(run: Run, step: Step): void {
 describe("segmented log against its model", () => {
   it("the log matches its model after thousands of crashes at random operations", () => {
     let crashes = 0;
-    for (let seed = 1; seed <= 150; seed += 1) {
+    for (let seed = 1; seed <= (isLong ? 150 : 30); seed += 1) {
       const random = seededRandom(seed);
       const zeroFillBytes = seed % 3 === 0 ? 64 : 2048;
       const test = newLog(seed * 7919, { segmentBytes: 4096, zeroFillBytes });
@@ -166,6 +167,6 @@ describe("segmented log against its model", () => {
       }
       crashes += run.crashes;
     }
-    assert.ok(crashes > 1000, `only ${crashes} crashes`);
+    assert.ok(crashes > (isLong ? 1000 : 200), `only ${crashes} crashes`);
   });
 });

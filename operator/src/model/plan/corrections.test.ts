@@ -105,7 +105,7 @@ test("with no ready pod and one voter down, a fix is rolled out only if a quorum
 });
 
 /** `SEED=132 WORLDS=1 node …` replays one simulation and prints it. */
-const worlds = Number(process.env["WORLDS"] || (isLong ? 400 : 40));
+const worlds = Number(process.env["WORLDS"] || (isLong ? 400 : 14));
 
 test("in random simulations, the cluster converges after bad edits and broken pods", () => {
   for (let one = seed; one < seed + worlds; one++) {

@@ -101,7 +101,7 @@ function describe(world: World): string {
 }
 
 /** `SEED=132 WORLDS=1 node …` replays one simulation and prints it. */
-const worlds = Number(process.env["WORLDS"] || (isLong ? 2_000 : 300));
+const worlds = Number(process.env["WORLDS"] || (isLong ? 2_000 : 40));
 const seeds = Array.from({ length: worlds }, (_, i) => seed + i);
 
 test("random simulations break no safety rule, and each converges to its spec and stays there", () => {

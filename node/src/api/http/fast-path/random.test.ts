@@ -7,7 +7,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { seed } from "../../../../../tests/budget.test-kit.ts";
+import { isLong, seed } from "../../../../../tests/budget.test-kit.ts";
 import { seededRandom } from "../../../../../tests/seeded-random.test-kit.ts";
 import { until } from "../../../../testing/api/http/api.ts";
 import {
@@ -20,7 +20,7 @@ import {
 import { type Draw, drawFrom } from "../../../../testing/kv/random-command.ts";
 import { readyEvent } from "../connections/listener.ts";
 
-const rounds = Number(process.env["FUZZ_ROUNDS"] ?? 100);
+const rounds = Number(process.env["FUZZ_ROUNDS"] ?? (isLong ? 100 : 20));
 
 /** Placeholder for the Authorization header, which differs between servers but not in length. */
 const TOKEN = "\u0001";

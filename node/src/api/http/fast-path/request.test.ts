@@ -4,6 +4,7 @@ import { createServer } from "node:http";
 import { type Duplex, duplexPair } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
+import { draw, isLong } from "../../../../../tests/budget.test-kit.ts";
 import {
   KNOWN_HEADERS_MAX,
   KNOWN_HEADERS_MS,
@@ -144,7 +145,7 @@ test("the fast path leaves unusual requests to node:http", () => {
 test("no one-byte change makes the fast path parse a request differently than node:http", async () => {
   let plain = 0;
   for (const text of [GET, PUT, post]) {
-    for (let at = 0; at <= text.length; at += 1) {
+    for (const at of draw([...Array(text.length + 1).keys()], 5)) {
       const [before, after] = [text.slice(0, at), text.slice(at + 1)];
       if (await compare(before + after)) plain += 1;
       for (let code = 0; code < 256; code += 1) {
@@ -156,7 +157,7 @@ test("no one-byte change makes the fast path parse a request differently than no
       }
     }
   }
-  assert.ok(plain > 1_000, `only ${plain} of them were plain`);
+  assert.ok(plain > (isLong ? 1_000 : 200), `only ${plain} of them were plain`);
 });
 
 test("parsed headers are cached only briefly, and only up to a limit", (t) => {
