@@ -32,11 +32,13 @@ build: ## Bundle the programs that make run starts
 	@PATH="$(SYSTEM_PATH)" node scripts/install.js run
 	@node scripts/addon.ts & node scripts/bundle.ts node cli local console; wait
 
+# The compiler takes as long as the other checks together, so it runs beside them.
 check: install ## Check types, lint, formatting, house rules and generated files
-	@echo "tsc -b"; tsc -b
-	@echo "biome ci"; biome ci --colors=off --error-on-warnings
-	@node scripts/generate.ts --check
-	@node scripts/test.ts --tier check $(SUITE)
+	@echo "tsc -b"; tsc -b & types=$$!; trap wait EXIT; \
+	  echo "biome ci"; biome ci --colors=off --error-on-warnings; \
+	  node scripts/generate.ts --check; \
+	  node scripts/test.ts --tier check $(SUITE); \
+	  wait $$types
 
 format: install ## Format the code and sort its imports
 	@biome check --write
