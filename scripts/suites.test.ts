@@ -33,14 +33,15 @@ test("a filter word selects a suite by name, or else test files by path", () => 
   assert.ok(isNamedBy("operator/src/a.test.ts", "operator/src"));
 });
 
-test("unit tests of one directory share a process, and other tests don't", () => {
+test("unit tests of one part of the tree share a process, and other tests don't", () => {
   const groups = [
     ["tests/integration/cluster/a.test.ts"],
     ["tests/integration/cluster/b.test.ts"],
-    ["cli/src/a.test.ts"],
-    ["cli/src/b.test.ts"],
-    ["node/src/kv/a.test.ts"],
-    ["node/src/raft/a.test.ts", "node/src/raft/b.test.ts"],
+    ["node/src/api/a.test.ts"],
+    ["node/src/kv/a.long.test.ts"],
+    ["node/src/kv/a.test.ts", "node/src/raft/a.test.ts", "node/src/raft/b.test.ts"],
+    ["scripts/a.test.ts"],
+    ["scripts/b.test.ts"],
     ["node/src/raft/paper.test.ts"],
   ];
   assert.deepEqual(

@@ -8,7 +8,7 @@
  */
 import { existsSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { delimiter, join } from "node:path";
+import { delimiter, dirname, join } from "node:path";
 import { whyNoPowerLoss } from "./power-loss.ts";
 
 /** Each tier is named after the make target that runs it. */
@@ -231,23 +231,37 @@ const SHARING_SUITES: ReadonlySet<string> = new Set([
   "golden",
   "auth-matrix",
   "operator",
+  "simulation",
   "tidy",
 ]);
 
-/** Directories whose tests don't share a process, since they modify it or run other tests. */
-const ISOLATED_DIRECTORIES: ReadonlySet<string> = new Set([
-  "cli/src",
-  "cli/src/commands",
-  "cli/src/output",
-  "cli/src/shell",
-  "scripts",
-]);
+/** Files that get a process of their own: they modify it, run other tests, or take minutes. */
+const ISOLATED_FILES = /^(scripts|console\/src)\/[^/]+$|\.long\.test\.ts$/;
+
+/**
+ * Each of these directories shares a process with its subdirectories, which load much the same
+ * modules. The first match counts. Any other directory has a process of its own.
+ */
+const SHARING_TREES: readonly string[] = [
+  "cli/src/kubectl/",
+  "cli/",
+  "client/",
+  "console/",
+  "node/src/api/http/",
+  "node/src/api/",
+  "node/src/auth/",
+  "node/src/service/",
+  "node/src/storage/",
+  "node/src/transport/",
+  "node/",
+  "operator/src/model/",
+  "operator/",
+];
 
 function processKeyOf(path: string): string {
   const { name } = suiteOf(path);
-  const directory = path.slice(0, path.lastIndexOf("/"));
-  const isShared = SHARING_SUITES.has(name) && !ISOLATED_DIRECTORIES.has(directory);
-  return isShared ? `${name} ${directory}` : path;
+  if (!SHARING_SUITES.has(name) || ISOLATED_FILES.test(path)) return path;
+  return `${name} ${SHARING_TREES.find((tree) => path.startsWith(tree)) ?? dirname(path)}`;
 }
 
 /** Groups files into processes, in the order in which they should start. */

@@ -169,9 +169,17 @@ function settleFiles(
   }
   const totals = sumTotals(results);
   const mark = totals.fail > 0 ? "✖" : "✔";
-  const what = others.length === 0 ? first.path : `${dirname(first.path)}/*`;
+  const what = others.length === 0 ? first.path : `${commonDirectory(results)}/*`;
   const tests = `${totals.tests} ${totals.tests === 1 ? "test" : "tests"}`;
   reporter.out.write(`${mark} ${what} (${tests}, ${Math.round(data.details.duration_ms)} ms)\n`);
+}
+
+function commonDirectory(files: readonly FileTime[]): string {
+  let directory = dirname(files[0]?.path ?? ".");
+  for (const { path } of files) {
+    while (directory !== "." && !path.startsWith(`${directory}/`)) directory = dirname(directory);
+  }
+  return directory;
 }
 
 function failFile(result: FileResult, reason: string, reporter: Reporter): void {
