@@ -1,6 +1,6 @@
 # Rendered from charts/kvcluster-operator by `make generate`. Do not edit.
 # kubectl apply -f manifests/install.yaml
-# chart 4d99ccbf707f087657b9aaf13c74dfe2
+# chart 0fbdeca6a7504101e5c9b92921f5c36f
 ---
 apiVersion: v1
 kind: Namespace

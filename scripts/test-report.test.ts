@@ -38,7 +38,10 @@ test("passes, failures and skips are counted once, however deeply they are neste
   assert.deepEqual(counts, { tests: 4, pass: 2, fail: 1, skipped: 1 });
   assert.equal(failures.length, 1);
   assert.ok(text.includes(failures[0] ?? "none"));
-  assert.match(text, /✖ a subtest that fails\n {2}at case-0\.test\.mjs:\d+\n[\s\S]*printed in full/);
+  assert.match(
+    text,
+    /✖ a subtest that fails\n {2}at case-0\.test\.mjs:\d+\n[\s\S]*printed in full/,
+  );
   assert.match(text, /a subtest that is skipped \(skipped: no disk\)/);
   assert.match(text, /✔ case-1\.test\.mjs \(1 test, /);
 });

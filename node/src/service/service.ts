@@ -143,7 +143,10 @@ export class Service {
     const { clients, connections, memory } = this;
     this.admission = new Admission({ gate, queue, audit, clients, connections, memory });
     this.quotas = new Quotas(
-      storeUsageOf(ports.usage ?? noUsage, node, () => shards?.current() ?? null),
+      storeUsageOf(ports.usage ?? noUsage, node, {
+        shards: () => shards?.current() ?? null,
+        tasks,
+      }),
     );
     const queueBytes = Math.min(config.raft.uncommittedBytesMax, config.replica.proposalBytesMax);
     const writer = new IdempotentWriter({ sealer, tasks, quotas: this.quotas, queueBytes });

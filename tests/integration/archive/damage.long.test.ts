@@ -4,29 +4,26 @@ import { cpSync, renameSync, rmSync } from "node:fs";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { flipBit, scenario, wipe } from "./archive.test-kit.ts";
 
-scenario(
-  "damage fails the test and shrinks the period; retention goes on",
-  async (archive) => {
-    const site = await archive.start();
-    const [good, bad] = [await site.save("a"), await site.save("b")];
-    await site.save("c");
-    flipBit(archive.segmentOf(bad));
-    await assert.rejects(archive.run("test"), /ARCHIVE_DAMAGED/);
-    const status = await site.until("a new period begins", ({ periods }) => periods.length === 2);
-    assert.equal(status.periods[0]?.to.revision, good);
-    await site.until("it's reported", ({ lastTest }) => lastTest?.error === "ARCHIVE_DAMAGED");
-    const lost = await site.save("d");
-    await site.save("e");
-    await site.node.kill();
-    rmSync(archive.segmentOf(lost));
-    await assert.rejects(archive.run("test"), /ARCHIVE_GAP/);
-    await site.restart({ backup: { retentionMs: 0, fullBackupsMin: 1, graceMs: 0, scanMs: 500 } });
-    await site.save("f");
-    await eventually("old backups are deleted", () => archive.files("*/parts/*/*").length === 1);
-    assert.partialDeepStrictEqual(await archive.run("test"), { keys: 6, recordError: "" });
-    await site.until("it's reported", ({ lastTest }) => lastTest?.error === "");
-  },
-);
+scenario("damage fails the test and shrinks the period; retention goes on", async (archive) => {
+  const site = await archive.start();
+  const [good, bad] = [await site.save("a"), await site.save("b")];
+  await site.save("c");
+  flipBit(archive.segmentOf(bad));
+  await assert.rejects(archive.run("test"), /ARCHIVE_DAMAGED/);
+  const status = await site.until("a new period begins", ({ periods }) => periods.length === 2);
+  assert.equal(status.periods[0]?.to.revision, good);
+  await site.until("it's reported", ({ lastTest }) => lastTest?.error === "ARCHIVE_DAMAGED");
+  const lost = await site.save("d");
+  await site.save("e");
+  await site.node.kill();
+  rmSync(archive.segmentOf(lost));
+  await assert.rejects(archive.run("test"), /ARCHIVE_GAP/);
+  await site.restart({ backup: { retentionMs: 0, fullBackupsMin: 1, graceMs: 0, scanMs: 500 } });
+  await site.save("f");
+  await eventually("old backups are deleted", () => archive.files("*/parts/*/*").length === 1);
+  assert.partialDeepStrictEqual(await archive.run("test"), { keys: 6, recordError: "" });
+  await site.until("it's reported", ({ lastTest }) => lastTest?.error === "");
+});
 
 scenario("the histories of cloned volumes are never mixed", async (archive) => {
   const site = await archive.start();

@@ -7,85 +7,77 @@ import { archived, contentsOf, loseAll, moment, scenario } from "./archive.test-
 
 type Changes = { changes: ArchivedChange[]; omitted: number };
 
-scenario(
-  "a lease that has run out before the replay still has its key",
-  async (archive) => {
-    const site = await archive.start();
-    const revision = Number((await site.http("PUT", "/v1/kv/leased?ttl=2000"))["revision"]);
-    await archived(site.client, revision + 1);
-    assert.deepEqual(await archive.dump(revision), { leased: "" });
-    assert.deepEqual(await archive.dump(), {});
-    await archive.restore(site, "--to", revision);
-    await eventually("it expires again", async () => (await site.client.get("leased")) === null);
-  },
-);
-
-scenario(
-  "a recreated cluster never starts blank, or restores over data",
-  async (archive) => {
-    assert.deepEqual(await archive.run("plan", "--allow-empty"), { isEmpty: true });
-    await assert.rejects(archive.run("plan"), /ARCHIVE_EMPTY/);
-    const site = await archive.start();
-    await site.save("kept");
-    for (let round = 0; round < 2; round += 1) {
-      await loseAll(site.node);
-      const plan = JSON.stringify(await archive.run("plan", "--allow-empty"));
-      await archive.restore(site, "--plan", plan);
-      await archived(site.client);
-    }
-    const timelines = await archive.list();
-    const ids = timelines.map(({ timeline }) => timeline);
-    assert.deepEqual(
-      timelines.map(({ parent }) => parent),
-      [null, ids[0], ids[1]],
-    );
-    await site.node.kill();
-    const over = ["--config", site.node.configFile, "--to", 1];
-    await assert.rejects(archive.run("restore", ...over), /already/);
-    assert.deepEqual(Object.keys(await archive.run("restore", ...over, "--if-blank")), [
-      "identity",
-    ]);
-    await site.restart({ backup: { url: "" } });
-    assert.deepEqual(await contentsOf(site.client), { kept: "" });
-    // A bucket's lifecycle rule deletes the oldest objects first.
-    for (const path of archive.files("timelines/*")) rmSync(path);
-    await assert.rejects(archive.run("plan", "--allow-empty"), /ARCHIVE_DAMAGED.*timelines/);
-  },
-);
-
-scenario("a restore handles a time without writes, in a gap, or outside the archive", async (archive) => {
-  const early = await moment();
+scenario("a lease that has run out before the replay still has its key", async (archive) => {
   const site = await archive.start();
-  const revision = await site.save("before");
-  const idle = await moment();
-  await archived(site.client, revision, Date.parse(idle));
-  const gap = await site.makeGap();
-  await site.save("after");
-  assert.deepEqual(await archive.dump(idle), { before: "" });
-  assert.deepEqual(await archive.dump(), { before: "", gap: "", after: "" });
-  const nearest = new RegExp(`ARCHIVE_GAP.*in a gap.*revision ${revision} .* or to revision`);
-  for (const to of [gap.time, gap.revision]) await assert.rejects(archive.dump(to), nearest);
-  await assert.rejects(archive.dump(early), /ARCHIVE_GAP.*before the oldest/);
-  await assert.rejects(archive.dump("2999-01-01T00:00:00+02:00"), /ARCHIVE_GAP.*after the end/);
-  await assert.rejects(archive.dump(idle.slice(0, -1)), { code: 2 });
+  const revision = Number((await site.http("PUT", "/v1/kv/leased?ttl=2000"))["revision"]);
+  await archived(site.client, revision + 1);
+  assert.deepEqual(await archive.dump(revision), { leased: "" });
+  assert.deepEqual(await archive.dump(), {});
+  await archive.restore(site, "--to", revision);
+  await eventually("it expires again", async () => (await site.client.get("leased")) === null);
+});
+
+scenario("a recreated cluster never starts blank, or restores over data", async (archive) => {
+  assert.deepEqual(await archive.run("plan", "--allow-empty"), { isEmpty: true });
+  await assert.rejects(archive.run("plan"), /ARCHIVE_EMPTY/);
+  const site = await archive.start();
+  await site.save("kept");
+  for (let round = 0; round < 2; round += 1) {
+    await loseAll(site.node);
+    const plan = JSON.stringify(await archive.run("plan", "--allow-empty"));
+    await archive.restore(site, "--plan", plan);
+    await archived(site.client);
+  }
+  const timelines = await archive.list();
+  const ids = timelines.map(({ timeline }) => timeline);
+  assert.deepEqual(
+    timelines.map(({ parent }) => parent),
+    [null, ids[0], ids[1]],
+  );
+  await site.node.kill();
+  const over = ["--config", site.node.configFile, "--to", 1];
+  await assert.rejects(archive.run("restore", ...over), /already/);
+  assert.deepEqual(Object.keys(await archive.run("restore", ...over, "--if-blank")), ["identity"]);
+  await site.restart({ backup: { url: "" } });
+  assert.deepEqual(await contentsOf(site.client), { kept: "" });
+  // A bucket's lifecycle rule deletes the oldest objects first.
+  for (const path of archive.files("timelines/*")) rmSync(path);
+  await assert.rejects(archive.run("plan", "--allow-empty"), /ARCHIVE_DAMAGED.*timelines/);
 });
 
 scenario(
-  "the jump in revision after a restore creates no extra work",
+  "a restore handles a time without writes, in a gap, or outside the archive",
   async (archive) => {
+    const early = await moment();
     const site = await archive.start();
-    await archive.restore(site);
-    await archived(site.client);
-    const revision = await site.save("key");
-    assert.ok(revision > 2 ** 50);
-    const { periods, fullBackups } = await site.until("it reports", () => true);
-    assert.deepEqual([periods.length, fullBackups.length], [1, 1]);
-    assert.equal(archive.files("*/parts/*/*").length, 2);
-    const listed = await archive.run<Changes>("changes", "--from", 1);
-    assert.partialDeepStrictEqual(listed, { changes: [{ revision, puts: 1 }], omitted: 0 });
-    await assert.rejects(archive.dump(2 ** 40), /ARCHIVE_GAP.*in a gap/);
+    const revision = await site.save("before");
+    const idle = await moment();
+    await archived(site.client, revision, Date.parse(idle));
+    const gap = await site.makeGap();
+    await site.save("after");
+    assert.deepEqual(await archive.dump(idle), { before: "" });
+    assert.deepEqual(await archive.dump(), { before: "", gap: "", after: "" });
+    const nearest = new RegExp(`ARCHIVE_GAP.*in a gap.*revision ${revision} .* or to revision`);
+    for (const to of [gap.time, gap.revision]) await assert.rejects(archive.dump(to), nearest);
+    await assert.rejects(archive.dump(early), /ARCHIVE_GAP.*before the oldest/);
+    await assert.rejects(archive.dump("2999-01-01T00:00:00+02:00"), /ARCHIVE_GAP.*after the end/);
+    await assert.rejects(archive.dump(idle.slice(0, -1)), { code: 2 });
   },
 );
+
+scenario("the jump in revision after a restore creates no extra work", async (archive) => {
+  const site = await archive.start();
+  await archive.restore(site);
+  await archived(site.client);
+  const revision = await site.save("key");
+  assert.ok(revision > 2 ** 50);
+  const { periods, fullBackups } = await site.until("it reports", () => true);
+  assert.deepEqual([periods.length, fullBackups.length], [1, 1]);
+  assert.equal(archive.files("*/parts/*/*").length, 2);
+  const listed = await archive.run<Changes>("changes", "--from", 1);
+  assert.partialDeepStrictEqual(listed, { changes: [{ revision, puts: 1 }], omitted: 0 });
+  await assert.rejects(archive.dump(2 ** 40), /ARCHIVE_GAP.*in a gap/);
+});
 
 scenario("a restore stops just before a huge range delete of large values", async (archive) => {
   const site = await archive.start();

@@ -30,20 +30,17 @@ scenario("a second restore has the writes since the first", async (archive) => {
   assert.deepEqual(await archive.dump(), { first: "", second: "" });
 });
 
-scenario(
-  "one volume of three has all writes, and continues the archive",
-  async (archive) => {
-    const site = await archive.start({ nodes: 3, settings: { backup: { intervalMs: 3_600_000 } } });
-    await Promise.all(Array.from({ length: 50 }, (_, at) => site.client.put(`key-${at}`, "")));
-    const [written, survivor] = [await contentsOf(site.client), await site.cluster.leader()];
-    await Promise.all(site.cluster.nodes.map((node) => node.kill()));
-    const next = await archive.blank({ shardOf: site.cluster });
-    const tool = [programOf("node/src/bin/backup-tool.ts"), "restore-snapshot"];
-    const flags = ["--salvage", survivor.dataDir, "--config", next.node.configFile];
-    await promisify(execFile)(process.execPath, [...tool, ...flags], { env: {} });
-    await next.restart();
-    assert.deepEqual(await contentsOf(next.client), written);
-    await archived(next.client);
-    assert.deepEqual(await archive.dump(), written);
-  },
-);
+scenario("one volume of three has all writes, and continues the archive", async (archive) => {
+  const site = await archive.start({ nodes: 3, settings: { backup: { intervalMs: 3_600_000 } } });
+  await Promise.all(Array.from({ length: 50 }, (_, at) => site.client.put(`key-${at}`, "")));
+  const [written, survivor] = [await contentsOf(site.client), await site.cluster.leader()];
+  await Promise.all(site.cluster.nodes.map((node) => node.kill()));
+  const next = await archive.blank({ shardOf: site.cluster });
+  const tool = [programOf("node/src/bin/backup-tool.ts"), "restore-snapshot"];
+  const flags = ["--salvage", survivor.dataDir, "--config", next.node.configFile];
+  await promisify(execFile)(process.execPath, [...tool, ...flags], { env: {} });
+  await next.restart();
+  assert.deepEqual(await contentsOf(next.client), written);
+  await archived(next.client);
+  assert.deepEqual(await archive.dump(), written);
+});

@@ -50,33 +50,36 @@ async function featureVersions(cluster: TestCluster): Promise<readonly number[]>
   return statuses.map(({ featureVersion }) => featureVersion);
 }
 
-test("new commands are used only once every node supports them, so a partial upgrade can roll back", DEADLINE, (t) =>
-  withMutatedCopy([...nextCommands, nextDeleteRange], "tested", async (root) => {
-    const next = await bundleNode(root);
-    await onCluster(
-      async (cluster) => {
-        const load = await startLoad(cluster);
-        const some = cluster.nodes.slice(1);
-        await roll(some, next, { cluster, load });
-        assert.deepEqual(
-          await featureVersions(cluster),
-          cluster.nodes.map(() => NEXT_VERSION - 1),
-        );
-        const [upgraded] = some;
-        assert.ok(upgraded !== undefined);
-        const useNewCommand = () => cluster.at(upgraded).deleteRange({ prefix: "unused/" });
-        await assert.rejects(useNewCommand(), { code: "UPGRADE_PENDING" });
-        await roll(some, shippedProgram, { cluster, load });
-        await roll(cluster.nodes, next, { cluster, load });
-        await eventually("every node uses the new commands", async () =>
-          (await featureVersions(cluster)).every((version) => version === NEXT_VERSION),
-        );
-        await useNewCommand();
-        await load.progresses(WRITES_PER_CHECK);
-        await assertServing(cluster);
-        t.diagnostic(await verify(cluster, load));
-      },
-      { settings },
-    )(t);
-  }),
+test(
+  "new commands are used only once every node supports them, so a partial upgrade can roll back",
+  DEADLINE,
+  (t) =>
+    withMutatedCopy([...nextCommands, nextDeleteRange], "tested", async (root) => {
+      const next = await bundleNode(root);
+      await onCluster(
+        async (cluster) => {
+          const load = await startLoad(cluster);
+          const some = cluster.nodes.slice(1);
+          await roll(some, next, { cluster, load });
+          assert.deepEqual(
+            await featureVersions(cluster),
+            cluster.nodes.map(() => NEXT_VERSION - 1),
+          );
+          const [upgraded] = some;
+          assert.ok(upgraded !== undefined);
+          const useNewCommand = () => cluster.at(upgraded).deleteRange({ prefix: "unused/" });
+          await assert.rejects(useNewCommand(), { code: "UPGRADE_PENDING" });
+          await roll(some, shippedProgram, { cluster, load });
+          await roll(cluster.nodes, next, { cluster, load });
+          await eventually("every node uses the new commands", async () =>
+            (await featureVersions(cluster)).every((version) => version === NEXT_VERSION),
+          );
+          await useNewCommand();
+          await load.progresses(WRITES_PER_CHECK);
+          await assertServing(cluster);
+          t.diagnostic(await verify(cluster, load));
+        },
+        { settings },
+      )(t);
+    }),
 );

@@ -152,58 +152,70 @@ test(
   },
 );
 
-test("an admitted node that failed to join does so when the operator repeats the action", DEADLINE, async () => {
-  await using operator = new Operator();
-  await operator.form(1);
-  const newcomer = await operator.cluster.addProcess();
-  await operator.cluster.responses(newcomer);
-  const { name, peerAddress, clientAddress } = newcomer;
-  const { incarnation, featureVersionSupported } = await operator.cluster.at(newcomer).status();
-  const first = operator.cluster.at(operator.cluster.node("node-1"));
-  await first.admin.addMember({
-    incarnation,
-    featureVersionSupported,
-    name,
-    peerAddress,
-    clientAddress,
-  });
-  await operator.do({ type: "addMember", pod: name, why: "wanted" });
-  await operator.isSettled(2);
-});
+test(
+  "an admitted node that failed to join does so when the operator repeats the action",
+  DEADLINE,
+  async () => {
+    await using operator = new Operator();
+    await operator.form(1);
+    const newcomer = await operator.cluster.addProcess();
+    await operator.cluster.responses(newcomer);
+    const { name, peerAddress, clientAddress } = newcomer;
+    const { incarnation, featureVersionSupported } = await operator.cluster.at(newcomer).status();
+    const first = operator.cluster.at(operator.cluster.node("node-1"));
+    await first.admin.addMember({
+      incarnation,
+      featureVersionSupported,
+      name,
+      peerAddress,
+      clientAddress,
+    });
+    await operator.do({ type: "addMember", pod: name, why: "wanted" });
+    await operator.isSettled(2);
+  },
+);
 
-test("the operator transfers leadership, removes a member, and confirms its removal", DEADLINE, async () => {
-  await using operator = new Operator();
-  await operator.form(3);
-  const leader = await operator.cluster.leader();
-  const [other, third] = operator.cluster.others(leader);
-  assert.ok(other !== undefined && third !== undefined);
-  await operator.do({ type: "transferLeadership", to: other.name, why: "test" });
-  assert.equal((await operator.cluster.leader()).name, other.name);
+test(
+  "the operator transfers leadership, removes a member, and confirms its removal",
+  DEADLINE,
+  async () => {
+    await using operator = new Operator();
+    await operator.form(3);
+    const leader = await operator.cluster.leader();
+    const [other, third] = operator.cluster.others(leader);
+    assert.ok(other !== undefined && third !== undefined);
+    await operator.do({ type: "transferLeadership", to: other.name, why: "test" });
+    assert.equal((await operator.cluster.leader()).name, other.name);
 
-  const view = await operator.queryNode(other.name);
-  const id = view.status?.members.find(({ name }) => name === third.name)?.id ?? 0;
-  const removal = {
-    type: "removeMember",
-    member: third.name,
-    nodeId: id,
-    why: "test",
-    isReplacement: false,
-  } as const;
-  assert.ok((await operator.confirm()).includes(third.name));
-  await operator.do({ type: "drainNode", pod: third.name, why: "test" });
-  const { phase, isReady } = await operator.queryNode(third.name);
-  assert.deepEqual([phase, isReady], ["draining", false]);
-  assert.equal(await operator.cluster.at(third).get("none"), null, "it serves until it is removed");
-  await operator.do(removal);
-  await eventually("the removal is confirmed", async () =>
-    (await operator.confirm()).every((name) => name !== third.name),
-  );
-  await eventually("the node knows that it is none", async () => {
-    const removed = await operator.queryNode(third.name);
-    return removed.phase === "removed" && !removed.isReady;
-  });
-  await operator.do(removal);
-});
+    const view = await operator.queryNode(other.name);
+    const id = view.status?.members.find(({ name }) => name === third.name)?.id ?? 0;
+    const removal = {
+      type: "removeMember",
+      member: third.name,
+      nodeId: id,
+      why: "test",
+      isReplacement: false,
+    } as const;
+    assert.ok((await operator.confirm()).includes(third.name));
+    await operator.do({ type: "drainNode", pod: third.name, why: "test" });
+    const { phase, isReady } = await operator.queryNode(third.name);
+    assert.deepEqual([phase, isReady], ["draining", false]);
+    assert.equal(
+      await operator.cluster.at(third).get("none"),
+      null,
+      "it serves until it is removed",
+    );
+    await operator.do(removal);
+    await eventually("the removal is confirmed", async () =>
+      (await operator.confirm()).every((name) => name !== third.name),
+    );
+    await eventually("the node knows that it is none", async () => {
+      const removed = await operator.queryNode(third.name);
+      return removed.phase === "removed" && !removed.isReady;
+    });
+    await operator.do(removal);
+  },
+);
 
 test("a member's addresses are changed to those of its pod", DEADLINE, async () => {
   await using operator = new Operator();
@@ -228,44 +240,50 @@ test("a member's addresses are changed to those of its pod", DEADLINE, async () 
   assert.equal(after.status?.members[0]?.clientAddress, "http://elsewhere:5000");
 });
 
-test("the operator distinguishes unreachable nodes, wrong nodes, and nodes that reject its token", DEADLINE, async () => {
-  await using operator = new Operator();
-  await operator.form(2);
-  const [first, second] = operator.cluster.nodes;
-  assert.ok(first !== undefined && second !== undefined);
+test(
+  "the operator distinguishes unreachable nodes, wrong nodes, and nodes that reject its token",
+  DEADLINE,
+  async () => {
+    await using operator = new Operator();
+    await operator.form(2);
+    const [first, second] = operator.cluster.nodes;
+    assert.ok(first !== undefined && second !== undefined);
 
-  const misplaced = { ...podOf(first, 0), name: "node-9" };
-  const lost = new StoreMembers({ endpointOf: () => first.clientAddress });
-  const [view] = await lost.queryNodes(operator.resource, {
-    ...{ pods: [misplaced], secret: operator.secret, caCerts: "" },
-  });
-  assert.deepEqual(view, {
-    pod: "node-9",
-    type: "unreachable",
-    why: 'node "node-1" responds at its address',
-  });
-  await lost.close();
+    const misplaced = { ...podOf(first, 0), name: "node-9" };
+    const lost = new StoreMembers({ endpointOf: () => first.clientAddress });
+    const [view] = await lost.queryNodes(operator.resource, {
+      ...{ pods: [misplaced], secret: operator.secret, caCerts: "" },
+    });
+    assert.deepEqual(view, {
+      pod: "node-9",
+      type: "unreachable",
+      why: 'node "node-1" responds at its address',
+    });
+    await lost.close();
 
-  const ours = operator.secret;
-  operator.secret = randomBytes(32);
-  const untrusted = await operator.queryNode("node-1");
-  assert.deepEqual([untrusted.isReady, untrusted.status, untrusted.version], [true, null, null]);
-  assert.deepEqual(untrusted.reasons, ["GET /v1/cluster: TOKEN_INVALID"]);
-  operator.secret = ours;
+    const ours = operator.secret;
+    operator.secret = randomBytes(32);
+    const untrusted = await operator.queryNode("node-1");
+    assert.deepEqual([untrusted.isReady, untrusted.status, untrusted.version], [true, null, null]);
+    assert.deepEqual(untrusted.reasons, ["GET /v1/cluster: TOKEN_INVALID"]);
+    operator.secret = ours;
 
-  second.pause();
-  const silent = await operator.observe("node-2");
-  assert.equal(silent.type, "unreachable");
-  await assert.rejects(operator.confirm(), { name: "MembersError" });
-  second.resume();
+    second.pause();
+    const silent = await operator.observe("node-2");
+    assert.equal(silent.type, "unreachable");
+    await assert.rejects(operator.confirm(), { name: "MembersError" });
+    second.resume();
 
-  const foreign = { ...operator.resource, status: { clusterId: "0".repeat(32) } };
-  await eventually("a store of another cluster proves nothing", async () => {
-    const access = await operator.access();
-    const rejected = await operator.members.confirmMembers(foreign, access).catch((error) => error);
-    return rejected.code === "FOREIGN_CLUSTER";
-  });
-});
+    const foreign = { ...operator.resource, status: { clusterId: "0".repeat(32) } };
+    await eventually("a store of another cluster proves nothing", async () => {
+      const access = await operator.access();
+      const rejected = await operator.members
+        .confirmMembers(foreign, access)
+        .catch((error) => error);
+      return rejected.code === "FOREIGN_CLUSTER";
+    });
+  },
+);
 
 test(
   "the operator reuses connections, and closes them when their pod or cluster is deleted",

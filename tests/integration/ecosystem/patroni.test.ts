@@ -48,40 +48,44 @@ async function startPatroni(site: Site, name: string, hosts: readonly string[]) 
   return { patroni: site.start(["/usr/bin/patroni", config], { uid, gid }), query };
 }
 
-test("two Patroni instances bootstrap, and fail over while the store's leader is killed", DEADLINE, async (t) => {
-  fromDebian("patroni", "python3-etcd", "python3-psycopg2", "postgresql");
-  const users = { patroni: readWrite("/service/shop/") };
-  await onSite(t, { users, auth: { loginLifetimeMs: 15_000, clockSkewMs: 0 } }, async (site) => {
-    const { cluster, endpoints } = site;
-    const first = await startPatroni(site, "first", endpoints);
-    await first.patroni.prints(LEADS);
-    const second = await startPatroni(site, "second", endpoints);
-    await first.query("CREATE TABLE orders AS SELECT 1 AS id");
-    await eventually("the standby has the row", () => second.query("TABLE orders"));
+test(
+  "two Patroni instances bootstrap, and fail over while the store's leader is killed",
+  DEADLINE,
+  async (t) => {
+    fromDebian("patroni", "python3-etcd", "python3-psycopg2", "postgresql");
+    const users = { patroni: readWrite("/service/shop/") };
+    await onSite(t, { users, auth: { loginLifetimeMs: 15_000, clockSkewMs: 0 } }, async (site) => {
+      const { cluster, endpoints } = site;
+      const first = await startPatroni(site, "first", endpoints);
+      await first.patroni.prints(LEADS);
+      const second = await startPatroni(site, "second", endpoints);
+      await first.query("CREATE TABLE orders AS SELECT 1 AS id");
+      await eventually("the standby has the row", () => second.query("TABLE orders"));
 
-    // The primary's token stays valid beyond its TTL, although it only renews its lease.
-    await first.patroni.prints(/(the leader with the lock.*?){12}/s);
-    assert.doesNotMatch(first.patroni.output, /demot|failed to update leader lock/i);
-    assert.doesNotMatch(second.patroni.output, LEADS);
+      // The primary's token stays valid beyond its TTL, although it only renews its lease.
+      await first.patroni.prints(/(the leader with the lock.*?){12}/s);
+      assert.doesNotMatch(first.patroni.output, /demot|failed to update leader lock/i);
+      assert.doesNotMatch(second.patroni.output, LEADS);
 
-    // The standby loses its KVCluster node, the store's leader and its primary at once.
-    const [, used] = await second.patroni.prints(/^.*Selected new etcd server http:\/\/(\S+)/s);
-    const leader = cluster.nodes.find(({ etcdAddress }) => etcdAddress === used) ?? assert.fail();
-    if ((await cluster.leader()) !== leader) {
-      await cluster.change("move the leader", (admin) => admin.transferLeader(leader.name));
-    }
-    await Promise.all([(await cluster.leader([leader])).kill(), first.patroni.stop()]);
-    await second.patroni.prints(LEADS);
-    await eventually("the standby is promoted", () =>
-      second.query("INSERT INTO orders VALUES (2)"),
-    );
-    assert.equal((await cluster.client().get("/service/shop/leader"))?.text(), "second");
+      // The standby loses its KVCluster node, the store's leader and its primary at once.
+      const [, used] = await second.patroni.prints(/^.*Selected new etcd server http:\/\/(\S+)/s);
+      const leader = cluster.nodes.find(({ etcdAddress }) => etcdAddress === used) ?? assert.fail();
+      if ((await cluster.leader()) !== leader) {
+        await cluster.change("move the leader", (admin) => admin.transferLeader(leader.name));
+      }
+      await Promise.all([(await cluster.leader([leader])).kill(), first.patroni.stop()]);
+      await second.patroni.prints(LEADS);
+      await eventually("the standby is promoted", () =>
+        second.query("INSERT INTO orders VALUES (2)"),
+      );
+      assert.equal((await cluster.client().get("/service/shop/leader"))?.text(), "second");
 
-    // Patroni 3.0.2 exits if the first host that it tries is down.
-    leader.start();
-    await cluster.isReady(leader);
-    const again = await startPatroni(site, "first", endpoints);
-    const follows = async () => (await again.query("TABLE orders")) === "1\n2";
-    await eventually("the old primary follows the new one", follows);
-  });
-});
+      // Patroni 3.0.2 exits if the first host that it tries is down.
+      leader.start();
+      await cluster.isReady(leader);
+      const again = await startPatroni(site, "first", endpoints);
+      const follows = async () => (await again.query("TABLE orders")) === "1\n2";
+      await eventually("the old primary follows the new one", follows);
+    });
+  },
+);

@@ -40,13 +40,16 @@ test("flannel's hosts see each other, and keep their subnets", DEADLINE, async (
   });
 });
 
-test("CoreDNS serves a record with the TTL of its lease, even if another user owns the lease", DEADLINE, async (t) => {
-  const coredns = fromGo("github.com/coredns/coredns v1.15.0", "coredns.go");
-  const prefix = "/skydns/";
-  const users = { registrar: readWrite(prefix), coredns: { prefix, verbs: ["read"] as const } };
-  await onSite(t, { users }, async (site) => {
-    const port = await choosePort();
-    const corefile = `example.test:${port} {
+test(
+  "CoreDNS serves a record with the TTL of its lease, even if another user owns the lease",
+  DEADLINE,
+  async (t) => {
+    const coredns = fromGo("github.com/coredns/coredns v1.15.0", "coredns.go");
+    const prefix = "/skydns/";
+    const users = { registrar: readWrite(prefix), coredns: { prefix, verbs: ["read"] as const } };
+    await onSite(t, { users }, async (site) => {
+      const port = await choosePort();
+      const corefile = `example.test:${port} {
       bind 127.0.0.1
       errors
       etcd {
@@ -54,22 +57,25 @@ test("CoreDNS serves a record with the TTL of its lease, even if another user ow
         credentials coredns ${site.passwordOf("coredns")}
       }
     }`;
-    await site.start([coredns, "-conf", site.write("Corefile", corefile)]).prints(/CoreDNS-/);
-    using registrar = await logIn(site, "registrar");
-    const { ID } = await registrar.call("lease/grant", { TTL: 200 });
-    const [key, value] = ["/skydns/test/example/a", '{"host":"192.0.2.1"}'].map(base64);
-    await registrar.call("kv/put", { key, value, lease: ID });
+      await site.start([coredns, "-conf", site.write("Corefile", corefile)]).prints(/CoreDNS-/);
+      using registrar = await logIn(site, "registrar");
+      const { ID } = await registrar.call("lease/grant", { TTL: 200 });
+      const [key, value] = ["/skydns/test/example/a", '{"host":"192.0.2.1"}'].map(base64);
+      await registrar.call("kv/put", { key, value, lease: ID });
 
-    const resolver = new Resolver();
-    resolver.setServers([`127.0.0.1:${port}`]);
-    const [record] = await resolver.resolve4("a.example.test", { ttl: true });
-    assert.equal(record?.address, "192.0.2.1");
-    // If CoreDNS couldn't read the lease's TTL, the record's TTL would be 300.
-    assert.ok(record.ttl > 100 && record.ttl <= 200, `TTL ${record.ttl}`);
-    await registrar.call("lease/revoke", { ID });
-    await assert.rejects(resolver.resolve4("a.example.test", { ttl: true }), { code: "ENOTFOUND" });
-  });
-});
+      const resolver = new Resolver();
+      resolver.setServers([`127.0.0.1:${port}`]);
+      const [record] = await resolver.resolve4("a.example.test", { ttl: true });
+      assert.equal(record?.address, "192.0.2.1");
+      // If CoreDNS couldn't read the lease's TTL, the record's TTL would be 300.
+      assert.ok(record.ttl > 100 && record.ttl <= 200, `TTL ${record.ttl}`);
+      await registrar.call("lease/revoke", { ID });
+      await assert.rejects(resolver.resolve4("a.example.test", { ttl: true }), {
+        code: "ENOTFOUND",
+      });
+    });
+  },
+);
 
 const FILES = 50_000;
 
@@ -119,29 +125,39 @@ test("SeaweedFS deletes a directory of 50,000 files", DEADLINE, async (t) => {
   });
 });
 
-test("Traefik picks up route changes, even after the store's leader is killed", DEADLINE, async (t) => {
-  const traefik = fromCondaForge("traefik=3.7.1", "traefik");
-  await onSite(t, { users: { traefik: { prefix: "traefik", verbs: ["read"] } } }, async (site) => {
-    const { cluster, endpoints } = site;
-    const address = `127.0.0.1:${await choosePort()}`;
-    const config = site.write("traefik.yaml", {
-      global: { checkNewVersion: false },
-      entryPoints: { web: { address } },
-      ping: { manualRouting: true },
-      providers: { etcd: { endpoints, username: "traefik", password: site.passwordOf("traefik") } },
-    });
-    const store = cluster.client();
-    await store.put("traefik/http/routers/app/service", "ping@internal");
-    await store.put("traefik/http/routers/app/rule", "Path(`/first`)");
-    site.start([traefik, `--configFile=${config}`]);
-    await eventually("the route works", () => request(`http://${address}/first`));
-    await (await cluster.leader()).kill();
-    await cluster.leader();
-    await store.put("traefik/http/routers/app/rule", "Path(`/second`)");
-    await eventually("the new route works", () => request(`http://${address}/second`));
-    await assert.rejects(request(`http://${address}/first`), /404/);
-  });
-});
+test(
+  "Traefik picks up route changes, even after the store's leader is killed",
+  DEADLINE,
+  async (t) => {
+    const traefik = fromCondaForge("traefik=3.7.1", "traefik");
+    await onSite(
+      t,
+      { users: { traefik: { prefix: "traefik", verbs: ["read"] } } },
+      async (site) => {
+        const { cluster, endpoints } = site;
+        const address = `127.0.0.1:${await choosePort()}`;
+        const config = site.write("traefik.yaml", {
+          global: { checkNewVersion: false },
+          entryPoints: { web: { address } },
+          ping: { manualRouting: true },
+          providers: {
+            etcd: { endpoints, username: "traefik", password: site.passwordOf("traefik") },
+          },
+        });
+        const store = cluster.client();
+        await store.put("traefik/http/routers/app/service", "ping@internal");
+        await store.put("traefik/http/routers/app/rule", "Path(`/first`)");
+        site.start([traefik, `--configFile=${config}`]);
+        await eventually("the route works", () => request(`http://${address}/first`));
+        await (await cluster.leader()).kill();
+        await cluster.leader();
+        await store.put("traefik/http/routers/app/rule", "Path(`/second`)");
+        await eventually("the new route works", () => request(`http://${address}/second`));
+        await assert.rejects(request(`http://${address}/first`), /404/);
+      },
+    );
+  },
+);
 
 async function startVault(site: Site, vault: string) {
   const [address, peers] = [`127.0.0.1:${await choosePort()}`, `127.0.0.1:${await choosePort()}`];

@@ -148,7 +148,9 @@ export const authBugs: readonly Mutant[] = [
         replace: "ranges: write.operations.slice(0, 1).map(({ key }) => one(key))",
       },
     ],
-    caughtBy: byShapes("a batch with one unauthorized operation, at any position, is rejected as a whole"),
+    caughtBy: byShapes(
+      "a batch with one unauthorized operation, at any position, is rejected as a whole",
+    ),
   },
   {
     bug: "a foreign issuer's token grants itself rights",

@@ -1,6 +1,8 @@
 /** Reports and refreshes the whole store's usage under the prefixes that have quotas. */
 import type { NodeService, UsageMeter } from "../../replica/index.ts";
 import type { Shards, UsageRefresh } from "../../shards/index.ts";
+import { LocalReplica } from "../replica/local-replica.ts";
+import type { TaskQueue } from "./scheduler.ts";
 
 export interface StoreUsage extends UsageMeter {
   /** Whether `usage` includes each write through this node as soon as the write completes. */
@@ -16,8 +18,12 @@ export interface StoreUsage extends UsageMeter {
 export function storeUsageOf(
   meter: UsageMeter,
   node: NodeService,
-  shards: () => Shards | null,
+  { shards, tasks }: { readonly shards: () => Shards | null; readonly tasks: TaskQueue },
 ): StoreUsage {
+  const writer = (): LocalReplica | null => {
+    const [driver, guard] = [node.replica(), node.writeGuard?.(null)];
+    return driver && new LocalReplica(driver, tasks, { access: "write", guard });
+  };
   return {
     countUsage: (prefixes) => meter.countUsage(prefixes),
     get usage() {
@@ -31,7 +37,7 @@ export function storeUsageOf(
       const router = shards();
       if (router !== null) await router.refreshUsage(request);
       else if (!flushes) await node.replica()?.readBarrier(deadlineMs);
-      else await node.replica()?.propose({ type: "reject", code: "CONFLICT" }, deadlineMs);
+      else await writer()?.propose({ type: "reject", code: "CONFLICT" }, deadlineMs);
     },
   };
 }
