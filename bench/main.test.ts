@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { test } from "node:test";
 
-// The compiler accepts some code that Node's type stripping rejects, and CI runs no benchmark.
+// CI runs no benchmark, so only this test finds code that tsc accepts but Node can't load.
 test("the benchmark program loads, and lists its benchmarks when given an unknown name", () => {
   const args = [join(import.meta.dirname, "main.ts"), "--alone", "--only", "nothing"];
   const { stderr } = spawnSync(process.execPath, args, { encoding: "utf8" });

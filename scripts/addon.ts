@@ -46,7 +46,7 @@ export function buildAddon(
   const include = join(process.execPath, "../../include");
   const args = [
     ...["-std=c++20", "-Wall", "-shared", "-fPIC", "-fvisibility=hidden", ...flags],
-    // A missing symbol must fail the load, not a later call.
+    // Resolve all symbols at load time, so that a missing one fails the load, not a later call.
     "-Wl,-z,now",
     ...["-I", join(include, "node"), "-I", include, source, ...storageFlags(arch)],
   ];

@@ -95,7 +95,7 @@ export const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtr
 export const forClient: BuildOptions = {
   target: "node20",
   plugins: [compiledSchemas, agentOnly, withoutProtoLoader, lazyBuiltins],
-  // Leaves out undici's second parser of HTTP/1.1.
+  // Setting this flag makes undici leave its second HTTP/1.1 parser out of the bundle.
   define: { esbuildDetection: "true" },
 };
 

@@ -67,7 +67,7 @@ class Project {
     writeFileSync(this.path(relative), content, { mode: 0o755 });
   }
 
-  /** Makes the running Node the oldest supported one, or puts it between two supported ranges. */
+  /** Edits `engines` in package.json so that the running Node is supported ("new") or not. */
   setMachineNode(age: "new" | "old"): void {
     const node = `^${age === "new" ? process.versions.node : "3.0.0"} || >=100.0.0`;
     const manifest = { type: "module", engines: { node }, workspaces: [] };

@@ -56,7 +56,7 @@ export const compiledSchemas: Plugin = {
         sideEffects: false,
       };
     });
-    // Mark TypeBox's internal imports too, because a file's first import decides its side effects.
+    // Mark TypeBox's internal imports as free of side effects, so that esbuild drops unused files.
     onResolve({ filter: /^\.\.?\/.*\.mjs$/ }, ({ path, importer, resolveDir }) =>
       importer.startsWith(typebox)
         ? { path: join(resolveDir, path), sideEffects: false }

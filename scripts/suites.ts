@@ -18,7 +18,7 @@ export type Tier = (typeof TIERS)[number];
 export interface Suite {
   readonly name: string;
   readonly tier: Tier;
-  /** Files of the same lane run one at a time, because they share a Kubernetes. */
+  /** A resource that suites share. Test files that name the same one run one at a time. */
   readonly lane?: "kubernetes";
   /** The suite's files run alone, because they need both cores or start their own Kubernetes. */
   readonly isExclusive?: true;

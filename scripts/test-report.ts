@@ -103,7 +103,7 @@ export async function report(
     files.set(path, known);
     return known;
   };
-  // A process sends its summary after its last test. `process.exit(0)` skips both.
+  // Track which files sent a summary. One that didn't has exited before its last test ended.
   const summarized = new Set<string | undefined>();
   const passed: EventData.TestComplete[] = [];
   const resultsOf = ({ file }: EventData.TestComplete): readonly FileResult[] =>
@@ -122,7 +122,7 @@ export async function report(
     if (data.nesting === 0) result.durationMs += data.details.duration_ms;
     if (data.details.type !== "suite" || !hasFailedInside(data)) tally(data, result, reporter);
   });
-  // Only this event reports a top-level `after` hook. It's named after the file that has the hook.
+  // Catch failures of top-level `after` hooks, which node:test reports only as "test:fail".
   run.on("test:fail", (data) => {
     const { error } = data.details;
     if (!isWholeFile(data) || failureTypeOf(error) !== "hookFailed") return;

@@ -1,4 +1,4 @@
-/** Runs several test files in one process: `node --test` gives each of them its own. */
+/** Runs several test files in one process, which `node --test` can't do by itself. */
 import { before } from "node:test";
 
 // No test starts until all files are loaded, because loading blocks the event loop.

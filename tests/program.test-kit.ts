@@ -17,7 +17,7 @@ export function programOf(source: string): string {
 
 /** Runs a command in the repository's root, shows its output, and fails unless it exits with 0. */
 export async function runCommand(command: string, args: readonly string[]): Promise<void> {
-  // With this variable, a child that has tests would report them in the runner's binary format.
+  // Drops NODE_TEST_CONTEXT, which would make a child report its tests in a binary format.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const child = spawn(command, args, { cwd: root, env, stdio: ["ignore", "pipe", "inherit"] });
   child.stdout.pipe(process.stdout, { end: false });
@@ -25,7 +25,7 @@ export async function runCommand(command: string, args: readonly string[]): Prom
   assert.equal(signal ?? code, 0, `${command} ${args.join(" ")} failed. Its output is above.`);
 }
 
-/** Runs a script of this repository, such as `tests/simulation/main.ts`, like `runCommand`. */
+/** Runs a script of this repository with Node, shows its output, and fails unless it succeeds. */
 export function runScript(path: string, ...args: readonly string[]): Promise<void> {
   return runCommand(process.execPath, [path, ...args]);
 }

@@ -23,7 +23,7 @@ export const apiServerPolicies: string = JSON.stringify({
 interface Setup {
   readonly endpoints: readonly string[];
   readonly storeCaFile: string;
-  /** The API server's server and client certificate. Its other files go into that directory. */
+  /** The API server's server and client certificate. Its config files are written beside it. */
   readonly certFile: string;
   readonly keyFile: string;
   readonly caFile: string;

@@ -75,7 +75,7 @@ export async function startKvCluster(
   const endpoints = NODES.map((id) => `127.0.0.1:${HTTP_PORT_BASE + portOffset + id}`);
   const readyUrl = (member: number): string => `${scheme}://${endpoints[member]}/readyz`;
   const launcher = spawn(process.execPath, [program], {
-    // A node would reject the test runner's variable as an unknown setting.
+    // Unsets the test runner's variable, which a node would reject as an unknown setting.
     env: { ...process.env, KVCLUSTER_TEST_BUNDLES: undefined, ...env, ...settings },
     stdio: ["ignore", "pipe", "inherit"],
   });
@@ -116,7 +116,7 @@ export async function startKvCluster(
         await Promise.all(endpoints.map((one) => leaderAccordingTo(`${scheme}://${one}`, token))),
       ),
     kill: (member) => void process.kill(pidOf(member), "SIGKILL"),
-    // The launcher itself restarts a killed node, after a pause.
+    // Does nothing, because the launcher of `make run` restarts a killed node by itself.
     revive: () => undefined,
     readyUrl,
     stop,

@@ -13,10 +13,10 @@ import (
 	"go.uber.org/zap"
 )
 
-// The user whose latency is measured beside a flood pauses this long between requests.
+// Pause between the requests of the well-behaved user, whose latency is measured during a flood.
 const quietPause = 10 * time.Millisecond
 
-// A request that is measured beside a flood counts as failed after this time.
+// Timeout for the requests of the well-behaved user, whose latency is measured during a flood.
 const quietTimeout = 5 * time.Second
 
 // In a flood of watches, each watch replays this many revisions.

@@ -25,7 +25,7 @@ export class EventQueue {
     return this.#nowUs;
   }
 
-  /** The simulated µs that `leap` has skipped. `nowUs` includes them. */
+  /** The total idle time that was skipped instead of simulated, in µs. */
   get leaptUs(): number {
     return this.#leaptUs;
   }

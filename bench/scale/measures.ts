@@ -126,7 +126,7 @@ async function killLeader(model: Model, isNoticed: boolean): Promise<number> {
       () => {
         if (state.acknowledgedUs === 0) state.acknowledgedUs = cluster.time.nowUs;
       },
-      // A put that was forwarded to the dead leader fails, and a later put succeeds instead.
+      // Ignores failures: puts that are forwarded to the dead leader fail, and later ones succeed.
       () => undefined,
     );
     cluster.time.schedule(PROBE_EVERY_US, probe);

@@ -20,7 +20,7 @@ export interface Model {
 export const JITTER = 0.02;
 /** Each node's outgoing bandwidth, which all its messages share: 1 Gbit/s. */
 export const BYTES_PER_US = 125;
-/** The time for one write and fdatasync of the log. Its bytes are written at 200 MB/s on top. */
+/** The fixed time of one log write with fdatasync. Its bytes add more time, at 200 MB/s. */
 export const SYNC_US = 500;
 export const DISK_BYTES_PER_US = 200;
 /** The writer thread's time to apply one entry, as measured by `bench/state.ts`. */

@@ -49,7 +49,7 @@ function newKeys(): Promise<webcrypto.CryptoKeyPair> {
   return webcrypto.subtle.generateKey(keyAlgorithm, true, ["sign", "verify"]);
 }
 
-/** Derives the key pair of a private key without `toCryptoKey`, which `kv` lacks on Node 20. */
+/** Converts a PEM private key to a Web Crypto key pair. Avoids APIs that Node 20 lacks. */
 async function keysOf(pem: string): Promise<webcrypto.CryptoKeyPair> {
   const { subtle } = webcrypto;
   const pkcs8 = createPrivateKey(pem).export({ type: "pkcs8", format: "der" });

@@ -32,7 +32,7 @@ function isNewer(directory, thanMs) {
   );
 }
 
-/** Returns the compile cache's directory, never in /tmp. Null if another user owns the home. */
+/** Returns V8's compile cache directory, or null if another user owns the home directory. */
 function compiledDirectory() {
   if (isClone) return pathOf("../../node_modules/.cache/kvcluster-compiled");
   const home = require("node:os").homedir();
@@ -52,12 +52,12 @@ const major = Number(process.versions.node.split(".")[0]);
 if (major >= (isBuilt ? NODE_MAJOR_MIN : NODE_MAJOR_MIN_OF_SOURCES)) {
   const compiled = compiledDirectory();
   if (compiled !== null) nodeModule.enableCompileCache?.(compiled);
-  // Node 20 optimizes the HTTP parser at the first response, which takes as long as the command
-  // itself. Newer versions optimize it faster than this flag can be set.
+  // Before Node 22, turns off V8's optimization of the WebAssembly HTTP parser, which would take as
+  // long as the command itself. Newer versions optimize it quickly.
   if (major < 22) require("node:v8").setFlagsFromString("--liftoff-only");
   await import(main);
 } else if (existsSync(projectNode)) {
-  // Keeps the program's name, which decides whether it runs as a kubectl plugin.
+  // Passes the program's name to the child, which acts as a kubectl plugin if it's `kubectl-kv`.
   const options = { stdio: "inherit", argv0: process.argv[1] };
   const child = require("node:child_process").spawn(
     projectNode,

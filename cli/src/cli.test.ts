@@ -393,7 +393,7 @@ test("with --json, errors are printed as JSON too", async () => {
 
 test("without a local cluster, kv says how to start one", async () => {
   const { code, err } = await kv(["get", "k"], { env: { KV_TOKEN: "t" } });
-  // On a machine with a local cluster, the token is rejected instead.
+  // If this machine happens to run a local cluster, that cluster rejects the test's token.
   if (code === exitCodes.unavailable) assert.match(err, /make run/);
   else assert.equal(code, exitCodes.notAllowed);
 });

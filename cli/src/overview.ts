@@ -86,7 +86,7 @@ export function groupCommands(program: Command): void {
   for (const [group, summaries] of Object.entries(overview)) {
     for (const command of program.commands) {
       const summary = summaries[command.name()];
-      // Keeps existing summaries, because `kubectl kv` has its own commands with some of the names.
+      // Keeps a summary that is already set: `kubectl kv` has its own versions of some commands.
       if (summary !== undefined && command.summary() === "")
         command.helpGroup(group).summary(summary);
     }

@@ -154,7 +154,7 @@ function signedInTo(context: string, env: Environment): Auth {
   };
 }
 
-/** Signs short-lived tokens with all permissions, which the secret's holder has anyway. */
+/** Returns credentials that sign short-lived tokens with full access, using a secret file. */
 function mintedBy(secretFile: string, user: string): Auth {
   return {
     secretFile,

@@ -70,7 +70,7 @@ test("kv get loads what a request needs, and nothing else", async () => {
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t" };
   const { packages, bytes, ofNode } = await loadedBy(["get", "a"], env);
   assert.deepEqual(node.received, ["GET /v1/kv/a"]);
-  // Only the part of typebox that compiled schemas call is loaded.
+  // typebox is listed because the compiled schemas call a small part of it.
   assert.deepEqual(packages, ["commander", "eventsource-parser", "typebox", "undici"]);
   const unused = ["child_process", "crypto", "http2", "https", "tls", "zlib"];
   assert.deepEqual(

@@ -18,7 +18,7 @@ const unusable = {
   /** Invalid values for bytes that may be empty, such as a value or a bound of a list. */
   bytes: [undefined, ...notBytes],
   revision: [0, ...notNumbers],
-  /** For compareAndSet, null means that the key doesn't exist. */
+  /** Invalid revisions for compareAndSet. null is valid: it means that the key is absent. */
   expected: [0, ...notNumbers.filter((one) => one !== null)],
   count: [0, ...notNumbers],
   duration: notNumbers,

@@ -64,7 +64,7 @@ function retryAfterMs(response: HttpResponse): number | null {
   return typeof text === "string" && /^\d{1,6}$/.test(text) ? Number(text) * 1_000 : null;
 }
 
-/** Whether the request waited so long for a connection that it needs new headers. */
+/** Whether the request was dropped unsent because it waited too long for a connection. */
 export function wasOnlyQueued({ outcome }: AttemptView): boolean {
   return outcome.type === "failed" && outcome.error instanceof QueuedTooLongError;
 }

@@ -51,7 +51,7 @@ test("the retry budget limits retries across all calls", async () => {
   assert.equal(node.received.length, 7);
 });
 
-test("writes that wait for a connection during a stall need no retry budget", async () => {
+test("retrying a write that only waited for a free connection uses no retry budget", async () => {
   const node = await startBackend("a");
   node.behaviour = (request, response) => {
     node.behaviour = putResponse;
@@ -80,7 +80,7 @@ test("requests that expire while they wait for a connection don't close it", asy
   assert.equal(sockets.size, 1);
 });
 
-test("gets that time out in a stall need no retry budget, whichever side ends them", async () => {
+test("retrying a timed-out get uses no retry budget, whether the client or the node timed it out", async () => {
   const stalls: Backend["behaviour"][] = [
     () => {},
     (request, response, body) => {
@@ -100,7 +100,7 @@ test("gets that time out in a stall need no retry budget, whichever side ends th
   }
 });
 
-test("slow lists and lease grants, which keep a node busy, need the retry budget", async () => {
+test("retrying a slow list or lease grant uses the retry budget, because these keep a node busy", async () => {
   const node = await startBackend("a");
   node.behaviour = () => {};
   const client = open([node], { limits: { readAttemptTimeoutMs: 500, retryBudgetMax: 0 } });

@@ -119,11 +119,11 @@ export class ClusterAdmin {
   }
 
   /**
-   * Gives a blank node the identity that `addMember` has assigned to it.
+   * Gives an empty node the identity that `addMember` has assigned to it.
    *
    * @param body The response of `addMember`, without `index`.
    * @throws ALREADY_BOOTSTRAPPED if the node isn't blank.
-   * @throws STALE_ADMISSION if the identity was assigned to another incarnation of the node.
+   * @throws STALE_ADMISSION if the identity was assigned before the node lost its data.
    * @example
    * await client.admin.join(JSON.parse(await readFile("admission.json", "utf8")));
    */
@@ -319,8 +319,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * Declares the shards beside shard 0, and the prefixes. The data moves in the background, until
-   * `settled` is true.
+   * Sets the shards other than shard 0, and the key prefixes whose children are spread over them.
+   * The data moves in the background, until the status reports `settled`.
    *
    * @throws SHARDING_INVALID, SHARDING_CONFLICT or SHARD_UNAVAILABLE.
    * @example
@@ -332,8 +332,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * Replaces shards that have lost their quorum with the clusters that were salvaged from them.
-   * This compacts the store.
+   * Replaces shards that have lost their quorum with new clusters that were rebuilt from their
+   * surviving data. This compacts the store.
    *
    * @throws SHARDING_CONFLICT or SHARD_UNAVAILABLE.
    * @example
@@ -360,7 +360,7 @@ export class ClusterAdmin {
   }
 
   /**
-   * Cancels the running move. One that has already switched its range finishes.
+   * Cancels the running move of a key range, unless the new shard already owns the range.
    *
    * @throws SHARDING_CONFLICT if no move is running.
    * @example
@@ -417,8 +417,8 @@ export class ClusterAdmin {
   }
 
   /**
-   * Undoes `demoteCluster`. The store accepts writes again as soon as that is archived, so that no
-   * standby takes over without them. Until then, and after a standby was promoted, it fails with
+   * Makes a demoted (read-only) store writable, once the archive records that, so that no standby
+   * takes over and misses writes. Until then, and after a standby was promoted, it fails with
    * `DEMOTED`. `force` doesn't wait for the archive: stop all standbys first.
    *
    * @example

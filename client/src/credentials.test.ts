@@ -118,7 +118,7 @@ test("tokens can also be minted from a secret in memory", async () => {
   assert.equal(await source.token(), token);
 });
 
-test("a rejected token from getToken is requested again, unless it's new", async (t) => {
+test("after a token is rejected, getToken is called again, unless that token was only just obtained", async (t) => {
   t.mock.timers.enable({ apis: ["Date"] });
   const source = createTokenSource({ getToken: () => Promise.resolve("given") });
   assert.equal(await source.token(), "given");

@@ -49,7 +49,7 @@ test("a lease is renewed until it's revoked", async () => {
 
 test("a lease is renewed after a quarter of its TTL", async () => {
   const { node, client } = await open(4_000);
-  // The backend has installed the loop clock, so this doesn't depend on the machine's speed.
+  // The test runs on a simulated clock, so this doesn't depend on the machine's speed.
   const grantedMs = performance.now();
   await node.gotRequests(2);
   const afterMs = performance.now() - grantedMs;

@@ -214,7 +214,7 @@ export class Lease implements AsyncDisposable {
     }
   }
 
-  /** Arms the expiry timer, which doesn't wait for a pending renewal. */
+  /** Sets the timer that marks the lease as lost at its TTL, even if a renewal is pending. */
   #watchEnd(): void {
     clearTimeout(this.#timer);
     if (this.#ended.signal.aborted) return;
@@ -248,7 +248,7 @@ export async function revokeLease(
   return await requester.send(call, options);
 }
 
-/** The client picks the ID, so that it can retry the grant or revoke it without a response. */
+/** Returns a random lease ID. Knowing it, the client can retry or revoke an unanswered grant. */
 function newLeaseId(): string {
   const [id = 0n] = crypto.getRandomValues(new BigUint64Array(1));
   // Keeps the ID positive for etcd's clients, whose IDs are signed.

@@ -27,7 +27,7 @@ export interface ClientLimits {
   /** Maximum pause that a `Retry-After` header can impose. */
   readonly retryAfterMaxMs: number;
   /**
-   * Retries that the client may make in a burst, over all calls. Those of a `get` after
+   * Maximum burst of retries, across all calls. Retries of a `get` that exceeded
    * `readAttemptTimeoutMs` don't count.
    */
   readonly retryBudgetMax: number;

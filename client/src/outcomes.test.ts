@@ -67,7 +67,7 @@ test("a write isn't retried once the cluster may have forgotten its idempotency 
   assert.equal(node.received.length, 1);
 });
 
-test("after a lost response, only an error about the stored data makes a write's outcome known", async () => {
+test("if a write's response is lost, a retry that fails leaves the outcome unknown, unless the data caused it", async () => {
   const node = await startBackend("a");
   const client = open([node], { limits: { attemptsMax: 3 } });
   const after = async (behaviour: Behaviour): Promise<KVClientError> => {
@@ -83,7 +83,7 @@ test("after a lost response, only an error about the stored data makes a write's
     reject("NO_LEADER"),
     reject("FORBIDDEN", { status: 403, retryable: false }),
     reject("REVISION_COMPACTED", { status: 410, retryable: false }),
-    // Idempotency keys are random, so this error means that a proxy has altered an attempt.
+    // This error leaves the outcome unknown, because it means that a proxy altered an attempt.
     reject("IDEMPOTENCY_KEY_REUSED", { status: 422, retryable: false }),
   ]) {
     assert.ok((await after(rejection)) instanceof UnknownOutcomeError);
@@ -99,7 +99,7 @@ test("a write's outcome stays unknown if the credentials disappear after it was 
   const client = open([node], { auth: { secretFile, user: "u" } });
   node.behaviour = (request, response, body) => {
     rmSync(secretFile, { force: true });
-    // The first response makes the client mint a new token.
+    // The first attempt gets no response. The retry's 401 makes the client need a new token.
     const isFirst = node.received.length === 1;
     if (isFirst) breakOff(request);
     else reject("TOKEN_EXPIRED", { status: 401, retryable: false })(request, response, body);

@@ -193,8 +193,8 @@ export class Requester {
     const judged = judge(kindOf(state), failure);
     state.isUncertain ||= failure.type === "broken" && call.kind !== "read";
     const verdict = state.isUncertain && !isSettled(view) ? "outcomeUnknown" : judged;
-    // The budget protects the nodes from repeated work. No node has seen a queued request, and a
-    // slow read of one key has only waited.
+    // Retrying a request that was never sent, or a slow read of one key, adds little load to the
+    // nodes, so it doesn't use the retry budget.
     const isFree = wasOnlyQueued(view) || isSlowGet(call, performance.now() - sentMs, limits);
     const isOver =
       judged !== "retry" ||
@@ -230,8 +230,8 @@ export class Requester {
     const attemptMs = isReadWithOthers
       ? Math.min(remainingMs, limits.readAttemptTimeoutMs)
       : remainingMs;
-    // The call's own deadline ends its last attempt: a second timer for the same moment could fire
-    // a millisecond before it, and the caller would see a broken connection.
+    // Sets an attempt timer only if it's shorter than the call's deadline. One for the same moment
+    // could fire first, and the caller would see a broken connection instead of a timeout.
     const attempt = new AbortController();
     const timer =
       attemptMs < remainingMs
@@ -278,7 +278,7 @@ export class Requester {
     };
   }
 
-  /** Whether to retry a 401, which changed nothing, with a token that may have been rotated. */
+  /** Whether to retry a 401 with a fresh token, in case it was rotated. Allowed once per call. */
   #mayRenewToken(state: CallState, view: AttemptView): boolean {
     if (state.call.isLogin === true) return false;
     const isRejected = view.outcome.type === "response" && view.outcome.response.status === 401;
@@ -302,12 +302,12 @@ export class Requester {
   }
 }
 
-/** Detects a node that is about to stop, where a write on a new connection could be lost. */
+/** Whether the response has `Connection: close`, which means that the node is about to stop. */
 function endsConnection({ outcome }: AttemptView): boolean {
   return outcome.type === "response" && outcome.response.headers.connection === "close";
 }
 
-/** Whether an attempt ran into `readAttemptTimeoutMs`, here or at the node. */
+/** Whether a read of one key ran into the attempt timeout, at the client or at the node. */
 function isSlowGet({ isPointRead }: Call, elapsedMs: number, limits: ClientLimits): boolean {
   return isPointRead === true && elapsedMs >= nodeTimeoutMs(limits.readAttemptTimeoutMs);
 }
@@ -330,13 +330,13 @@ function kindOf({ call, idempotencyKey }: CallState): RequestKind {
 /** Error codes that a retry can get even though an earlier attempt took effect. */
 const copyCodes: ReadonlySet<string> = new Set<ErrorCode>([
   "REVISION_COMPACTED",
-  // Idempotency keys are random, so this means that a proxy has altered one of the attempts.
+  // Idempotency keys are random, so only a proxy that altered an attempt can cause this error.
   "IDEMPOTENCY_KEY_REUSED",
 ]);
 
 /**
- * Reports whether a rejection is the write's final outcome, whichever attempt arrived first. The
- * cluster stores rejections that depend on the data with the idempotency key.
+ * Whether a rejection proves that no attempt of this write took effect. That holds for errors
+ * caused by the stored data, which the cluster remembers under the write's idempotency key.
  */
 function isSettled({ outcome }: AttemptView): boolean {
   if (outcome.type !== "response") return false;

@@ -108,9 +108,9 @@ export type RangeToDelete =
 /** Options of `batch` and `deleteRange`. */
 export interface BulkOptions extends CallOptions {
   /**
-   * True by default. If false, the write may span the partitions of a sharded store, and each of
-   * them is all or nothing. It has no idempotency key, so it isn't retried once it may have had an
-   * effect. After an `UnknownOutcomeError`, only some partitions may be written.
+   * True by default. If false, the write may span a sharded store's partitions, and is atomic only
+   * within each. It has no idempotency key, so it isn't retried once it may have had an effect.
+   * After an `UnknownOutcomeError`, only some partitions may be written.
    */
   readonly atomic?: boolean;
 }

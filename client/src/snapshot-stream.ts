@@ -27,7 +27,7 @@ export async function* checkBackup(
 ): AsyncGenerator<Uint8Array, void> {
   let bytes = 0;
   let crc = 0;
-  /** The last bytes received. They may be the file's trailer, which its totals don't cover. */
+  /** The last bytes received, not yet counted because they may be the backup's trailer. */
   let latest: Uint8Array = new Uint8Array(0);
   try {
     for await (const chunk of chunks) {
@@ -106,7 +106,7 @@ export async function openSnapshot(
 
 function isWorthAnotherEndpoint(error: unknown): boolean {
   if (!(error instanceof KVClientError)) return false;
-  // The member has writes that it can't include, and another member's backup would lack them.
+  // Tries no other member: this one has newer writes, which another member's backup would lack.
   if (error.code === "STALENESS_EXCEEDED") return false;
   return error.retryable || concernsNode(error.code) || (error.status ?? 0) >= 500;
 }

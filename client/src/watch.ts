@@ -41,7 +41,7 @@ export interface WatchOptions extends KeyRange {
   readonly key?: Bytes;
   /** The revision at which the watch starts. Defaults to the next one. */
   readonly revision?: number;
-  /** The cluster that `revision` belongs to, from a page. Defaults to the first that responds. */
+  /** The ID of the cluster that `revision` came from. Defaults to the first one that responds. */
   readonly clusterId?: string;
   /** Called with the error when a connection fails, and with null when the watch has resumed. */
   readonly onStatus?: (interruption: KVClientError | null) => void;

@@ -60,7 +60,7 @@ export function endSession(why: string | null): void {
 const CODE_ELSEWHERE =
   "This link signs in only at the address that `make run` printed. Here, use a token.";
 
-/** Exchanges the one-time code in the link of `make run` for a token, at its balancer. */
+/** Signs in by exchanging the one-time code from the link that `make run` prints for a token. */
 async function exchangeCode(code: string): Promise<void> {
   try {
     const { token } = await fetchJson<{ readonly token: string }>("/balancer/sign-in", {
@@ -90,7 +90,7 @@ export async function signInAt(issuer: SignInIssuer): Promise<void> {
   } catch (error) {
     endSession(messageOf(error));
   } finally {
-    // The user can try again, after coming back or if the browser didn't leave.
+    // Clear the "redirecting" state, so that the user can try to sign in again.
     leaving.value = null;
   }
 }

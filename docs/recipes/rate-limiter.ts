@@ -21,7 +21,7 @@ async function isAllowed(user: string): Promise<boolean> {
     const entry = await store.get(key);
     const count = Number(entry?.text() ?? 0);
     if (count >= REQUESTS_MAX) return false;
-    // The store deletes the counter when its window is long over.
+    // A new counter gets a TTL of two rate limit windows, so the store deletes it later.
     const condition =
       entry === null
         ? { ifAbsent: true, ttlMs: 2 * WINDOW_MS }

@@ -1,6 +1,6 @@
 /**
- * Builds a new local cluster from an archive, all or nothing, as recovery.ts does from a survivor.
- * A standby is such a restore that follows the archive until `kv promote` writes the plan file.
+ * Builds a new local cluster from a backup archive, all or nothing. A standby is a restore that
+ * keeps applying new backups until `kv promote` writes the file with its promotion plan.
  */
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -142,7 +142,7 @@ function buildShard(source: Source, shard: number, flags: readonly string[]): Pr
   return runBackupTool(source, words, node);
 }
 
-/** Completes a restore. @param built the tool's output for the shards that a standby followed */
+/** Builds the remaining shards of a restore. @param built results of shards already built */
 async function finish(source: Source, plan: RestorePlan, built: readonly string[]): Promise<void> {
   const { directory } = source;
   const outputs: string[] = [];

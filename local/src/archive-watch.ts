@@ -1,6 +1,6 @@
 /**
- * Monitors a running cluster's backups. It reports when they start to work or to fail, records the
- * timeline for use while the cluster is stopped, and archives the last writes at shutdown.
+ * Monitors a running cluster's backups. It reports when they start to work or to fail, saves the ID
+ * of their history (timeline) for offline commands, and archives the last writes at shutdown.
  */
 import { type BackupStatus, KVClientError, type KVStoreClient } from "@kvcluster/client";
 import { archivingProblemOf, isArchiving, isFlushed, revisionOf } from "@kvcluster/client/health";
@@ -60,7 +60,7 @@ export class ArchiveWatch {
   async #report(): Promise<null> {
     const { client, directory, print } = this.#parts;
     const status = await client.admin.backupStatus(STATUS).catch((error: unknown) => {
-      // A shard without a leader has nothing to report, and the screen shows that it has none.
+      // Ignore a failed status request, as when a shard has no leader. The screen shows that.
       if (error instanceof KVClientError) return null;
       throw error;
     });
@@ -79,8 +79,8 @@ export class ArchiveWatch {
   }
 
   /**
-   * Nodes flush when they stop, but that doesn't finish a first full backup, advance idle shards
-   * to the revision of the others, or check that the earlier objects are still there.
+   * Flushes the backups and waits until the archive has every write. A node's own flush at shutdown
+   * doesn't finish a first full backup, advance idle shards, or check for lost objects.
    */
   async #flush(): Promise<string> {
     const { admin } = this.#parts.client;

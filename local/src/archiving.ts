@@ -1,6 +1,6 @@
 /**
- * Turns continuous backups on and off. The directory's record keeps the choice, so that a start
- * without ARCHIVE doesn't leave a gap.
+ * Turns continuous backups on and off. The choice is saved in `cluster.json`, so backups continue
+ * when the cluster is later started without the ARCHIVE variable.
  */
 import { existsSync } from "node:fs";
 import { hostname } from "node:os";
@@ -58,7 +58,7 @@ export async function recordArchive(parts: RecoveryParts): Promise<void> {
   directory.update({ archive, recoveryKeyFile, unarchivedSource });
 }
 
-/** Rereads the recovery key, because a leaked one may have been replaced while a standby ran. */
+/** Rereads the backups' recovery key, which may have been replaced while a standby was running. */
 export async function renewRecipient(parts: RecoveryParts): Promise<void> {
   const { archive } = parts.directory.record;
   if (archive === null || !existsSync(recoveryKeyOf(parts))) return;

@@ -20,8 +20,8 @@ export interface ToolOptions {
 }
 
 /**
- * @param node gets the tool's pid, so that `stopOrphans` finds it if the launcher is killed
- * @returns the JSON document that the tool prints, once the process is gone
+ * Runs the backup tool, and returns the JSON that it prints once it has exited.
+ * @param node stores the tool's pid, so the next run can stop the tool if the launcher is killed
  * @throws LaunchError with the tool's message
  */
 export async function runBackupTool(

@@ -47,7 +47,7 @@ export interface ClusterRecord {
   readonly clusterId: string | null;
   /** The number of nodes in the last run. */
   readonly nodes: number;
-  /** The last requested number of shards. Only the shard map records which shards have data. */
+  /** The number of shards that the user last requested. More shards may still have data. */
   readonly shards: number;
   /** Base of the peer ports. Members store them, so it can't change in a multi-node cluster. */
   readonly peerPortBase: number;
@@ -55,7 +55,7 @@ export interface ClusterRecord {
   readonly archive: { readonly url: string; readonly recipient: string } | null;
   /** The timeline that the cluster last reported; null before that. `kv backup` reads it. */
   readonly timeline: string | null;
-  /** The backup that a restore or standby began with. Cleared once ARCHIVE is a URL or "off". */
+  /** The backup that this cluster was restored from, until ARCHIVE is set to a URL or "off". */
   readonly unarchivedSource: string | null;
   /** The last value of RECOVERY_KEY, or null to use the key in `secrets/`. */
   readonly recoveryKeyFile: string | null;
@@ -221,7 +221,7 @@ export class ClusterDirectory {
 
   update(change: Partial<Omit<ClusterRecord, "format" | "version" | "createdAt">>): void {
     const { clusterId = this.#record.clusterId } = change;
-    // A recovery or a restore makes a new cluster, which has yet to report its timeline.
+    // If the cluster ID changes, as in a restore, forget the old cluster's backup timeline ID.
     const timeline = clusterId === this.#record.clusterId ? this.#record.timeline : null;
     this.#record = { ...this.#record, timeline, ...change };
     writeRecord(this.path, this.#record);

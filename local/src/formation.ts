@@ -1,7 +1,7 @@
 /**
- * Forms a cluster of the desired size from the running nodes: observes them, takes the next safe
- * step, and repeats. It keeps no state, so it can be interrupted anywhere. It handles the first
- * start, a restart, a wiped data directory and a change in the number of nodes.
+ * Forms a cluster of the desired size from the running nodes, one safe membership change at a time.
+ * It keeps no state, so it can be interrupted anywhere. It handles the first start, a restart, a
+ * wiped data directory and a change in the number of nodes.
  */
 
 import { setTimeout as sleep } from "node:timers/promises";
@@ -77,7 +77,7 @@ export interface FormationParts {
   /** Returns advice for the user in case no node has data. */
   readonly adviseWithoutData: () => string;
   readonly print: (line: string) => void;
-  /** Whether a node's exit is an error. It is during startup; later, the node is restarted. */
+  /** Whether a node's exit is an error. True during startup; later, such a node is restarted. */
   readonly deadIsFatal: boolean;
   readonly limits: FormationLimits;
   readonly signal: AbortSignal;
@@ -150,7 +150,7 @@ export class Formation {
     return (await this.#findLostQuorum(seen)) === null;
   }
 
-  /** Describes the lost quorum. Returns null if it's intact or the survivors can't report now. */
+  /** Describes a lost quorum. Returns null if the quorum is intact or the nodes can't be asked. */
   async #findLostQuorum(seen: readonly ObservedNode[]): Promise<LostQuorum | null> {
     const withData = seen.filter((one) => !isWithoutData(one));
     const asked = seen

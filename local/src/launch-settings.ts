@@ -34,7 +34,7 @@ export interface LaunchSettings extends BackupSettings {
   readonly skipsArchive: boolean;
   /** Whether clients connect with TLS. */
   readonly isSecure: boolean;
-  /** Whether to run the sample operations. null: only at a first start without a terminal. */
+  /** Whether to run the sample requests. If null, only a first start without a terminal does. */
   readonly showsSamples: boolean | null;
 }
 
@@ -105,7 +105,7 @@ function pinPoint(text: string, nowMs: number): string {
 
 function readBackupSettings(env: Environment, cwd: string, nowMs: number): BackupSettings {
   const read = (name: LaunchVariable): string | null => env[name]?.trim() || null;
-  // KVCLUSTER_BACKUP_URL counts as ARCHIVE, or it would bypass the check for a non-empty archive.
+  // Treat KVCLUSTER_BACKUP_URL as ARCHIVE, so that it gets the same check for existing backups.
   const archive = read("ARCHIVE") ?? (env["KVCLUSTER_BACKUP_URL"] || null);
   const [restore, recoveryKey] = [read("RESTORE"), read("RECOVERY_KEY")];
   const restoreUrl = restore?.includes("://") ? checkUrl("RESTORE", restore) : null;

@@ -52,7 +52,7 @@ export class Launcher {
   #directory: ClusterDirectory | null = null;
   #isNew = false;
   #wanted: ReadonlySet<number> = new Set();
-  /** Numbers of shards. `known` includes those of earlier runs, which may still have data. */
+  /** The wanted number of shards, and the number known from earlier runs, which may have data. */
   #shards = { wanted: 1, known: 1 };
   /** Cluster IDs by shard number. The ID of shard 0 is in `cluster.json` instead. */
   readonly #clusterIds = new Map<number, string>();
@@ -138,7 +138,8 @@ export class Launcher {
     this.#tokenTimer.unref();
     if (await prepareArchive(this.#recoveryParts)) {
       this.#isNew = false;
-      // Prepare again: the archive sets the shard count, and a standby may have waited months.
+      // After a restore, recount the shards and renew the token and certificates: the archive sets
+      // the shard count, and a standby may have waited for months.
       this.#countShards(1);
       await this.#prepareNodes(directory);
     }
@@ -188,7 +189,7 @@ export class Launcher {
     await this.#dropFormer();
   }
 
-  /** Starts the shards after shard 0, and the balancer. Clients needn't wait for range moves. */
+  /** Starts the other shards and the balancer, which serves while data moves between shards. */
   async #startShards(directory: ClusterDirectory): Promise<void> {
     const { settings, print } = this.#parts;
     const { known } = this.#shards;
@@ -206,7 +207,7 @@ export class Launcher {
       }
       const wanted = await resharding.limit(this.#shards.wanted, shards.length);
       this.#shards = { wanted, known };
-      // With its cluster ID known, an existing shard can't be bootstrapped again.
+      // Record the existing shards' cluster IDs, so that none is bootstrapped a second time.
       for (const { number, clusterId } of shards.slice(1)) this.#clusterIds.set(number, clusterId);
       for (let shard = 1; shard < Math.max(wanted, shards.length); shard += 1) {
         this.#startNodes(this.#nodesToRun(shard));
@@ -258,7 +259,7 @@ export class Launcher {
     const client = new KVStoreClient({ endpoints: this.address, auth });
     try {
       if (this.#isSharded) {
-        // Use estimates: the status covers only one shard, and counting a large store is slow.
+        // Show estimated key counts per shard, because counting all keys exactly is slow.
         const counts = (await client.admin.shards()).shards.map(({ keys }) => keys);
         return `Estimated keys per shard: ${counts.join(", ")}`;
       }
@@ -273,7 +274,7 @@ export class Launcher {
   async stop(): Promise<void> {
     this.#stopping.abort();
     if (this.#tokenTimer !== null) clearInterval(this.#tokenTimer);
-    // Only wait for the start to end. Its error goes to the caller of `start`.
+    // Wait for a startup in progress to end. Ignore its error, which the caller of `start` gets.
     await Promise.allSettled([this.#starting, this.#forming]);
     await Promise.all([this.#balancer?.close(), this.#relay?.close()]);
     await this.#archiveWatch?.finish();

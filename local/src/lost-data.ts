@@ -49,7 +49,7 @@ function unusedPath(path: string): string {
   return candidate();
 }
 
-/** Returns advice on restoring a cluster that lost its data. No advised step loses a key. */
+/** Returns advice on restoring a cluster that lost its data, without losing its recovery key. */
 export function adviseWithoutData({ settings, record, secrets }: LostCluster): string {
   const path = settings.dataDir;
   const key = settings.recoveryKeyFile ?? record?.recoveryKeyFile ?? secrets.recoveryKey;

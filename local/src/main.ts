@@ -74,7 +74,7 @@ async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promi
   const count = launcher.nodes.length === 1 ? "1 node" : `${launcher.nodes.length} nodes`;
   const shards = launcher.shards === 1 ? "" : ` in ${launcher.shards} shards`;
   print(`Started ${count}${shards} and a load balancer in ${seconds} s. ${found}.`);
-  // A terminal gets no samples by default, since it shows the console link and example commands.
+  // By default, run the sample requests only at a first start whose output isn't a terminal.
   const isFirst = launcher.isNew && screen === null;
   if (settings.showsSamples ?? isFirst) await showSamples(launcher);
   if (screen !== null) return;

@@ -72,7 +72,7 @@ const decidedHere = [
   "KVCLUSTER_TLS_CLIENT_CA_FILE",
 ];
 
-/** Memory settings of node/Containerfile and the operator, but no small-pod mmap threshold. */
+/** Environment variables that tune malloc and V8 for local nodes as they're tuned in Pods. */
 const MEMORY_AS_IN_PODS = {
   MALLOC_ARENA_MAX: "2",
   NODE_OPTIONS: "--max-semi-space-size=16",

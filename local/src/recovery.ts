@@ -42,7 +42,7 @@ import { writePrivateFile } from "./private-files.ts";
 import { cannotRestore } from "./restore-node.ts";
 
 export const UNFINISHED = "recovering";
-/** Name prefix of the per-shard status files in `UNFINISHED`. The shard's number follows. */
+/** Prefix of a standby's status files in `recovering/`. Each name ends in a shard's number. */
 export const STATUS_FILE = "status-";
 const COMMITTED = "recovered";
 const CLUSTER_ID_FILE = "cluster-id";
@@ -235,8 +235,8 @@ export function discardUnfinished({ path }: ClusterDirectory): void {
 }
 
 /**
- * Makes a standby's nodes blank again, so that all shards are promoted with the same plan. Each
- * still has the state that its member was copied from.
+ * Undoes a standby's unfinished promotion by deleting its nodes' membership data, so that all
+ * shards are later promoted with the same plan. The data restored from the archive is kept.
  */
 function undoPromotion({ path }: ClusterDirectory): void {
   const cwd = join(path, UNFINISHED);
@@ -247,7 +247,7 @@ function undoPromotion({ path }: ClusterDirectory): void {
 /** Reports what each node has, and returns the member with the most advanced log. */
 async function chooseSurvivor(parts: RecoveryParts, shard: number): Promise<LocalNode | undefined> {
   const { settings, directory, print } = parts;
-  // Only the shard map has the other shards' cluster IDs, so the salvage checks those.
+  // Only shard 0's cluster ID is in `cluster.json`. The backup tool checks the other shards' IDs.
   const clusterId = shard === 0 ? directory.record.clusterId : null;
   const survivors: (LogEnd & { readonly node: LocalNode })[] = [];
   for (const node of directory.nodeIds(shard).map((id) => describeNode(settings, id, shard))) {

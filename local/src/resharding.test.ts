@@ -34,14 +34,14 @@ test("a stale shard map from before sharding isn't mistaken for a finished drain
   assert.deepEqual(responses, []);
 });
 
-test("a demoted store starts with its existing shards, even if more are requested", async () => {
+test("a store that was demoted to read-only keeps its shard count at startup, even if more are requested", async () => {
   const { resharding } = withResponses([{ alarms: [{ code: "DEMOTED" }] }, { alarms: [] }]);
   assert.equal(await resharding.limit(3, 2), 2);
   assert.equal(await resharding.limit(3, 2), 3);
   assert.equal(await resharding.limit(1, 2), 1);
 });
 
-test("declaring shards keeps the partition prefixes if all were pending removal", async () => {
+test("adding shards back during a shrink to one shard keeps the key prefixes that are partitioned", async () => {
   const { resharding, declared } = withResponses([{ ...DRAINING, pendingPrefixes: [] }, SHARDED]);
   await resharding.declare([ADDRESS]);
   assert.deepEqual(declared[0]?.prefixes, ["users/"]);

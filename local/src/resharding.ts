@@ -34,7 +34,7 @@ export class Resharding {
     return this.#retry(() => client.admin.shards({ signal }));
   }
 
-  /** Caps the shard count. A demoted store can't add shards, but must start to be promoted. */
+  /** Returns the shard count to use. A store that was demoted to read-only can't add shards. */
   async limit(wanted: number, present: number): Promise<number> {
     const { client, print, signal } = this.#parts;
     if (wanted <= present) return wanted;
@@ -44,7 +44,7 @@ export class Resharding {
     return present;
   }
 
-  /** Declares the shards, keeping the prefixes and balancing. @param shards all but shard 0 */
+  /** Sets the store's shards, keeping its partitioning settings. @param shards all but shard 0 */
   async declare(shards: readonly ShardAddress[]): Promise<void> {
     const { client, print, signal } = this.#parts;
     const before = await this.status();
@@ -87,7 +87,7 @@ export class Resharding {
     const tolerate = (error: unknown): null => {
       if (!(error instanceof KVClientError)) throw error;
       problem = `the shards can't be set up: ${error.message}`;
-      // Retry a sharding conflict too, since it may only mean that a node is restarting.
+      // SHARDING_CONFLICT is retried like a transient error, since a restarting node can cause it.
       if (signal.aborted || isTransient(error) || error.code === "SHARDING_CONFLICT") return null;
       throw new LaunchError(problem, { cause: error });
     };

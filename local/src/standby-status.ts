@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { describePoint, type RestorePoint } from "@kvcluster/protocol";
 import { systemCodeOf } from "./launch-error.ts";
 
-/** Lag at which a standby warns. An idle primary writes each minute and uploads within five. */
+/** Lag at which a standby warns. Even an idle primary uploads a log entry within six minutes. */
 const SILENCE_MS_MAX = 420_000;
 
 interface StandbyReport {

@@ -74,7 +74,7 @@ export const claimsSchema: JsonSchema<{ readonly [claim: string]: string | reado
       Type.String(),
       Type.Union([Type.String(), Type.Array(Type.String(), { minItems: 1 })]),
       {
-        // Otherwise a policy could match everyone by accident.
+        // Require at least one claim, so that a policy can't match every token by accident.
         minProperties: 1,
         description:
           "The accepted values of each claim. Every listed claim must match; a claim that is a " +

@@ -41,7 +41,7 @@ export function describePoint({ revision, timeMs }: RestorePoint): string {
   return `revision ${revision} (${new Date(timeMs).toISOString()})`;
 }
 
-/** A timeline without a new object for this long has no running cluster, not even an idle one. */
+/** If a cluster has archived nothing for this long, it's considered stopped, not just idle. */
 export const TIMELINE_ACTIVE_MS = 180_000;
 
 /** Formats a timeline as human-readable text: its ID, and its store if that is known. */

@@ -17,7 +17,7 @@ const nameFields = {
 export type RestorePoint = DocumentOf<typeof point>;
 const point = jsonObject(pointFields);
 
-/** The store that writes a timeline: a KVCluster, or the data directory and host of `make run`. */
+/** Identifies the store that writes to an archive: a KVCluster, or a host and data directory. */
 export type StoreName = Omit<BackupStatus["otherTimelines"][number], "timeline">;
 
 /**
@@ -143,7 +143,7 @@ export interface RestorePlan {
   readonly plannedAtMs: number;
   /** The first revision of the new store. It's above every revision in the archive. */
   readonly firstRevision: number;
-  /** Set if the new store continues as the archived one, so that the archive's fence applies. */
+  /** Set if the new store resumes the archived one, so a standby's takeover makes it read-only. */
   readonly resumes?: boolean;
   /** Why the new store begins read-only. Absent if it accepts writes. */
   readonly readOnlyReason?: string;
@@ -190,14 +190,14 @@ export interface ArchivedChanges {
   readonly timeline: string;
   /** The timeline that has the earlier changes, or null. */
   readonly parent: string | null;
-  /** The start of the searched span, exclusive. */
+  /** The point in history after which the archive was searched for changes. */
   readonly from: RestoreTarget;
   readonly changes: readonly ArchivedChange[];
   /** The number of earlier revisions that also match but aren't listed. */
   readonly omitted: number;
   /** Where the archive ends. Later changes may be missing. */
   readonly end: RestorePoint;
-  /** The parts of the span that the archive lacks. `from` is null before the first full backup. */
+  /** Periods missing from the archive. `from` is null for the time before the first backup. */
   readonly gaps: readonly { readonly from: RestorePoint | null; readonly to: RestorePoint }[];
 }
 
@@ -212,7 +212,7 @@ export interface StoreCheck {
 
 /** One item of the output of `versions`: changes to a bucket that closely followed each other. */
 export interface BucketChange {
-  /** The type of change. Only markers and timelines are reported as added. */
+  /** How the bucket's objects changed. "added" is reported only for the archive's metadata. */
   readonly type: "added" | "overwritten" | "deleted";
   /** The times of the first and the last change, by the storage server's clock. */
   readonly fromMs: number;

@@ -64,7 +64,7 @@ test("a stall counts toward the wait until the backlog of connections has been a
   assert.equal(loop.isIdle, true);
 });
 
-test("a steady stream of new connections doesn't prolong a stall", () => {
+test("a process stall stops counting toward request wait times even if new connections keep arriving", () => {
   const loop = new Loop(1_000);
   for (let nowMs = 9_000; nowMs <= 9_300; nowMs += ARRIVAL_BEAT_MS) loop.beat(nowMs);
   for (let turn = 0; turn < 512; turn += 1) {

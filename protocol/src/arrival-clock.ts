@@ -32,7 +32,7 @@ const BACKLOG_MAX = 511;
 /** Estimates how long a request waited in socket buffers, from the delays of a periodic timer. */
 export class ArrivalClock {
   readonly #beats: number[] = [];
-  /** Start of a stall from which connections may still wait to be accepted. */
+  /** When the process last stalled. Null once the connections queued meanwhile have been read. */
   #stalledSinceMs: number | null = null;
   #quietTurns = 0;
   #accepted = 0;

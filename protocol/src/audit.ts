@@ -30,7 +30,7 @@ export function auditOverflowName(name: string, extra: AuditExtra): string {
 
 const FULL_FORM = /^\.\d{6,15}$/;
 
-/** The sequence number of a rotated file of the log `name`. */
+/** Parses the sequence number from the name of a rotated audit log file. */
 export function auditFullNumber(name: string, file: string): number {
   return Number(file.slice(name.length + 1));
 }

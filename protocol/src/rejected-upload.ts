@@ -17,7 +17,7 @@ interface IncomingUpload {
 export function closeAfterUpload(request: IncomingUpload): void {
   const { socket } = request;
   const { destroySoon } = socket;
-  // The server of node:http calls this once the last response of the connection is written.
+  // Override the method with which node:http closes the connection after its last response.
   socket.destroySoon = () => {
     socket.destroySoon = destroySoon;
     if (request.complete) {

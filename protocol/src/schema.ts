@@ -17,8 +17,8 @@ type Fixed<T> = T extends object ? { readonly [K in keyof T]: Fixed<T[K]> } : T;
 export type DocumentOf<S extends TSchema> = Fixed<Static<S>>;
 
 /**
- * Like `Type.Object`, but declaration files list the document's fields as plain types. Users of the
- * client can then read and compile them without typebox.
+ * Defines a JSON object schema whose fields appear as plain types in declaration files, so that
+ * users of the client can read and compile them without typebox.
  */
 export function jsonObject<Fields extends TProperties>(
   fields: Fields,

@@ -3,7 +3,7 @@ import Type from "typebox";
 import { count, flag, nullable, strict, text } from "./fields.ts";
 import { type DocumentOf, jsonKey, jsonObject, keyFields } from "./schema.ts";
 
-/** How long a drained shard serves its history by default: ten minutes. */
+/** How long a shard that gave up all its keys still serves their old revisions, by default. */
 export const SHARD_RETAIN_MS_DEFAULT = 600_000;
 
 const name = Type.String({ minLength: 1, maxLength: 300 });

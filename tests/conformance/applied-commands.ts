@@ -115,7 +115,7 @@ function* replayShard(node: TestNode): Generator<{ revision: number; request: ob
     const outer = decodeCommand(entry.data).command;
     const command = outer.type === "idempotent" ? outer.command : outer;
     if (command.type === "grantLease") {
-      // A lease grant has no revision. It only needs to precede the lease's keys.
+      // A lease grant has no revision, so use 0, which sorts it before the writes that use it.
       const request = { Type: "leaseGrant", LeaseGrant: { LeaseID: Number(command.lease) } };
       yield { revision: 0, request };
     }

@@ -8,11 +8,11 @@ import (
 	"go.etcd.io/etcd/tests/v3/robustness/report"
 )
 
-// ranks has the revisions of a partition's writes, in order. In a sharded store they have gaps, but
-// etcd's model counts from 1. Renumbering keeps the order of each revision relative to every write.
+// ranks lists the revisions of all writes in order. A sharded store skips revisions, but etcd's
+// model expects consecutive ones, so each revision is renumbered by its position in this list.
 type ranks []int64
 
-// ofState returns the number of the last write at or before a revision.
+// ofState renumbers a read's revision to the consecutive number of the last write at or before it.
 func (r ranks) ofState(revision int64) int64 {
 	if revision <= 0 {
 		return revision
@@ -21,7 +21,7 @@ func (r ranks) ofState(revision int64) int64 {
 	return int64(writes) + 1
 }
 
-// ofWrite returns the number of a write. Any other revision gets one that matches nothing.
+// ofWrite returns a write's consecutive number, or a negative one if no write has that revision.
 func (r ranks) ofWrite(revision int64) int64 {
 	if _, found := slices.BinarySearch(r, revision); !found {
 		return -revision

@@ -19,7 +19,7 @@ import { tokenFor } from "./stores.ts";
 /** How long a fault lasts, which is longer than an election takes. */
 const FAULT_MS = 3_000;
 
-/** The number of range moves under traffic before a fault, and again after it. */
+/** How many times a key range moves between shards under traffic, before and after a fault. */
 const MOVES = 3;
 
 type Fault = (

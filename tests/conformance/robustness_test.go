@@ -49,7 +49,7 @@ func TestRobustness(t *testing.T) { runAll(t, 1) }
 
 // TestMovingPartition has all keys in one partition, which moves back and forth between two shards.
 func TestMovingPartition(t *testing.T) {
-	// A write may have to wait for a move, and twice as many nodes share the machine.
+	// Raise the timeout and lower the load: writes wait for moves, and twice as many nodes run.
 	timeout, keyValue := traffic.RequestTimeout, load.KeyValue
 	defer func() { traffic.RequestTimeout, load.KeyValue = timeout, keyValue }()
 	traffic.RequestTimeout, load.KeyValue = time.Second, &traffic.KeyValueVeryLow
@@ -178,7 +178,7 @@ func simulate(t *testing.T, cluster *e2e.EtcdProcessCluster, workload traffic.Tr
 	return slices.Concat(clients.Reports(), watchers.Reports())
 }
 
-// finalRevision returns the revision of the traffic's last put. Another shard's may be higher.
+// finalRevision returns the revision of the last put that the test's clients sent.
 func finalRevision(reports []report.ClientReport) (revision int64) {
 	var latest int64
 	for _, one := range reports {

@@ -96,7 +96,7 @@ test("a renewed lease survives leader changes, and expires on time once renewals
     trio.restart(leader);
   }
   const leader = await trio.elect();
-  // The next leader doesn't know of the last renewal, and gives the lease its full TTL.
+  // Kills the leader. Its successor restarts the full TTL, so the lease ends late, not early.
   trio.kill(leader, true);
   await trio.time.runUntil(() => !owner.hasKey(), WITHIN_US);
   const lastedMs = owner.nowMs - owner.renewedAtMs;
@@ -145,7 +145,7 @@ for (const [what, change] of Object.entries(changes)) {
 const changesOrNone: typeof changes = { ...changes, stay: async () => undefined };
 
 for (const [what, change] of Object.entries(changesOrNone)) {
-  test(`an import blocks writes and expiries until it ends, while leaders ${what}`, async () => {
+  test(`a data import blocks writes and lease expiry until it finishes, while leaders ${what}`, async () => {
     const trio = await startTrio();
     const owner = new Owner(trio);
     const stray = { type: "put", key: KEY, value: KEY, condition: { type: "none" } } as const;

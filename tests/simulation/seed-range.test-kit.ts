@@ -102,7 +102,7 @@ export class SeedRange {
   /** Asserts that the runs together have reached the minimum coverage counts. */
   assertReached(): void {
     const reached = this.#reached;
-    // The counts of a few seeds vary more, so they need only a quarter of their share.
+    // Scales the minimums to the number of seeds. Under 30 seeds, it also divides them by four.
     const part = this.#count < 30 ? this.#count / 120 : 1;
     const missed = Object.entries(REACHED_MIN)
       .map(([what, least]) => [what, Math.floor(least * part)] as const)

@@ -142,7 +142,7 @@ async function prepareEtcd(context: BenchContext, etcd: string): Promise<Restore
   const { directory } = context;
   const file = join(directory, "etcd.db");
   const module = "go.etcd.io/etcd/etcdutl/v3";
-  // `go install` rejects the module's replace directives.
+  // Builds etcdutl in a temporary module, because `go install` rejects its replace directives.
   writeFileSync(join(directory, "go.mod"), "module tools\n");
   await execute("go", ["get", `${module}@v${etcdVersion(etcd).split(" ").at(-1)}`], {
     cwd: directory,

@@ -128,7 +128,7 @@ async function compare(
 ): Promise<Measured> {
   const { rounds, seconds, warmUpSeconds } = context.sizes;
   const load = { ...row, keys: KEYS };
-  // V8 compiles the code for each kind of load while it runs, which takes longer than a round.
+  // Warms up for each kind of load, because V8 takes longer than a round to compile its code.
   await runOnBoth(context, both, { ...load, seconds: 2 * warmUpSeconds });
   // The main table has many rows, so its rounds are shorter than those of other benchmarks.
   const round = { ...load, seconds: seconds / 4, warmUpSeconds: warmUpSeconds / 4 };

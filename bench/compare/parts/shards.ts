@@ -18,9 +18,9 @@ import {
 import { table } from "../table.ts";
 import { type Load, type Result, runLoad } from "./go-client.ts";
 
-/** Each node's CPU quota. Twelve nodes leave half a core of two to the load generators. */
+/** Each node's CPU quota, in cores. With 12 nodes on 2 cores, half a core is left for clients. */
 const CORES_PER_NODE = 0.12;
-/** The Go client's keys are this prefix and six digits. They move in blocks of 1,000. */
+/** Keys are this prefix plus six digits. They're moved between shards in blocks of 1,000. */
 const PREFIX = "bench/256/";
 const BLOCKS = 6;
 const IN_FLIGHT_PER_NODE = 128;
@@ -45,7 +45,7 @@ class Subject {
   readonly #context: BenchContext;
 
   constructor(context: BenchContext, { shards, nodes }: (typeof LAYOUTS)[number]) {
-    // Test nodes reload their key files 20 times as often, which would use much of a CPU quota.
+    // Reloads key files every 2 s. The tests' 100 ms would use up much of a node's CPU quota.
     const settings = { auth: { reloadMs: 2000 }, sharding: shards === 1 ? { shard: -1 } : {} };
     const environment = environmentWith(1024);
     this.store = new ShardedStore(shards, {
@@ -153,7 +153,7 @@ class Subject {
 async function run(context: BenchContext): Promise<PartReport> {
   const rows: string[][] = [];
   const notes: string[] = [];
-  // The machine's speed drifts, so the baseline runs during the same seconds as each layout.
+  // An unsharded baseline runs at the same time as each layout, as the machine's speed drifts.
   const baseline = new Subject(context, LAYOUTS[0]);
   await using stores = new AsyncDisposableStack();
   stores.defer(() => baseline.store.destroy());

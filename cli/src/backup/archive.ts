@@ -97,7 +97,7 @@ export async function list(session: Session, words: Words): Promise<void> {
       await printTimeline(session, timeline);
     }
   }
-  // Warns about timelines that overlap in time and whose clusters may both still be running.
+  // Warns if two clusters have written to this archive at once and may both still be running.
   const recent = result.timelines.filter(
     ({ endMs, isDemoted }) => !isDemoted && Date.now() - endMs < TIMELINE_ACTIVE_MS,
   );

@@ -40,7 +40,7 @@ test("kv backup status shows which shard fails, with the server's error", async 
   assert.match(out, /shard 1: archiving the log fails with AccessDenied: no/);
 });
 
-test("kv demote waits until the demotion is archived, also on shards with a lower revision", async () => {
+test("kv demote waits until every shard has archived its demotion, even a shard with a lower revision", async () => {
   const first = { demotedAt: 9 };
   const { code, methods } = await run("demote", [
     [first, { demotedAt: 4, lagMs: 1 }],
@@ -60,7 +60,7 @@ test("kv backup now repeats its request if a new leader doesn't know of it", asy
   );
 });
 
-test("kv backup status shows a shard as archiving only if its archive is listed and doesn't lag", async () => {
+test("kv backup status shows \"archiving\" only for a shard that has listed its archive and doesn't lag", async () => {
   const { out } = await run("backup status", [[{}, { isListed: false }, { lagMs: 400_000 }]]);
   assert.match(out, /^0 +archiving .*\n1 +starting +9 +9 +- .*\n2 +LAGGING /m);
 });
@@ -75,7 +75,7 @@ test("kv demote reports all writes as archived only after a new listing of the a
   assert.equal(methods, "POST POST GET GET GET");
 });
 
-test("kv backup now fails if the listing lacks the backup that was uploaded", async () => {
+test("kv backup now fails if the uploaded backup is missing when the archive is listed afterwards", async () => {
   const [old, added] = [1, 2].map((timeMs) => ({ revision: 9, timeMs, bytes: 1 }));
   assert.ok(old && added);
   const running = { fullBackups: [old], runningFull: { bytes: 0, totalBytes: 1 } };

@@ -116,7 +116,7 @@ interface Wait {
   readonly start: (admin: ClusterAdmin) => Promise<BackupStatus>;
   /** Returns the progress to display, or null when the wait is over. */
   readonly progressOf: (status: BackupStatus) => BackupProgress | null;
-  /** A message for the user about the state of the cluster if the command stops waiting. */
+  /** Tells the user what state the cluster is left in if the command stops waiting. */
   readonly otherwise: string;
 }
 
@@ -153,7 +153,7 @@ function uploadProblemOf(status: BackupStatus): string | null {
   return problem && escapeControls(`${problem.code}: ${problem.message}`);
 }
 
-/** Waits until the leaders have found a revision in a new listing of the archive. */
+/** Waits until each shard's leader has listed the archive again and found the revision in it. */
 function confirmArchived(
   session: Session,
   revision: number,
@@ -285,7 +285,7 @@ export function endDemotion(session: Session, force: boolean): Promise<BackupSta
   });
 }
 
-/** The demotion's entry has no revision of its own, so only the lag shows that it's archived. */
+/** Whether a shard's demotion is archived. It adds no revision, so the lag must also be 0. */
 function isDemotionArchived(shard: ShardBackupStatus, revision: number): boolean {
   return shard.isRestorable && shard.lagMs === 0 && shard.archivedRevision >= revision;
 }

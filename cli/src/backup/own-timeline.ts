@@ -1,6 +1,6 @@
 /**
- * Selects the archive timeline of the cluster that `kv` is configured for. If that cluster is
- * running, it's first made to archive everything up to the requested point.
+ * Selects the configured cluster's timeline: its own history in an archive that may hold several. A
+ * running cluster is first asked to archive everything up to the requested point.
  */
 import type { BackupStatus, ClusterAdmin } from "@kvcluster/client";
 import { archivingProblemOf, revisionOf } from "@kvcluster/client/health";
@@ -27,12 +27,12 @@ import { withSignal } from "./tool.ts";
 const STATUS_MS_MAX = 2_000;
 const FLUSH_MS_MAX = 20_000;
 const POLL_MS = 100;
-/** Polls after which the flush is repeated, in case the leader's clock is behind. */
+/** Number of polls before the request to archive is resent, in case the leader's clock lags. */
 const POLLS_PER_FLUSH = 20;
 
 /**
- * Returns the backup tool's read flags. Without `--timeline`, it selects the cluster's timeline.
- * @param isForRestore if true, a later timeline may replace that of a stopped cluster
+ * Returns the backup tool's flags for reading the archive, by default the cluster's own history.
+ * @param isForRestore if true and the cluster is stopped, a successor's history may be read
  */
 export async function ownReaderFlags(
   session: Session,
@@ -44,7 +44,7 @@ export async function ownReaderFlags(
   const given = readerFlags(session, flags);
   if (record.standby?.url === url)
     return { ...given, timeline: flags.timeline ?? (record.standby.timeline || undefined) };
-  // An explicitly named archive may be older than the cluster in the default directory.
+  // An archive that the user names may not belong to the cluster in the default data directory.
   const isNamed = (words[0] ?? env["KV_ARCHIVE"]) !== undefined;
   const isLocal = record.archive?.url === url && (!isNamed || env["KV_DATA"] !== undefined);
   const isLocalRunning = isRunning(dataDir(env));
@@ -65,7 +65,7 @@ function recordedTimeline({ timeline, clusterId }: LocalRecord): string | undefi
   return timeline ?? clusterId ?? undefined;
 }
 
-/** Returns the cluster's timeline, or null if it's down, denies access or is another one. */
+/** Asks the cluster for its history's ID in the archive. Null if it's down or the wrong one. */
 function queryTimeline(
   session: Session,
   isMeant: (status: BackupStatus) => boolean,
@@ -108,7 +108,7 @@ function reaches({ periods }: BackupStatus, goal: Goal): boolean {
   );
 }
 
-/** Makes the cluster archive up to a goal. @returns the last status, even if it falls short */
+/** Has the cluster archive up to a time or revision. @returns its last status, even on timeout */
 async function flush(
   admin: ClusterAdmin,
   { status, goal, signal }: { status: BackupStatus; goal: Goal; signal: AbortSignal },

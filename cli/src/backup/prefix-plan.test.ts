@@ -44,7 +44,7 @@ async function writesOf(
   return writes.join(" ");
 }
 
-test("each restore mode writes only the differences that it covers, guarded by the live revision", async () => {
+test("each restore mode (add, overwrite, mirror) plans only its own writes, conditional on each key's revision", async () => {
   const plan = (mode: Mode) =>
     writesOf(dumpOf("p/b= p/c=1 p/\xfe=1"), "p/a=2 p/c=1 p/\xfe=2 p/\xff=2", { mode });
   assert.equal(await plan("add"), "p/b=@0");

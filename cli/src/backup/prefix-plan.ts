@@ -86,7 +86,7 @@ export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
   };
   // Live keys are read only once the dump begins, which may be minutes after the tool starts.
   let next: IteratorResult<Entry, void> | undefined;
-  /** Records the live keys before `key`, or all if it's null. Returns the entry of `key`. */
+  /** Handles the live keys that sort before `key` (all if null), and returns its live entry. */
   const advanceTo = async (key: Buffer | null): Promise<Entry | null> => {
     next ??= await parts.live.next();
     while (!next.done && (key === null || key.compare(next.value.key) >= 0)) {
@@ -137,7 +137,7 @@ async function readDump(
   throw new Error("the list of archived keys is incomplete. Nothing was changed");
 }
 
-/** Yields the live keys. Moves to a newer revision after a compaction, as writes are guarded. */
+/** Yields the cluster's current keys. After a compaction, it continues at a newer revision. */
 export async function* liveEntries(
   client: KVStoreClient,
   prefix: string,

@@ -8,7 +8,7 @@ import type { Batch } from "./plan-file.ts";
 import { Tally } from "./prefix-plan.ts";
 
 const BATCHES_IN_MEMORY_MAX = 4;
-/** Maximum number of concurrent transactions. Only batches that were split reach it. */
+/** Maximum number of concurrent transactions when a rejected batch is resent in smaller parts. */
 const TRANSACTIONS_IN_FLIGHT_MAX = 64;
 const SLASH = 0x2f;
 

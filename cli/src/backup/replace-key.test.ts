@@ -6,7 +6,7 @@ import { type KeyRingDocument, keysInEffect, replaceInRing } from "./replace-key
 const RING: KeyRingDocument = { active: "first", keys: { first: "secret" } };
 const RECIPIENT = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
-test("each recovery key replacement adds an encryption key, and the old settings resolve to the newest key", () => {
+test("replacing a leaked recovery key twice adds two encryption keys, and nodes use the newest recovery key", () => {
   const change = { configured: ["a"], leaked: null };
   const once = replaceInRing(RING, { ...change, recipient: "b" });
   assert.notEqual(once.active, RING.active);
@@ -17,7 +17,7 @@ test("each recovery key replacement adds an encryption key, and the old settings
   assert.throws(() => replaceInRing(twice, { ...change, recipient: "a" }), /is a leaked one/);
 });
 
-test("replacement fails if the leaked key is ambiguous or unknown, or a key service wraps the key ring", () => {
+test("kv backup replace-key fails if the leaked key is ambiguous or unknown, or a KMS wraps the key ring", () => {
   const change = { configured: ["a", "b"], leaked: "a", recipient: "c" };
   assert.throws(() => replaceInRing(RING, { ...change, leaked: null }), /--leaked/);
   assert.throws(() => replaceInRing(RING, { ...change, leaked: "d" }), /doesn't use/);

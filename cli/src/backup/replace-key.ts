@@ -42,7 +42,7 @@ export function readRing(text: string): KeyRingDocument {
   return { ...ring, version: 1 };
 }
 
-/** Returns the recovery public keys that nodes with these settings use. */
+/** Maps the configured recovery public keys to their replacements in the key ring, if any. */
 export function keysInEffect(ring: KeyRingDocument, configured: readonly string[]): string[] {
   return [...new Set(configured.map((key) => ring.replacedRecoveryKeys?.[key] ?? key))];
 }
@@ -159,7 +159,7 @@ export async function replaceKey(
   if (ring !== before) replacePrivateFile(file, `${JSON.stringify(ring, null, 2)}\n`);
   if (flags.keyRing) await session.note(`Copy ${file} to every node that doesn't read this file.`);
   const generated = join(secrets, "recovery-key.txt");
-  // Users are told to back up this file. It keeps the old key, which older timelines need.
+  // Adds the new recovery key to the file that users back up. The old key stays, for old backups.
   if (archive && !recoveryKeyFile && existsSync(key) && existsSync(generated)) {
     const [added, old] = [readFileSync(key, "utf8"), readFileSync(generated, "utf8")];
     if (!old.includes(added)) replacePrivateFile(generated, `${added}\n${old}`);

@@ -59,7 +59,7 @@ async function makePlan(
     words: ["dump", archiveUrl(session, words)],
     flags: { ...(await ownReaderFlags(session, words, flags)), prefix: prefix || undefined },
   };
-  // This read also finds a wrong address or token before the archive is downloaded.
+  // Reads one key to get the cluster ID. A wrong address or token fails here, before the download.
   const { value: page } = await client
     .pages({ prefix: into, limit: 1, keysOnly: true, signal })
     .next();

@@ -54,7 +54,7 @@ export function readerFlags(session: Session, flags: SourceFlags): ToolFlags {
     "recovery-key": flags.recoveryKey ?? env["KV_RECOVERY_KEY_FILE"],
     "key-service": flags.keyService,
   };
-  // If the user gives keys, local keys aren't added, so a test of a recovery key uses only it.
+  // Uses the local cluster's keys only if the user gave none, so a given key can be tested alone.
   const isGiven = Object.values(keys).some((key) => key !== undefined);
   const { timeline, scratch } = flags;
   return {
@@ -94,7 +94,7 @@ export function isRunning(directory: string): boolean {
     const owner = readFileSync(join(directory, "LOCK.owner"), "utf8");
     return process.kill(Number(/\d+/.exec(owner)?.[0]), 0);
   } catch {
-    // The file is missing, or the process has ended.
+    // `make run` isn't running: the file with its PID is missing, or that process has ended.
     return false;
   }
 }

@@ -64,7 +64,7 @@ export async function* toolOutput(
   const child = spawn(process.execPath, [...args, ...toArguments({ scratch })], {
     env: session.streams.env,
   });
-  // The tool may end before it has read everything, and then its own error is the one to report.
+  // Ignores pipe errors. If the tool exits before it has read its input, its own error is shown.
   if (words.includes("-")) pipeline(session.streams.stdin, child.stdin).catch(() => {});
   const stop = (): boolean => child.kill();
   signal.addEventListener("abort", stop);

@@ -12,7 +12,7 @@ import {
 } from "@kvcluster/protocol";
 
 export interface AuditChainOptions {
-  /** The last position that the node made durable, or null if it's unknown. */
+  /** Where the audit log should end, according to the node's `.head` file. Null if unknown. */
   readonly head: AuditPosition | null;
   /**
    * Whether the chain restarts with each start of the node, as on standard output. The first lines
@@ -76,7 +76,7 @@ export class AuditChain {
       this.#checkSeal(seal);
       return;
     }
-    // Uses the earliest time, because a file's first entries can be older than its start line.
+    // Tracks the earliest time of any line, because a file's first line isn't always its oldest.
     const time = TIME_FORM.exec(text)?.[1];
     if (time !== undefined && (this.beginsAt === null || time < this.beginsAt))
       this.beginsAt = time;

@@ -55,7 +55,7 @@ export async function* filesOf(path: string): AsyncGenerator<LogFile> {
   yield { name: path, file: last };
 }
 
-/** Reads the head file, which reveals a truncated log. @throws Error if it's missing */
+/** Reads the `.head` file, which says where the audit log ends. @throws Error if it's missing */
 async function readHead(path: string): Promise<AuditPosition> {
   const head = auditPositionOf((await readFile(`${path}.head`, "utf8")).trimEnd());
   if (head === null) throw new Error(`${path}.head doesn't say where the log ends`);
@@ -64,7 +64,7 @@ async function readHead(path: string): Promise<AuditPosition> {
 
 /** Verifies an audit log, starting with its oldest file. */
 export async function checkAuditFiles(path: string): Promise<AuditChain> {
-  // Reads the head file before the log, because the log may grow in the meantime.
+  // Reads the recorded end position first, because the log may grow past it while it's being read.
   const head = await readHead(path);
   const chain = new AuditChain({ head, restartsWithNode: false });
   for await (const { name, file } of filesOf(path)) {

@@ -9,7 +9,7 @@ import type { Session } from "../session.ts";
 import { parseCount, parseDuration } from "../settings.ts";
 import { withStops } from "./lock.ts";
 
-/** Limits the keys of the lease to what the store can delete at once. */
+/** Maximum number of benchmark keys. They share a lease, whose end deletes them all at once. */
 const KEYS_MAX = 1_000;
 const KEYS_BYTES_MAX = 8_388_608;
 const LEASE_MS = 60_000;
@@ -47,9 +47,7 @@ interface Limits {
   readonly signal: AbortSignal;
 }
 
-/**
- * Each client waits for a response before its next request. Requests in flight at the end count.
- */
+/** Runs concurrent clients that each send one request at a time, and measures the latencies. */
 async function measure(
   { timeMs, count, clients, signal }: Limits,
   request: (i: number) => Promise<unknown>,

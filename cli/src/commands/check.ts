@@ -33,7 +33,7 @@ const styles = { critical: "red", warning: "yellow", unknown: "yellow", advice: 
 /** Maximum attempts per member. Advertised addresses are often unreachable from outside. */
 const MEMBER_ATTEMPTS_MAX = 3;
 const SAMPLE_MS = 5_000;
-/** How much metric history is fetched. It has a margin in case the local clock is ahead. */
+/** How much metric history is fetched, with a margin in case this machine's clock is ahead. */
 const HISTORY_MS = 600_000;
 
 export interface EndpointReport {
@@ -66,7 +66,7 @@ function missingMembers(reports: readonly EndpointReport[]): readonly ClusterMem
   const members = responses.flatMap(({ cluster }) => cluster.members);
   const isUnreachable = (name: string): boolean =>
     members.some((member) => member.name === name && member.healthy === false);
-  // Behind a load balancer, the two parts of a response may come from different nodes.
+  // Checks that both status documents came from this member, as a load balancer may mix nodes.
   const hasResponded = (name: string): boolean =>
     responses.some(({ cluster, node }) => cluster.node.name === name && node.name === name);
   return [...new Map(members.map((member) => [member.name, member])).values()].filter(
@@ -159,7 +159,7 @@ function findUncheckedMembers(reports: readonly EndpointReport[]): readonly Find
   ];
 }
 
-/** Members that respond to `kv`, but not to the node that collects their details. */
+/** Reports members that `kv` can reach, but that didn't respond to a query from another node. */
 function findMissingDetails({ reports, history, security }: Observations): readonly Finding[] {
   const responding = new Set(responsesOf(reports).map(({ node }) => node.name));
   const silent = new Map([...history.silent, ...security.silent].map((one) => [one.name, one.why]));

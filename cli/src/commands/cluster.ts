@@ -264,7 +264,7 @@ async function members(session: Session): Promise<void> {
   throwWhenAnyFailed(shards);
 }
 
-/** Queries a blank node at its client address, admits it as a member, and lets it join. */
+/** Adds an empty node: reads its identity, registers it as a member, and tells it to join. */
 async function addMember(session: Session, words: readonly string[]): Promise<void> {
   const [name = "", peerAddress = "", clientAddress = ""] = words;
   for (const [what, word] of Object.entries({ name, peerAddress, clientAddress })) {

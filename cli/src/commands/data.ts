@@ -55,7 +55,7 @@ async function exportKeys(
     let resume: string | null = null;
     try {
       for await (const page of client.pages({ ...range, ...at })) {
-        // An import can't recreate leases, so an exported lock would be held forever.
+        // Skips leased keys by default: an import has no leases, so a lock would be held forever.
         const wanted = page.entries.filter(({ lease }) => lease === null || flags.includeLeased);
         leased += page.entries.length - wanted.length;
         const entries = wanted.slice(Math.max(0, first - 1 - lineCount));

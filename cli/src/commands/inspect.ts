@@ -22,7 +22,7 @@ function atRevision(revision: string | undefined): { revision?: number } {
   return revision === undefined ? {} : { revision: parseCount(revision, "--revision") };
 }
 
-/** Counts a range with one request. A count on each page would rescan all remaining keys. */
+/** Counts a range's keys with one request, because counting on every page would be quadratic. */
 export async function countOnce(
   client: KVStoreClient,
   range: ListOptions,

@@ -177,7 +177,7 @@ function describe(range: RangeToDelete): string {
   return `every key from ${JSON.stringify(range.start)} to before ${JSON.stringify(range.end)}`;
 }
 
-/** Runs a write that may span partitions. Tries it atomically first, to survive a failover. */
+/** Tries a write atomically, which is safe to retry, or non-atomically if it spans partitions. */
 export async function acrossPartitions<T>(write: (options: BulkOptions) => Promise<T>): Promise<T> {
   try {
     return await write({});

@@ -16,7 +16,7 @@ import { assertNamed, parseDuration } from "../settings.ts";
 const CA_DAYS = 3_650;
 const DAY_SECONDS = 86_400;
 const DEFAULT_CLUSTER = "default";
-/** The CA's common name is this prefix plus the cluster name, so later runs omit `--cluster`. */
+/** Prefix of the CA's common name. The cluster name follows it, and later runs read it there. */
 const CA_NAME_PREFIX = "KVCluster peers of ";
 /** X.509 limits a common name to 64 characters. */
 const CLUSTER_CHARS_MAX = 64 - CA_NAME_PREFIX.length;

@@ -117,7 +117,7 @@ export class Job implements Disposable {
     }
   }
 
-  /** Stops the watchdog. Processes that still run were left behind on purpose. */
+  /** Stops the helper process that would kill the job if `kv` died. Kills nothing else. */
   [Symbol.dispose](): void {
     this.#watchdog?.stdin?.end("\n");
   }
@@ -159,7 +159,7 @@ function startWatchdog(target: number): ChildProcess {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
   });
-  // An image without a shell has no watchdog. There, the container's end stops the command.
+  // Ignores a failure to start the watchdog. Images without a shell rely on the container's exit.
   watchdog.on("error", () => undefined).stdin?.on("error", () => undefined);
   watchdog.unref();
   return watchdog;

@@ -69,7 +69,7 @@ test("a canceled move fails with its reason, even if some of the keys were moved
   assert.deepEqual([code, err], [1, `${COPYING}kv: the move was canceled: the disk is full\n`]);
 });
 
-test("a move doesn't fail because of a cancellation that came too late, or an unavailable shard's old ranges", async () => {
+test("kv shards move succeeds despite a cancellation that came too late, or stale ranges from a down shard", async () => {
   const late = shardsOf({ move: moveOf({ phase: "switching" }) });
   const { code, err } = await shards(MOVE, [running, late, shardsOf({}, 0), arrived]);
   assert.equal(code, 0, err);

@@ -101,7 +101,7 @@ function spanOf({ start, end }: KeyBounds): Span {
   return { start: hex(start), end: end === null ? AFTER_ALL : hex(end) };
 }
 
-/** Derives a move's outcome from the ranges, as the balancer may have replaced `lastMove`. */
+/** Infers a move's outcome from who owns the keys, as `lastMove` may describe a later move. */
 function outcomeOf(status: ShardsResponse, goal: MoveRequest): "running" | "arrived" | "canceled" {
   const prefix = Buffer.from(goal.prefix);
   const [start, end] = [prefix.toString("hex"), Buffer.from(prefixEnd(prefix)).toString("hex")];
@@ -111,7 +111,7 @@ function outcomeOf(status: ShardsResponse, goal: MoveRequest): "running" | "arri
   const { requested, move, shards } = status;
   if (requested?.shard === goal.shard && overlaps(requested)) return "running";
   if (move?.to === goal.shard && overlaps(move)) return "running";
-  // The ranges of a shard that is down may be outdated or missing.
+  // Ignores the ranges of shards that are down, because they may be outdated.
   const ranges = status.ranges.filter((one) => overlaps(one) && shards[one.shard]?.available);
   if (ranges.some((one) => one.shard === goal.shard && encloses(one))) return "arrived";
   return ranges.some((one) => one.shard !== goal.shard) ? "canceled" : "running";
@@ -147,7 +147,7 @@ class MoveWaiter {
     while (outcomeOf(status, this.#goal) === "running") {
       await this.#show(status);
       const next = await this.#poll(() => admin.shards());
-      // A node that has just restarted may not know of the request yet.
+      // Ignores an older status, such as from a restarted node that doesn't know of the move yet.
       if (next.version >= status.version) status = next;
     }
     if (outcomeOf(status, this.#goal) === "arrived") return;

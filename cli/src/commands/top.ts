@@ -23,7 +23,7 @@ const CLEAR = "\u001b[H\u001b[J";
 /** Computes the writes per second between two samples. Each write adds one revision. Pure. */
 export function rateOf(before: Sample | null, now: Sample): string {
   if (before === null || now.atMs <= before.atMs) return "-";
-  // A shard's revisions have gaps, so its writes are counted by log entries instead.
+  // In a sharded store, revisions have gaps, so writes are counted by the commit index.
   const counter = now.cluster.shard === undefined ? "revision" : "commitIndex";
   const writes = now.cluster.node[counter] - before.cluster.node[counter];
   // Clamps at 0, because behind a load balancer the later sample may be from a lagging node.

@@ -121,7 +121,7 @@ function pathOf({ flags, streams: { env } }: Session, { file }: Flags): string {
   assertNamed("--file", file);
   if (file !== undefined) return file;
   const local = join(dataDir(env), "policies.yaml");
-  // A user who works with another cluster must not be led to believe that the edit changed it.
+  // Defaults to the local cluster's policies file only if the user has selected that cluster.
   const isMeant = env["KV_DATA"] !== undefined || currentContext(flags, env) === LOCAL_CONTEXT;
   if (isMeant && existsSync(local)) return local;
   throw new UsageError("no local cluster is selected: name the nodes' policies file with --file");
@@ -147,7 +147,7 @@ function wantedGrants(session: Session, flags: Flags): readonly Grant[] {
   return [];
 }
 
-/** Generates or reads a password, and hashes it. The result has it only if it was generated. */
+/** Generates or reads a password. Returns its hash, and the password too if it was generated. */
 async function newPassword(
   session: Session,
   flags: Flags,

@@ -144,7 +144,7 @@ async function abandon({ session, target }: Run): Promise<void> {
   await session.print(document, `The target accepts clients now, with ${state}`);
 }
 
-/** Returns why the copy can't keep revisions, or null. @throws Error if it can't merge either */
+/** Returns why keys must get new revisions, or null. @throws Error if no copy is possible */
 async function findReasonToMerge({ source, target, flags }: Run): Promise<string | null> {
   const id = await source.identify();
   try {
@@ -182,7 +182,7 @@ async function openCopy(run: Run): Promise<Copy> {
   if (flags.keepRevisions === true) throw new Error(`revisions can't be kept: ${reason}`);
   await note(session, `Keys get new revisions, in their order of creation, because ${reason}.`);
   const merge = new Merge({ ...options, deletes: flags.deleteOthers === true });
-  // An empty source may mean swapped addresses, and the merge would delete all target keys.
+  // Rejects an empty source, as swapped addresses would otherwise delete all the target's keys.
   if (flags.deleteOthers === true) await merge.assertSourceHasKeys();
   return merge;
 }

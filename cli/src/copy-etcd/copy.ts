@@ -19,7 +19,7 @@ export interface Copy {
   synchronize(): Promise<Compared>;
   /** Replays changes until the signal fires, or until another `synchronize` is needed. */
   follow(signal: AbortSignal): Promise<void>;
-  /** Synchronizes one last time, and hands the target over to its clients. */
+  /** Copies the last changes and compares all keys, so that clients can switch to the target. */
   finish(): Promise<Compared>;
 }
 

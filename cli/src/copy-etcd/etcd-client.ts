@@ -39,13 +39,13 @@ const channelOptions: ClientOptions = {
   // Without pings, an idle watch wouldn't notice a network partition. etcd allows one every 5 s.
   "grpc.keepalive_time_ms": 10_000,
   "grpc.keepalive_timeout_ms": 5_000,
-  // `EtcdClient` retries by itself, on a new connection.
+  // Turns off gRPC's retries, because `EtcdClient` retries by itself on a new connection.
   "grpc.enable_retries": 0,
   "grpc.use_local_subchannel_pool": 1,
   // Only the command's arguments decide where data and credentials go, not DNS or $http_proxy.
   "grpc.service_config_disable_resolution": 1,
   "grpc.enable_http_proxy": 0,
-  // The bundle leaves out the package that channelz needs.
+  // Turns off channelz, gRPC's debugging service, because the bundle omits a package it needs.
   "grpc.enable_channelz": 0,
 };
 
@@ -146,7 +146,7 @@ function fromGrpc(error: unknown): unknown {
 /** Reports whether a retry may succeed after this error. */
 function isTransient(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return true;
-  // During a key rotation, a retry is encrypted with the new key.
+  // A node may lack the encryption key during a key rotation, so that error is retried too.
   const isRotating = error.message.includes("SEALING_KEY_MISSING");
   return TRANSIENT.has(error.status) || error.isOverloaded || isRotating;
 }
@@ -373,7 +373,7 @@ export class EtcdClient {
     return endpoints[this.#failovers % endpoints.length] ?? "";
   }
 
-  /** Moves to the next endpoint, unless another call did. @param failovers count at the start */
+  /** Switches endpoints, unless another call has done so since `failovers` was read. */
   #failOver(failovers: number): void {
     if (failovers !== this.#failovers) return;
     this.#failovers += 1;

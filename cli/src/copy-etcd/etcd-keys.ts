@@ -245,13 +245,13 @@ export class Writer {
   /** The pending writes, by key, because a transaction can't write a key twice. */
   #waiting = new Map<string, Write>();
   #bytes = 0;
-  /** The create revision in the source of the pending writes that create keys. */
+  /** The source revision that created the new keys in the pending transaction, or null. */
   #createdAt: bigint | null = null;
   readonly #isSharded: boolean;
   /** The highest revision that this writer has written. */
   #revision = 0n;
 
-  /** @param copyLease copies a lease that the target lacks; false if it has ended in the source */
+  /** @param copyLease copies a lease to the target; returns false if the lease has ended */
   constructor(client: EtcdClient, copyLease: (id: bigint) => Promise<boolean>, isSharded: boolean) {
     this.#isSharded = isSharded;
     this.#client = client;
@@ -302,7 +302,7 @@ export class Writer {
     await this.#commit(sorted);
   }
 
-  /** Reads the last written revision on a new key's shard, so the key gets a higher one. */
+  /** Keeps creation order across shards: a read raises the shard's revision before a create. */
   async #keepOrder(writes: readonly Write[]): Promise<void> {
     const creation = writes.find((write) => write.type === "put" && write.createdAt !== null);
     if (creation === undefined) return;
@@ -322,7 +322,7 @@ export class Writer {
     return checked;
   }
 
-  /** Whether a write can join the pending ones. A creation can't replace its key's delete. */
+  /** Whether a write may share the pending transaction without changing keys' creation order. */
   #canJoin(write: Write): boolean {
     if (write.type === "delete" || write.createdAt === null) return true;
     const isSameRevision = this.#createdAt === null || this.#createdAt === write.createdAt;

@@ -15,7 +15,7 @@ import { type Changes, HistoryGapError, isHistoryGap, type Source } from "./sour
 /** Limits of one import step, which is one log entry. A larger value gets its own step. */
 const STEP_ITEMS_MAX = 2048;
 const STEP_BYTES_MAX = 512 * 1024;
-/** After this many rounds, the import gives up the history to get ahead of the compactions. */
+/** After this many retries due to compactions, the import skips to the newest revision. */
 const ROUNDS_WITH_HISTORY = 3;
 
 /** Reads the import's progress from the target. @throws EtcdError UNIMPLEMENTED for an etcd */
@@ -58,7 +58,7 @@ export class Import implements Copy {
   readonly #options: ImportOptions;
   readonly #apply: ReturnType<typeof createStepper>;
   #revision: bigint;
-  /** How many changes of `#revision` the target has, or null if it has all of them. */
+  /** How many changes of a partly imported revision the target has. Null if it's complete. */
   #partial: number | null;
   #isLoading: boolean;
   #keys = 0;
@@ -109,7 +109,7 @@ export class Import implements Copy {
   finish(): Promise<Compared> {
     return this.#afterCatchingUp(async () => {
       await this.#verify();
-      // Catches up again, as leases may have expired. The target validates each change itself.
+      // Replays the changes made during the comparison, such as expired leases' deletions.
       const verified = this.#revision;
       await this.#drain();
       const put = this.#lastPut;
@@ -137,10 +137,10 @@ export class Import implements Copy {
     );
   }
 
-  /** Skips history that the source has compacted. Loaded keys stay, so each round is shorter. */
+  /** Moves the import past history that the source has compacted. Keys already copied are kept. */
   async #skipGap(gap: unknown, round: number): Promise<void> {
     const newest = await this.#newestRevision();
-    // If only a comparison has failed, the history may still exist, so nothing is skipped.
+    // Skips nothing if the compaction only broke a comparison: the needed history may exist.
     if (!(gap instanceof HistoryGapError || this.#isLoading)) return;
     const { source } = this.#options;
     const oldest = gap instanceof HistoryGapError ? gap.revision : await source.oldestRevision();
@@ -179,7 +179,7 @@ export class Import implements Copy {
     }
   }
 
-  /** Yields the changes that the target lacks at its revision, and counts the keys. */
+  /** Compares source and target, and yields a put or delete for each key that differs. */
   async *#differences(): AsyncGenerator<KeyValue, void, void> {
     const { source, target, onKey } = this.#options;
     const pairs = pairKeys(source.keys(this.#revision), readKeys(target, source.range, 0n));

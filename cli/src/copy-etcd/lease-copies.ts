@@ -35,7 +35,7 @@ export class LeaseCopies {
     this.#target = target;
   }
 
-  /** How often the target lacked one of the source's leases, and so may have lost keys. */
+  /** How often a copied lease was missing in the target, which may then have lost its keys. */
   get gaps(): number {
     return this.#gaps;
   }

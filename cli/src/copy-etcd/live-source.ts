@@ -147,14 +147,14 @@ export class LiveSource implements Source {
     return { ID, TTL: grantedTTL, remainingTTL: BigInt(remaining) };
   }
 
-  /** Watches the source. Fragments cost etcd much CPU, so only oversized responses use them. */
+  /** Watches the source. Asks etcd to fragment responses only if needed, as that costs CPU. */
   async *#follow(from: bigint, signal: AbortSignal): AsyncGenerator<Changes, void, void> {
     let next = from;
     let fragment = false;
     while (!signal.aborted) {
       // This read fails if the source is unreachable, and renews an expired token.
       const newest = await this.newestRevision();
-      // A source whose revision went back was restored, and reuses revisions for other changes.
+      // If the source's revision went back, it was restored, and the watch can't be resumed.
       if (newest < next - 1n) throw new HistoryGapError(newest);
       try {
         for await (const changes of this.#watch(next, signal, fragment)) {
@@ -170,7 +170,7 @@ export class LiveSource implements Source {
     }
   }
 
-  /** Checks etcd's version. Only recent versions deny `Status`, so a denial counts as recent. */
+  /** Whether etcd sends watch progress after earlier events. True if it denies a version query. */
   async #hasOrderedProgress(): Promise<boolean> {
     const response = await this.client
       .call("etcdserverpb.Maintenance/Status", [StatusRequest, StatusResponse], {})

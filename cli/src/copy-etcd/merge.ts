@@ -21,7 +21,7 @@ import { LeaseCopies } from "./lease-copies.ts";
 import type { LiveSource } from "./live-source.ts";
 import { isHistoryGap } from "./source.ts";
 
-/** Maximum comparisons at one revision of the source. The last must find no difference. */
+/** Maximum number of compare-and-repair passes over the keys until both stores are equal. */
 const PASSES_MAX = 8;
 const RENEWAL_INTERVAL_MS = 500;
 /** Maximum size of the values kept in memory until they're written. The rest are read again. */
@@ -67,7 +67,7 @@ interface Listed extends Creation {
 export class Merge implements Copy {
   readonly #options: MergeOptions;
   readonly #leases: LeaseCopies;
-  /** Keys that this run has seen in the source. If they disappear there, the copy is deleted. */
+  /** Keys that this run has seen in the source. If one disappears, the target's is deleted. */
   readonly #copied = new Set<string>();
   #revision = 0n;
   #changed = 0;
@@ -110,7 +110,7 @@ export class Merge implements Copy {
       try {
         return await this.#converge(await this.#options.source.newestRevision());
       } catch (error) {
-        // Retries after a compaction. Each round is shorter, because it has less to write.
+        // Retries if the source was compacted. Each retry is faster, as more keys are copied.
         if (!isHistoryGap(error)) throw error;
       }
     }
@@ -201,7 +201,7 @@ export class Merge implements Copy {
   async #replay(writer: Writer, kvs: readonly KeyValue[]): Promise<void> {
     const writes: Write[] = [];
     for (const kv of kvs) {
-      // A key whose lease has ended is deleted by a later change.
+      // Deletes the key if its lease has already ended, because the source will delete it too.
       if (kv.version > 0n && (await this.#hasLease(kv.lease))) {
         this.#copied.add(nameOf(kv));
         writes.push({ type: "put", kv, createdAt: kv.version === 1n ? kv.createRevision : null });
@@ -232,7 +232,7 @@ export class Merge implements Copy {
   }
 }
 
-/** Builds a key's list entry. It copies the bytes, which would keep a whole page in memory. */
+/** Builds a record of a key to merge. Copies its bytes so that the whole response can be freed. */
 function toListed(original: KeyValue, copy: KeyValue | null, hasRoom: boolean): Listed {
   const isSame = copy !== null && hasSameContent(original, copy);
   return {

@@ -14,7 +14,7 @@ import { appendChange, type Changes, HistoryGapError, type Source } from "./sour
 const DIGEST_BYTES = 32;
 const DELETION_KEY_BYTES = 18;
 const PART_BYTES = 4 * 1024 * 1024;
-/** The rows with the compact revision. An unfinished compaction may have removed history. */
+/** etcd's metadata keys for the compact revision. A scheduled compaction may be partly done. */
 const COMPACTION_ROWS = ["finishedCompactRev", "scheduledCompactRev"];
 
 /** Verifies the checksum. @throws Error unless the file ends with the digest of the rest */
@@ -123,7 +123,7 @@ export class SnapshotSource implements Source {
     return [...leases.values()];
   }
 
-  /** Yields the history, except the keyless row of `etcdutl snapshot restore --bump-revision`. */
+  /** Yields all changes, except the empty one that etcdutl's `--bump-revision` adds. */
   *#history(): Iterable<BoltRow & { readonly change: KeyValue }> {
     for (const row of this.#file.rows("key")) {
       const change = toChange(row);

@@ -23,7 +23,7 @@ export interface Source {
   keys(revision: bigint): AsyncGenerator<KeyValue, void, void>;
   /** Yields the history from a revision on, until it ends or the signal fires. */
   changes(from: bigint, signal?: AbortSignal): AsyncGenerator<Changes, void, void>;
-  /** Returns the given leases, including ended ones, plus the leases that have no keys. */
+  /** Returns the leases with these IDs, even if they've ended, and all leases without keys. */
   leases(ids: readonly bigint[]): Promise<readonly LeaseRecord[]>;
 }
 
@@ -38,7 +38,7 @@ export class HistoryGapError extends Error {
   }
 }
 
-/** Whether a copy must continue from a later revision after this error. */
+/** Whether an error means that the source no longer has the history that the copy needs. */
 export function isHistoryGap(error: unknown): boolean {
   return error instanceof HistoryGapError || (error instanceof EtcdError && error.isCompacted);
 }

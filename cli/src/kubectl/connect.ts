@@ -29,7 +29,7 @@ const limits: Partial<ClientLimits> = {
 };
 /** The `sub` claim of the plugin's tokens, which appears in the nodes' logs. */
 const USER = "kubectl-kv";
-/** Requests go to one shard, with a second as a fallback, because each pod costs a process. */
+/** Maximum number of shards to connect to, because each pod needs a `kubectl port-forward`. */
 const ENTRY_SHARDS_MAX = 2;
 /** Maximum number of endpoints that the client library accepts. */
 const ENDPOINTS_MAX = 64;
@@ -77,7 +77,7 @@ export function entryPods({ cluster, shards }: FoundCluster): readonly string[] 
     .flatMap(({ pods }) => pods);
 }
 
-/** Returns the pods for a per-node report: all shards' for a parent, and a shard's own. */
+/** Returns the pods to report on: the named shard's, or all shards' if the store was named. */
 export function reportedPods({ cluster, shards }: FoundCluster): readonly string[] {
   if (cluster.shard > 0) return cluster.pods;
   const joined = shards.filter(({ isJoined }) => isJoined);
@@ -144,7 +144,7 @@ const TLS_ADVICE = "A store with TLS requires the right to get this ConfigMap.";
 
 function explain(advice: string) {
   return (error: unknown) => {
-    // The "not found" exit code is reserved for the requested key, so this is a plain error.
+    // Rethrows as a plain error, because the "not found" exit code would suggest a missing key.
     if (error instanceof NotFoundError) throw new Error(error.message, { cause: error });
     if (!(error instanceof KVClientError) || error.code !== "FORBIDDEN") throw error;
     throw new KVClientError("FORBIDDEN", { message: `${error.message}\n${advice}`, cause: error });
@@ -178,7 +178,7 @@ export async function connectToPods(
   // Confirmations name the store, because a deletion through one shard affects all shards.
   const { store: name, namespace, hasTls } = cluster;
   const opening = openAny({ ...cluster, pods }, (pod) => forwards.open(kubectl, pod, NODE_PORT));
-  // Awaited later. If the credentials are missing too, their error is the more useful one.
+  // Defers a connection error, so that an error about missing credentials is reported first.
   opening.catch(() => {});
   const auth = await findAuth(kubectl, cluster, flags);
   const tls = await findTls(kubectl, cluster);

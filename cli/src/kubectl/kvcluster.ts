@@ -36,7 +36,7 @@ export interface KVCluster {
 /** A shard as its parent reports it. */
 interface ShardReport {
   readonly name: string;
-  /** Whether the shard serves the store. False while it starts and after it has left. */
+  /** Whether the shard is part of the store. False while it starts and after it's removed. */
   readonly isJoined: boolean;
   readonly isAvailable: boolean;
 }

@@ -129,7 +129,7 @@ test("kubectl kv trusts the CA of a store with TLS, and no other", async (t) => 
   for (const [ca, acceptPlainHttp, expected] of [
     [issuer.cert, false, "hello"],
     [other.cert, false, ""],
-    // TLS is used despite `acceptPlainHttp`, because the pods haven't restarted yet.
+    // The pods haven't restarted since `acceptPlainHttp` was set, so `kv` must still use TLS.
     [issuer.cert, true, "hello"],
   ] as const) {
     const spec = { tls: { mode: "Secret", acceptPlainHttp } };

@@ -98,7 +98,7 @@ export function createPlugin(streams: CliStreams, forwards: PodForwards, isJson 
         ? reportedPods(found)
         : entryPods(found);
     command.setOptionValue("reached", await connectToPods(found, pods, parts));
-    // Naming a shard's KVCluster is the same as passing --shard.
+    // If the user named the KVCluster of one shard, sets `--shard` to that shard's number.
     const { shard } = found.cluster;
     if (shard > 0 && !("shard" in flags)) command.setOptionValue("shard", String(shard));
   });

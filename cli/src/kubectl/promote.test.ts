@@ -61,7 +61,7 @@ test("a promotion reports that the old primary wasn't fenced", async () => {
   assert.match((await kubectl.plugin(["promote", "store"])).out, /isn't recorded .*AccessDenied/);
 });
 
-test("an earlier promotion isn't reported as a success once the store is demoted", async () => {
+test("kubectl kv promote fails for a store that was promoted earlier but has since been demoted", async () => {
   const conditions = [...ready, { type: "Degraded", status: "True", reason: "Demoted" }];
   const kubectl = standby({ clusterId: "a", conditions, restore: { lostSecondsMax: 0 } });
   assert.match((await kubectl.plugin(["promote", "store"])).err, /is now demoted/);

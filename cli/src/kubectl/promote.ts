@@ -53,7 +53,7 @@ function decodeStandby(document: unknown): Standby {
     ...{ clusterId, follows: archive?.follow === true, mode: archive?.promote },
     isCurrent: status.observedGeneration === metadata.generation,
     isReady: ready.status === "True",
-    // Searches the message, because the condition's reason names only the most severe problem.
+    // Also looks for "demoted" in the message, as the reason names only the most severe problem.
     isDemoted:
       ["Demoted", "Replaced"].includes(degraded.reason) ||
       /\bdemoted\b/.test(degraded.message ?? ""),
@@ -89,7 +89,7 @@ function notStandby(name: string): Error {
   return new Error(`${name} isn't a standby. To undo a demotion: kubectl kv demote ${name} --undo`);
 }
 
-/** Sets `promote`, unless the operator already knows that the standby can't take over. */
+/** Sets `promote` in the standby's spec. Throws if the operator reports that it can't succeed. */
 async function requestPromotion(promotion: Promotion, flags: PromoteFlags): Promise<void> {
   const { session, kubectl, name } = promotion;
   const standby = await awaitStatus(promotion, () => true);
@@ -118,7 +118,7 @@ function awaitPromotion(promotion: Promotion): Promise<Standby | null> {
   return awaitStatus(promotion, async (standby) => {
     const { clusterId, lostSecondsMax, obstacle = standby.stall, progress = shown } = standby;
     if (clusterId !== undefined && lostSecondsMax === undefined) throw notStandby(name);
-    // After a switch to Forced, the status keeps the old pod's error until that pod is replaced.
+    // Ignores errors of a planned promotion once it's forced: they stay until the pod is replaced.
     if (obstacle !== undefined && !(standby.mode === "Forced" && PLANNED_ONLY.test(obstacle))) {
       const next = "The operator continues it once that is resolved";
       throw new Error(`the promotion of ${name} can't continue: ${obstacle}\n${next}`);
@@ -151,7 +151,7 @@ async function promote(
   const promotion = { session, kubectl, name, deadlineMs: performance.now() + waitMs };
   const before = decodeStandby(await kubectl.get(RESOURCE, name));
   if (!before.follows) throw notStandby(name);
-  // A repeated command only waits for the promotion, and reports its result.
+  // If the standby is already promoted, skips the request and only waits for the result.
   if (before.clusterId === undefined) await requestPromotion(promotion, flags);
   const after = await awaitPromotion({ ...promotion, deadlineMs: performance.now() + waitMs });
   if (after === null) {

@@ -25,7 +25,7 @@ interface RecoverFlags {
   readonly wait: string | false;
 }
 
-/** Refers the user to the operator, which knows about the archive and the Secret to save. */
+/** Points the user to the KVCluster's condition, in which the operator explains how to restore. */
 const HOW_TO_RESTORE = "The KVCluster's condition Available says how";
 
 /** What a member's pod reports. */
@@ -178,7 +178,7 @@ export function describeRecovery(
   ];
 }
 
-/** Returns advice for each shard that needs repair before a recovered shard can rejoin. */
+/** Returns repair advice for the other shards that have lost their quorum or their data. */
 function adviceFor(shards: readonly Shard[]): readonly string[] {
   return shards.flatMap(({ shard, name, namespace, availability }) => {
     if (availability === "DataLost") {
@@ -275,7 +275,7 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
   return created.name;
 }
 
-/** Follows a recovery that is already running, and makes it skip more data if requested. */
+/** Joins a running recovery. Adds any members or archive to skip that the user has named. */
 async function resume(recovery: Recovery, restore: Restore): Promise<string | null> {
   const { session, kubectl, flags, skipped } = recovery;
   await session.note(`KVRestore ${restore.name} is already in progress`);
@@ -291,7 +291,7 @@ async function resume(recovery: Recovery, restore: Restore): Promise<string | nu
   return restore.name;
 }
 
-/** Reads a KVRestore. It succeeds once the shard has a leader, even before the shard rejoins. */
+/** Reads a KVRestore. A shard's recovery counts as done only once it has rejoined the store. */
 async function readRestore({ kubectl, cluster, found }: Recovery, name: string): Promise<Restore> {
   const restore = decodeRestore(await kubectl.get(RESOURCE, name));
   const isSharded = otherShardsOf(found.shards, cluster).length > 0;
@@ -332,7 +332,7 @@ async function follow(recovery: Recovery, name: string, waitMs: number): Promise
 async function printResult({ session, cluster }: Recovery, restore: Restore): Promise<void> {
   const { source, newest, keys, clusterId } = restore.status;
   const { source: kind, reason } = Object(newest);
-  // A salvage that was repeated after it had finished doesn't report which source it used.
+  // If the recovery didn't report where its data came from, the archive is a possible source.
   const mayBeArchive = kind === undefined && cluster.hasArchive && !restore.skipArchive;
   const from =
     kind === "Archive" ? "the archive" : `${source}${mayBeArchive ? " or the archive" : ""}`;

@@ -20,7 +20,7 @@ export interface Roll {
 export function rollOf(statefulSet: unknown): Roll {
   const { metadata, spec, status = {} } = Object(statefulSet);
   const pods = Number(spec?.replicas ?? 1);
-  // Until the controller has observed the change, the counts describe the old pods.
+  // Counts no pod as restarted until the StatefulSet controller has observed the change.
   const isSeen = Number(status.observedGeneration ?? 0) >= Number(metadata?.generation ?? 0);
   const restarted = isSeen ? Number(status.updatedReplicas ?? 0) : 0;
   const ready = Number(status.readyReplicas ?? 0);
@@ -50,7 +50,7 @@ export function storeRollOf([parent, ...others]: readonly unknown[]): Roll {
 async function observeRoll(kubectl: Kubectl, { name, reports }: KVCluster): Promise<Roll> {
   const names = reports.filter(({ isJoined }) => isJoined).map((shard) => shard.name);
   if (names.length < 2) return rollOf(await kubectl.get("statefulset", name));
-  // A draining shard may be deleted in the meantime.
+  // Ignores missing StatefulSets, because a shard that is being removed may be gone by now.
   const list = await kubectl.get("statefulsets", "--ignore-not-found", ...names);
   return storeRollOf(Object(list).items);
 }
@@ -72,7 +72,7 @@ async function restart(
   const waitMs = flags.wait === false ? 0 : parseDuration(flags.wait, "--wait") * 1_000;
   const { cluster, kubectl } = await findCluster(name, session.flags, session.streams);
   const { namespace, pausedBy } = cluster;
-  // The name may belong to a StatefulSet that the operator doesn't own.
+  // Checks that the StatefulSet with this name belongs to a KVCluster before restarting it.
   const owners = "--output=jsonpath={.metadata.ownerReferences[*].kind}";
   if (!(await kubectl.run("get", "statefulset", name, owners)).includes("KVCluster")) {
     throw new Error(`the StatefulSet ${name} isn't this KVCluster's, so nothing was restarted`);

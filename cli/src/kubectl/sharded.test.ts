@@ -83,7 +83,7 @@ test("kubectl kv status queries every shard of the store, or only the named one"
   }
 });
 
-test("naming a shard selects that shard's members, but doesn't limit a deletion to it", async () => {
+test("with a shard's name, kubectl kv members lists that shard, but kubectl kv delete affects all shards", async () => {
   const node = await startBackend("store-s1-0");
   const { plugin } = fakeKubectl(sharded(["Serving", "Serving"], new URL(node.url).port));
   await plugin(["members", "store-s1"]);

@@ -25,7 +25,7 @@ import { redactObject, redactText } from "./redaction.ts";
 
 /** Maximum number of log lines per container. The newest lines are kept. */
 const LOG_LINES_MAX = 50_000;
-/** Maximum size of a log. It's generous, because kubectl would cut off the newest lines. */
+/** Maximum size of a container's log. It's large, because kubectl cuts off the newest lines. */
 const LOG_BYTES_MAX = 134_217_728;
 /** Time limit for downloading a whole log, even over a slow connection. */
 const LOG_SECONDS_MAX = 240;
@@ -102,7 +102,7 @@ export function isAbout(object: unknown, cluster: string): boolean {
 
 const logLimits = [
   "--all-containers",
-  // Otherwise a container without a log, such as one that hasn't started, would fail the call.
+  // Keeps a container without a log, such as one that hasn't started, from failing the call.
   "--ignore-errors",
   "--timestamps",
   `--tail=${LOG_LINES_MAX}`,
@@ -145,7 +145,7 @@ async function readMetrics({ kubectl, forwards }: Collection, pod: string): Prom
   });
 }
 
-/** Lists the files from the nodes. @param reached the connection, or the error to report */
+/** Lists the bundle's files that come from nodes. @param reached a connection or its error */
 function nodesOf(
   collection: Collection,
   reached: ReachedCluster | Error,
@@ -171,7 +171,7 @@ function nodesOf(
 function secretsOf(auth: Auth | null): readonly string[] {
   if (auth === null || !("secret" in auth)) return [];
   const secret = Buffer.from(auth.secret);
-  // Drops the last bytes, whose base64 form depends on what follows, such as a line break.
+  // Cuts the secret to a multiple of 3 bytes, so its base64 matches whatever bytes follow it.
   const whole = secret.subarray(0, secret.length - (secret.length % 3));
   return [secret.toString(), whole.toString("base64")];
 }
@@ -250,7 +250,7 @@ async function makeBundle(
   });
 }
 
-/** Packs a directory that a task fills into one file. On failure, both are removed. */
+/** Has a task fill a directory, and packs it into one file. Removes both on failure. */
 async function pack<T>(
   file: string,
   title: string,

@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { signIn } from "./provider.ts";
 
-test("a default scope that the provider denies is dropped, and a chosen one isn't", async (t) => {
+test("kv login retries without a default OAuth scope that is denied, but keeps scopes that the user chose", async (t) => {
   const asked: string[] = [];
   const server = createServer(async (request, response) => {
     const send = (status: number, body: object): void => {

@@ -39,7 +39,7 @@ function inherited(shell: GlobalFlags, own: GlobalFlags): GlobalFlags {
   return Object.fromEntries(flags);
 }
 
-/** Returns a stand-in for standard input, because the real one holds the next commands. */
+/** Returns a stream that fails when read, so a command can't consume the shell's script. */
 function noInput(): Readable {
   return new Readable({
     read() {

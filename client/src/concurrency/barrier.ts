@@ -48,7 +48,7 @@ async function waitUntilOpen(
   name: string,
   { token, count, signal }: Wait,
 ): Promise<void> {
-  // No lease has the ID 0, so this key belongs to no participant.
+  // This key records the barrier's last opening. It's no participant's, as no lease has the ID 0.
   const key = `${name}/0`;
   for await (const { entries } of followRange(client, queueRange(name), { signal })) {
     const all = [...entries.values()];

@@ -64,7 +64,7 @@ export async function takeLock(
 async function waitUntilFirst(client: Store, name: string, waiter: Waiter): Promise<void> {
   const { token, signal } = waiter;
   const ownId = idOf(toKey(waiter.key));
-  /** The revision at which the predecessor left. A node can list it without a quorum. */
+  /** The revision at which the previous waiter left. Listing the queue there needs no quorum. */
   let leftAt: number | null = null;
   while (!signal.aborted) {
     const at = leftAt === null ? {} : { revision: leftAt };
@@ -75,8 +75,8 @@ async function waitUntilFirst(client: Store, name: string, waiter: Waiter): Prom
     );
     const before = earlier.at(-1);
     if (before === undefined) return;
-    // The first waiter watches the whole queue. It then also sees a deletion of its own key in
-    // order, and can take the lock without another request.
+    // The next waiter in line watches the whole queue. It sees whether its own key was deleted
+    // before the holder's, and so can take the lock without another request.
     const isNext = earlier.length === 1;
     const watched = isNext ? queueRange(name) : { key: before.key };
     const watch = { ...watched, ...resumeAfter(listed), only: "delete", signal } as const;

@@ -97,7 +97,7 @@ async function awaitDeletion(client: Store, { key, token, signal }: Waiter): Pro
       }
     }
     const watch = { key, only: "delete", signal, ...(from && resumeAfter(from)) } as const;
-    // If the watch fails, it may have missed the deletion.
+    // Makes a retry read the key again, because a failed watch may have missed its deletion.
     from = null;
     for await (const _ of client.watch(watch)) return;
   }, signal);
@@ -105,7 +105,7 @@ async function awaitDeletion(client: Store, { key, token, signal }: Waiter): Pro
 
 /** Leaves the queue and ignores errors, which would hide the caller's own result. */
 export async function leave(lease: Lease): Promise<void> {
-  // The lease is no longer renewed, so it expires if this fails.
+  // If the revocation fails, the lease expires anyway, because it's no longer renewed.
   await lease.revoke({ timeoutMs: LEAVE_TIMEOUT_MS }).catch(() => undefined);
 }
 

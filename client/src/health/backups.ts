@@ -1,7 +1,7 @@
 /** Rules that interpret a backup status. Messages that call the archive healthy rely on them. */
 import type { BackupProblem, BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 
-/** Returns the first problem that endangers new writes. Failing deletes don't count. */
+/** Returns the first problem that hinders archiving, ignoring failures to delete old backups. */
 export function archivingProblemOf({ shards }: Pick<BackupStatus, "shards">): BackupProblem | null {
   return shards.flatMap(({ problems }) => problems).find(({ task }) => task !== "delete") ?? null;
 }
@@ -13,7 +13,7 @@ export function isArchiving({ isListed, isRestorable, problems }: ShardBackupSta
   );
 }
 
-/** Reports whether the archive's last period ends at the current state of a store or shard. */
+/** Whether the archive is fully caught up: its newest restorable revision is the current one. */
 export function isUnchanged({
   periods,
   shards,
@@ -22,7 +22,7 @@ export function isUnchanged({
   return shards.every((shard) => isArchiving(shard) && shard.lagMs === 0 && shard.revision <= end);
 }
 
-/** After `flushBackup`: whether a new listing has shown that all shards reach this revision. */
+/** Whether every shard has finished a requested flush, and has archived up to this revision. */
 export function isFlushed({ shards }: BackupStatus, revision: number): boolean {
   return shards.every(
     (shard) => isArchiving(shard) && !shard.isFlushing && shard.archivedRevision >= revision,

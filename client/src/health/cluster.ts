@@ -59,8 +59,8 @@ function recentMedian(values: readonly (number | null)[] = []): number | null {
 }
 
 /**
- * Only the leader reports `healthy`. Otherwise a member counts as unreachable if it sent no
- * metrics, unless it responded with an error or the query was never sent.
+ * Whether a member is reachable, as the leader reports it. Without the leader's report, it's
+ * reachable unless a query for its metrics was sent and got no response.
  */
 function isReachable({ name, healthy }: ClusterMember, { silent }: ClusterHistory): boolean {
   const why = silent.find((member) => member.name === name)?.why;

@@ -3,7 +3,7 @@ import type { ValueEncryption } from "@kvcluster/protocol";
 
 export interface KeyUse {
   readonly id: string;
-  /** The key's use. A `next` key encrypts once all members have it. `unused` can be deleted. */
+  /** The key's role. "next" becomes active once all members have it. "unused" is deletable. */
   readonly use: "active" | "next" | "needed" | "unused";
   /** The members that need the key or, for the next key, those that don't have it yet. */
   readonly members: readonly string[];
@@ -13,7 +13,7 @@ export interface KeyUse {
 export function keyUses(status: ValueEncryption): readonly KeyUse[] {
   const { encryption, pendingChanges, sealingKey } = status;
   const awaited = pendingChanges.filter(({ change }) => change === "sealingKey");
-  // With a single encryption key, no node can need an older one.
+  // If the status has no key list, the active key is the only one, and nothing older is needed.
   const only = sealingKey === null ? [] : [{ id: sealingKey, neededBy: [] }];
   return (encryption?.keys ?? only).map(({ id, neededBy }) => {
     if (id === sealingKey) return { id, use: "active", members: neededBy };

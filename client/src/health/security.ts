@@ -4,11 +4,11 @@ import { type KeyUse, keyUses } from "./encryption-keys.ts";
 import { type Finding, formatCount, kubectl, logsCommand, sortFindings } from "./finding.ts";
 import type { Operated } from "./operator-managed.ts";
 
-/** Below this fraction of its lifetime, a certificate alerts (KVClusterCertificateExpiring). */
+/** A certificate is reported as expiring once less than this fraction of its lifetime is left. */
 const LIFETIME_LEFT_MIN = 0.2;
 /** A certificate that is overdue for renewal becomes critical this long before it expires. */
 const CRITICAL_MS = 7 * 86_400_000;
-/** Tolerated clock skew: above the 2 s that a response can take, below the tokens' 30 s. */
+/** Clock skew that is reported. It's above a response's 2 s, and below the 30 s tokens allow. */
 const CLOCK_SKEW_MS_MAX = 10_000;
 
 export interface CertificateHealth {
@@ -34,7 +34,7 @@ function stateOf(
   return remainingMs < LIFETIME_LEFT_MIN * lifetimeMs ? "Expires soon" : "Valid";
 }
 
-/** Returns the state of all certificates, sorted by member. Each member's own clock counts. */
+/** Returns the state of all certificates, sorted by member and judged by that member's clock. */
 export function certificateHealth({ members }: ClusterSecurity): readonly CertificateHealth[] {
   const sorted = members.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   return sorted.flatMap(({ name: member, time, certificates }) =>

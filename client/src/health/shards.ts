@@ -56,7 +56,7 @@ export function findShardProblems({ shards, move, hotspots }: ShardsResponse): r
       runbook: "KVClusterShardUnavailable",
     };
   });
-  // Hotspots are only advice, because one sample may show a burst. The alert covers lasting ones.
+  // Hotspots get the lowest severity, as one sample may be a burst. An alert covers lasting ones.
   const imbalances = hotspots.map(
     (hotspot): Finding => ({
       severity: "advice",

@@ -61,9 +61,9 @@ class ExchangeHandler implements Dispatcher.DispatchHandler {
   }
 
   /**
-   * Called right before the first byte is written; again if undici wanted to repeat by itself.
-   * It drops a request by throwing, because `controller.abort` also closes the connection. With a
-   * new connection for each expired request, the queue of a stall can grow faster than it drains.
+   * undici calls this before it writes a request's first byte, also for its own retries. An expired
+   * request is dropped by throwing, because `controller.abort` would close the connection, and
+   * reconnecting for each one can make a backlog grow faster than it drains.
    */
   onRequestStart(controller: Dispatcher.DispatchController): void {
     if (this.#isSettled || this.#isSent) {

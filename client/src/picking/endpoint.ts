@@ -45,7 +45,7 @@ export class Endpoint {
   /** The average latency, or null until the endpoint has responded once. */
   #latencyMs: number | null = null;
   #latencyAtMs = 0;
-  /** When the last response arrived, or the first pending request was sent. */
+  /** When the endpoint last responded, or when it was last sent a request while idle. */
   #progressAtMs = 0;
   #reported: EndpointHealth = "ready";
   #reason = "";
@@ -71,7 +71,7 @@ export class Endpoint {
     this.#progressAtMs = nowMs;
   }
 
-  /** Returns the health. An ejection after a failure expires, but a checked state stays. */
+  /** Returns "unreachable" for a while after a failure, or else the last health check's result. */
   health(nowMs: number): EndpointHealth {
     return nowMs < this.#ejectedUntilMs ? "unreachable" : this.#reported;
   }
@@ -86,7 +86,7 @@ export class Endpoint {
     return Math.max(this.#settings.latencyFloorMs, (this.#latencyMs ?? 0) * kept);
   }
 
-  /** Returns the expected latency. It's at least as long as pending requests have stalled. */
+  /** Returns the average latency, or how long pending requests have stalled if that's longer. */
   latencyMs(nowMs: number): number {
     if (this.#inFlight === 0) return this.#averageMs(nowMs);
     if (this.#latencyMs === null) return UNPROVEN_LATENCY_MS;
@@ -103,7 +103,7 @@ export class Endpoint {
     const before = this.#averageMs(nowMs);
     const elapsedMs = Math.max(0, nowMs - this.#latencyAtMs);
     const kept = Math.exp(-elapsedMs / this.#settings.latencyDecayMs);
-    // A burst of samples must not freeze the average: each counts for at least a twentieth.
+    // Weights each sample at least 5%, so that rapid samples still move the average.
     const weight = Math.max(1 - kept, 0.05);
     this.#latencyMs = latencyMs > before ? latencyMs : before + (latencyMs - before) * weight;
     this.#latencyAtMs = nowMs;

@@ -12,8 +12,8 @@ import {
 
 export interface PickerSettings extends EndpointSettings {
   /**
-   * A write goes to the leader unless its queue is this many times longer than that of the better
-   * of two other nodes. The followers then take over parsing and encrypting.
+   * Writes go to the leader unless it's this many times more loaded than the better of two other
+   * nodes. Then a follower receives them, which spares the leader the parsing and encrypting.
    */
   readonly leaderBias: number;
   readonly endpointsMax: number;
@@ -56,7 +56,7 @@ export interface PickerClock {
   random(): number;
 }
 
-/** Reports whether a path is about the Raft group of whichever node receives the request. */
+/** Whether a path asks about the receiving node's own Raft group, so that its shard matters. */
 export function isAboutCluster(path: string): boolean {
   return /^\/v1\/(cluster|status|maintenance)\b/.test(path) && !/[?&]shard=/.test(path);
 }
@@ -129,7 +129,7 @@ export class Picker {
     this.#leaders = this.urls.filter((url) => urls.includes(url));
   }
 
-  /** Records the result of a health check. Unknown URLs are ignored: the check came too late. */
+  /** Records the result of an endpoint's health check. An unknown URL is ignored. */
   report(url: string, health: EndpointHealth, reason: string): void {
     this.#endpoints.find((endpoint) => endpoint.url === url)?.report(health, reason);
   }

@@ -12,7 +12,7 @@ export interface Page {
   readonly icon: IconName;
   /** The verb that a user needs on at least one key to be offered the page, or null for none. */
   readonly needs: Verb | null;
-  /** Further verbs that the page needs. */
+  /** Additional permission verbs that a user must have to be offered the page. */
   readonly alsoNeeds?: readonly Verb[];
   /** Hides the page from the navigation. Its URL still works. */
   readonly isUnfinished?: true;

@@ -24,7 +24,7 @@ export function switchTheme(): void {
   const chosen = localStorage.getItem(THEME_NAME);
   const system: Theme = matchMedia("(prefers-color-scheme: dark)").matches ? "dark" : "light";
   const next: Theme = (isTheme(chosen) ? chosen : system) === "dark" ? "light" : "dark";
-  // Choosing the system's theme clears the stored choice, so the page follows the system again.
+  // If the new theme is the system's, clear the stored choice so the page follows the system.
   if (next === system) localStorage.removeItem(THEME_NAME);
   else localStorage.setItem(THEME_NAME, next);
   document.documentElement.dataset["theme"] = next;

@@ -20,7 +20,7 @@ export type AttemptEnd =
 
 export interface AttemptOwner {
   readonly response: ServerResponse;
-  /** Maximum size of a rejection that is buffered, or 0 if it would be forwarded anyway. */
+  /** Maximum size of a 503 body to buffer for a retry decision, or 0 if no retry is possible. */
   readonly problemBytesMax: number;
   /** Called exactly once, unless the response reached the client or the client disconnected. */
   attemptEnded(attempt: Attempt, end: AttemptEnd): void;
@@ -86,7 +86,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     if (this.#controller !== null) throw new Error("the connection closed before the response");
     const queuedMs = performance.now() - this.#startedMs;
     if (this.#request.kind === "write" && queuedMs > QUEUED_MS_MAX) {
-      // The elapsed time in the write's headers is outdated, so it's dropped and counts as unsent.
+      // Drop a write that queued too long: its headers understate how long it has waited.
       throw new Error(`waited ${Math.round(queuedMs)} ms for a connection`);
     }
     this.#controller = controller;

@@ -262,7 +262,7 @@ test("a slow node gets fewer requests, and doesn't delay later ones", async () =
 });
 
 test("an unresponsive node is detected, and its pending requests are failed or retried", async () => {
-  // A generous check timeout keeps a pause of this process from failing the node that recovers.
+  // Use a long health check timeout, so a pause of this process can't mark a healthy node down.
   const { a, b, balancer } = await startPair({ checkTimeoutMs: 500 });
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);

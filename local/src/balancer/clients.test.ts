@@ -20,7 +20,7 @@ function healthOf(balancer: Balancer, { url }: Backend): string | undefined {
 }
 
 test("a node that takes no new connections finishes its requests", async () => {
-  // The node must count as refusing connections, not as silent, even on a busy machine.
+  // Allow many health check timeouts, so a busy machine can't make the node seem unresponsive.
   const { a, b, balancer } = await startPair({ silentChecksMax: 1_000 });
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);

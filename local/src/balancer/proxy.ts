@@ -62,7 +62,7 @@ export class ProxiedRequest implements AttemptOwner {
   readonly #parts: ProxyParts;
   readonly #kind: RequestKind;
   readonly #startedMs = performance.now();
-  /** The longest time that the request may have waited before the balancer read it. */
+  /** An upper bound on how long the request waited before the balancer read it. */
   readonly #waitedMs: number;
   readonly #isAboutCluster: boolean;
   /** The nodes that were tried, and those that must not get the request. */

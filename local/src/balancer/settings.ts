@@ -23,7 +23,7 @@ export interface BalancerLimits {
   readonly retryBudgetRatio: number;
   readonly checkIntervalMs: number;
   readonly checkTimeoutMs: number;
-  /** Health check timeouts in a row until a node counts as down. One rejection is enough. */
+  /** Health check timeouts in a row that mark a node down. A refused connection does at once. */
   readonly silentChecksMax: number;
   /** Time limits for receiving a client's headers, and its whole request. */
   readonly clientHeadersTimeoutMs: number;
@@ -59,7 +59,7 @@ export const defaultBalancerLimits: BalancerLimits = {
 
 /** Connections to the nodes. The response timeout exceeds a node's longest deadline, 60 s. */
 export const upstreamConnections: ConnectionSettings = {
-  // A flood of rejected requests, which the node delays, can occupy 1,024 connections.
+  // Leave room above the 1,024 connections that a node's delayed rejections can occupy.
   connectionsPerEndpointMax: 1_536,
   connectTimeoutMs: 1_000,
   idleTimeoutMs: 20_000,

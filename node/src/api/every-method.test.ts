@@ -438,7 +438,7 @@ test("requests on streams are served at their client's rate, however many it ope
     const calls = [token, token, token].map((one) => node.open(endpoint, one));
     for (const call of calls) for (let count = 0; count < 3; count += 1) call.send({ message: {} });
     await Promise.all(calls.map((call) => call.end().read()));
-    // The login and nine requests are ten, but only six fit into the rate limit's burst.
+    // Of the ten requests, including the login, four exceed the rate limit's burst and must wait.
     assert.ok(performance.now() - startedMs > 750, endpoint.title);
   }
 });
@@ -478,7 +478,7 @@ const base64 = (text: string): string => Buffer.from(text).toString("base64");
 const operation = { type: "put", key: "full/a", value: base64("x") };
 const leader = { name: bytes("full"), key: bytes("full/0"), rev: 1n, lease: 0n };
 
-/** Requests that store more under `full/`. null: the method stores no value. */
+/** For each method, a request that writes under `full/`, or null if it stores no value. */
 const writeSamples: Readonly<Record<string, Sample | null>> = {
   Put: { message: putOf("full/a", "x") },
   Txn: {

@@ -64,7 +64,7 @@ export async function* walk(
 ): AsyncGenerator<{ readonly path: string; readonly bytes: number }, void> {
   const { objects, directories } = await store.list(directory);
   for (const { name, bytes } of objects) yield { path: `${directory}/${name}`, bytes };
-  // Sorting deletes the manifests in full/ first, and states/, which names the shards, last.
+  // In name order, backup manifests (full/) are deleted first and shard lists (states/) last.
   for (const name of directories.toSorted()) yield* walk(store, `${directory}/${name}`);
 }
 
@@ -73,8 +73,8 @@ export function idsMarked(markers: readonly Marker[], type: "damaged" | "expired
 }
 
 /**
- * Reports whether a segment is foreign: from a copy of the cluster that lost the timeline to a
- * later writer. A copy notices its rival only after an upload, so it can leave one such segment.
+ * Reports whether a log segment was uploaded by a copy of the cluster after another copy had taken
+ * over the archive. A copy notices that only after an upload, so it can leave one such segment.
  */
 export function isForeign(markers: readonly Marker[], { writer, last }: Segment): boolean {
   return markers.some(
@@ -99,7 +99,7 @@ export async function listHour(
 
 /**
  * Finds the segment with the highest index in a few requests, however large the archive is.
- * @param known a point known to be archived. With a wrong clock, its hour may not be the latest.
+ * @param known an archived point whose hour is searched too, in case a clock was wrong
  */
 export async function findLastSegment(
   store: ObjectStore,
@@ -136,11 +136,11 @@ export class CatalogReader {
   /** Cached directories of past hours. null marks an empty one, which some servers still list. */
   #closed = new Map<string, LogDirectory | null>();
   #completeIds = new Set<string>();
-  /** Identifies the segments that the cache `#closed` omits, to detect when that changes. */
+  /** A fingerprint of which log segments are excluded from listings, to detect when it changes. */
   #hidden = "";
   #reads = 0;
 
-  /** @param isCautious omits the segments that a rival writer's pending claim could invalidate */
+  /** @param isCautious omits log segments that a clone's unfinished takeover could invalidate */
   constructor(store: ObjectStore, directory: string, isCautious = false) {
     this.#isCautious = isCautious;
     this.#store = store;
@@ -162,7 +162,7 @@ export class CatalogReader {
     this.#closed.delete(hourOf(range));
   }
 
-  /** Lists the archive in the reverse order of writes, so no object appears without its basis. */
+  /** Lists a shard's archive in reverse upload order, so no object's prerequisite is missed. */
   async read(): Promise<Catalog> {
     const [store, directory] = [this.#store, this.#directory];
     const markers = (await listMarkers(store, directory)).map(

@@ -32,7 +32,7 @@ test("a listing may omit an upload that finishes during the listing, without an 
   await Promise.all([store.list("a"), store.put("a/b", BYTES)]);
 });
 
-test("tracking new segment directories evicts old ones, but never the manifests' directory", async () => {
+test("the record of recent uploads evicts old log directories, but never the directory of backup manifests", async () => {
   const store = withCheckedListings(blindStore());
   await store.put("a/full/manifest", BYTES);
   for (let hour = 0; hour < REMEMBERED_MAX.directories; hour += 1)

@@ -8,7 +8,7 @@ import { ArchiveError, type Listing, type ObjectStore } from "./ports.ts";
 export const REMEMBERED_MAX = { paths: 8, directories: 64 } as const;
 
 export function incompleteListing(directory: string): ArchiveError {
-  // Omit the hour or the backup's ID from the name, so that the error message stays the same.
+  // Name only the top two directory levels, so that repeated errors have the same message.
   const name = directory.split("/").slice(0, 2).join("/");
   return new ArchiveError(
     "ARCHIVE_LISTING_INCOMPLETE",

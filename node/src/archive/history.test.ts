@@ -13,7 +13,7 @@ const NOW_MS = 1_800_000_000_000;
 const CLOCK = NOW_MS * 1000;
 const FENCE: Marker = { type: "promoted", timeMs: 1, id: "west", index: 0 };
 
-/** Decides for a leader whose writer ID is 2.x, at entry 20. Writer 1.w led up to entry 10. */
+/** Returns the archiving decision for a leader at log entry 20, whose predecessor ended at 10. */
 function decideLeader(tail: Partial<Tail>, change: Partial<ArchiveState & LeaderPosition> = {}) {
   const archive: ArchiveState = {
     ...{ clusterId: "a", timeline: timelineAt("a", 1), inheritedShards: [], restored: null },
@@ -74,7 +74,7 @@ test("a leader continues an archive that is a prefix of its log", () => {
     {},
     { lastSegment: segmentOf(1, 10), markers: [claim("1.w"), claim("2.x")] },
     { lastSegment: { ...segmentOf(11, 20), writer: "2.x" }, lastIndex: 20 },
-    // The cluster's state no longer remembers the writer 0.v.
+    // An upload claim by a leader so old that the cluster has forgotten it isn't a conflict.
     { lastSegment: segmentOf(1, 10), markers: [claim("0.v")] },
   ])
     assert.deepEqual(decideLeader(tail), { type: "continue", revisionMin: 0 });
@@ -99,7 +99,7 @@ test("an outdated copy of a demoted or replaced primary doesn't start a new time
   assert.equal(outcomeOf(decideLeader(fenced, { isReplaced: true })), "TIMELINE_REPLACED");
 });
 
-test("a fence with an unknown key demotes only an outdated or restored copy of the cluster", () => {
+test("a standby's takeover marker with an unknown key makes only an outdated or restored cluster read-only", () => {
   const fenced = { hasUnknownFence: true };
   const begun = (origin: NamedTimeline["origin"]) => ({
     writers: [],
@@ -117,7 +117,7 @@ test("a fence with an unknown key demotes only an outdated or restored copy of t
   assert.equal(decideLeader(fenced, begun("branch")).type, "continue");
 });
 
-test("a cluster that is rolled back to the same disk twice is bound by its first branch's fence", async () => {
+test("a cluster rolled back to the same disk twice becomes read-only if a standby took over in between", async () => {
   const outdated = { lastSegment: segmentOf(1, 11), isBranchFenced: true };
   assert.deepEqual(decideLeader(outdated), { type: "demote", isReplaced: true });
   assert.equal(decideLeader({ isBranchFenced: true }).type, "continue");
@@ -129,7 +129,7 @@ test("a cluster that is rolled back to the same disk twice is bound by its first
   assert.equal((await decideRestore(store)).type, "demote");
 });
 
-test("a cluster that was restored below another timeline's revisions advances past them", () => {
+test("a restored cluster raises its revision above those of the other histories in its archive", () => {
   const timelines = [timelineAt("b", 1, { firstRevision: CLOCK + 5 })];
   const restored = { writers: [], timeline: timelineAt("c", 20, { parent: "a" }) };
   const revisionMin = CLOCK + 5 + 2 ** 32;
@@ -147,7 +147,7 @@ test("a restore starts above every timeline's revisions, but ignores an impossib
   assert.partialDeepStrictEqual(decision, { firstRevision: CLOCK + 7 + 2 ** 32 });
 });
 
-test("a restore right after another timeline's start gets no revision ahead of the clock", async () => {
+test("a restored cluster's first revision is the clock's time, even if an archived revision is just below it", async () => {
   const store = new MemoryStore();
   begin(store, ["a", 1]);
   begin(store, ["b", 20], { parent: "a" }).log(30, 30, { revision: CLOCK - 1000 });
@@ -173,7 +173,7 @@ test("a demoted or replaced timeline is restored only on request, and read-only"
   assert.deepEqual(await outcomes(), ["branch", "branch"]);
 });
 
-test("the old site doesn't resume the new primary's timeline in a shared archive", async () => {
+test("after a switchover, the old site doesn't automatically restore the new primary's backups", async () => {
   const resume = async (names: readonly string[], name: string, nowMs = NOW_MS) => {
     const [store, [east = "", west = ""]] = [new MemoryStore(), names];
     begin(store, ["a", 1], { name: east }).mark(FENCE);
@@ -196,7 +196,7 @@ test("a planned promotion keeps waiting if the primary cancels its demotion befo
   assert.partialDeepStrictEqual(await promoteAs(archive, "west"), { isLossless: true });
 });
 
-test("a promotion that can't fence the primary never claims that nothing was lost", async () => {
+test("a promotion that can't write the marker that stops the old primary never reports itself as lossless", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 11, { demotedAt: 11 });
   archive.store.put = () => Promise.reject(new ArchiveError("AccessDenied", "no"));
   await assert.rejects(promoteAs(archive, "west"), { code: "FENCE_FAILED" });
@@ -239,14 +239,14 @@ test("a recovery prefers the archive if its log is more up to date than the surv
   assert.equal(await recover(2, 12), "branch b");
 });
 
-test("the last upload of a clone that lost the timeline is excluded from that timeline", async () => {
+test("if two copies of a cluster share an archive, the last upload of the one that lost it is ignored", async () => {
   const archive = new SampleArchive().fulls(1).log(2, 10).log(11, 30);
   archive.mark({ type: "confirmed", timeMs: 1, id: "2.x", index: 10 });
   const { ranges } = await archive.log(11, 12, { writer: "2.x" }).catalog();
   assert.partialDeepStrictEqual(ranges, [{ first: 2, last: 12 }]);
 });
 
-test("a segment isn't listed as restorable while a clone's pending claim could invalidate it", async () => {
+test("a log segment isn't listed as restorable while a clone's unfinished takeover could invalidate it", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 30);
   const timelines = new Timelines(archive.store);
   const store = await timelines.select(null, { type: "latest" });
@@ -256,7 +256,7 @@ test("a segment isn't listed as restorable while a clone's pending claim could i
   assert.equal(await endOf(), 10);
 });
 
-test("a primary that resumes during a promotion is fenced, and isn't chosen for a restore", async () => {
+test("a primary that resumes writing while a standby is promoted is restored only on request, and read-only", async () => {
   const { store } = begin(new MemoryStore(), ["a", 1]).mark(FENCE);
   begin(store, ["b", 20], { parent: "a", origin: "promotion" });
   begin(store, ["c", 21], { parent: "a", origin: "resume" });

@@ -43,16 +43,16 @@ export type History = readonly StoreCatalog[];
 /** The part of an archive's history that a leader needs. Listing it takes a few requests. */
 export interface Tail {
   readonly timelines: readonly Timeline[];
-  /** The markers in the leader's own directory of the archive. */
+  /** The marker objects, such as upload claims and takeovers, in this shard's archive directory. */
   readonly markers: readonly Marker[];
   readonly lastSegment: Segment | undefined;
   /** The highest index in any object that was listed. */
   readonly lastIndex: number;
-  /** Whether an authentic fence keeps the timeline read-only. */
+  /** Whether a standby has written a verified takeover marker, so the store must stay read-only. */
   readonly isFenced: boolean;
-  /** Whether an authentic fence would bind a new branch of the timeline. */
+  /** Whether a standby's verified takeover marker would apply if the cluster forked its history. */
   readonly isBranchFenced: boolean;
-  /** Whether a fence uses a key that the cluster lacks, so it's forged or the keys are old. */
+  /** Whether a standby's takeover marker can't be verified, as the cluster lacks its key. */
   readonly hasUnknownFence: boolean;
 }
 
@@ -71,7 +71,7 @@ export interface RestorePosition {
   /** The ID of the timeline to restore, or null to choose one automatically. */
   readonly timeline: string | null;
   readonly target: RestoreTarget;
-  /** The store's name if the restore is automatic, because it's starting without its data. */
+  /** The name of a store that started without data and restores itself; null if a user restores. */
   readonly resuming: StoreName | null;
   readonly nowMs: number;
 }
@@ -79,7 +79,7 @@ export interface RestorePosition {
 export interface PromotionPosition {
   readonly type: "promotion";
   readonly timeline: string | null;
-  /** The ID that this standby writes into its fences. */
+  /** The ID that this standby writes into the markers that tell the old primary to stop writing. */
   readonly standby: string;
   readonly isForced: boolean;
   readonly nowMs: number;
@@ -104,7 +104,7 @@ export interface Rejection {
 }
 
 export type LeaderDecision =
-  /** Keep the timeline. `revisionMin` is 0 unless it would begin below an earlier timeline. */
+  /** Keep archiving to the same history. The store must raise its revision to `revisionMin`. */
   | { readonly type: "continue"; readonly revisionMin: number }
   | { readonly type: "branch"; readonly firstRevision: number; readonly reason: string }
   | { readonly type: "demote"; readonly isReplaced: boolean }
@@ -120,14 +120,14 @@ export interface Branch {
 
 export type RestoreDecision =
   | ({ readonly type: "branch" } & Branch)
-  /** Start a new timeline, but stay read-only. */
+  /** Restore the data as a new history, but keep the cluster read-only. */
   | ({ readonly type: "demote"; readonly reason: string } & Branch)
   | Rejection;
 
 export type PromotionDecision =
   /** Keep following the archive until the event that `awaited` describes. */
   | { readonly type: "continue"; readonly awaited: string }
-  /** Promote the standby. The decision is final only once no shard is `unfenced`. */
+  /** Promote the standby, once a takeover marker is written for each shard in `unfenced`. */
   | ({
       readonly type: "branch";
       readonly unfenced: readonly Catalog[];
@@ -136,7 +136,7 @@ export type PromotionDecision =
   | Rejection;
 
 export interface RecoveryDecision {
-  /** `continue` uses the survivor's data. `branch` starts a timeline from the archive's end. */
+  /** "continue" recovers from the surviving member's data, and "branch" from the archive. */
   readonly type: "continue" | "branch";
   /** The shard's latest directory; null if the archive has none. */
   readonly catalog: Catalog | null;
@@ -171,7 +171,8 @@ function decideLeader(tail: Tail, position: LeaderPosition): LeaderDecision {
   const isFenced = tail.isFenced || (reason !== null && tail.isBranchFenced);
   if (isFenced && !archive.isReplaced) return { type: "demote", isReplaced: true };
   const isRestored = archive.writers.length === 0 && archive.timeline.origin !== "branch";
-  // An outdated copy may just lack the fence's key. As the fence is unproven, force overrides it.
+  // If a standby's takeover marker has an unknown key, an outdated or restored cluster becomes
+  // read-only. The marker may be forged, so `kv promote --force` overrides this.
   if (tail.hasUnknownFence && !archive.isReplaced && (reason !== null || isRestored)) {
     const why = "a standby seems to have taken over: its fence has a key that this cluster lacks";
     return demoteUntilForced(position, why);
@@ -222,10 +223,10 @@ function highestOf(revisions: readonly number[], nowMs: number): number {
 }
 
 /**
- * Returns a new timeline's first revision: the time in microseconds. No cluster writes that fast,
- * so it exceeds even unknown clusters' revisions. The known ones matter only if the clock is
- * behind. There's no margin, because a later restore might not know of a revision ahead of the
- * clock.
+ * Returns the first revision of a restored or forked cluster: the current time in microseconds. No
+ * cluster writes that fast, so this exceeds the revisions of all earlier clusters. If the clock is
+ * behind a known revision, it returns that revision plus a margin. The clock's time gets no margin,
+ * because a later restore might not know of a revision that is ahead of the clock.
  */
 export function revisionAbove(revisions: readonly number[], nowMs: number): number {
   const [clock, highest] = [Math.floor(nowMs) * 1000, highestOf(revisions, nowMs)];
@@ -241,17 +242,17 @@ function revisionsOf(history: History): readonly number[] {
   ]);
 }
 
-/** Whether a timeline is the same primary as its parent, so that the parent's fence binds it. */
+/** Whether a standby's takeover of the parent history (timeline) makes this one read-only too. */
 function isBound(timeline: Timeline): boolean {
   return continuesPrimary(timeline) || timeline.origin === "snapshot";
 }
 
-/** Whether a timeline continues its parent's primary. A restore from a file may be just a drill. */
+/** Whether a backup history (timeline) was begun by the same primary as its parent history. */
 function continuesPrimary({ origin }: Timeline): boolean {
   return origin === "branch" || origin === "recovery" || origin === "resume";
 }
 
-/** Returns a timeline and its ancestors, newest first, up to the first one that fails `ascends`. */
+/** Returns a backup history and its ancestors, newest first, following parents while `ascends`. */
 function lineageOf<T extends Timeline>(
   all: readonly T[],
   timeline: T,
@@ -268,8 +269,8 @@ function lineageOf<T extends Timeline>(
 }
 
 /**
- * The earlier timelines of the same primary, whose fences bind this one. For a branch, they include
- * those that the primary went through after the moment that its disk was rolled back to.
+ * Returns the same primary's earlier backup histories (timelines), including those that a disk
+ * rollback made it forget. If a standby took over any of them, this one must be read-only.
  */
 export function predecessorsOf<T extends Timeline>(all: readonly T[], timeline: Timeline): T[] {
   const lineage = lineageOf<Timeline>(all, timeline, isBound);
@@ -361,7 +362,7 @@ function checkSite(
 function decidePromotion(history: History, position: PromotionPosition): PromotionDecision {
   const { timeline, standby, isForced, nowMs } = position;
   const store = chooseTimeline(history, timeline, LATEST);
-  // The same primary may have continued in another timeline.
+  // Find later backup histories of the same primary, since a standby may have taken over one.
   const successors = history.filter((one) => predecessorsOf(history, one).includes(store));
   const fences = [store, ...successors].flatMap((one) => fencesOver(history, one));
   if (fences.some(({ id }) => id !== standby))
@@ -397,7 +398,7 @@ function decideRecovery(history: History, position: RecoveryPosition): RecoveryD
   return { type: isAhead ? "branch" : "continue", catalog, firstRevision };
 }
 
-/** Finds the directory that a shard last archived to. A survivor may have missed a branch. */
+/** Finds a shard's latest archive directory, which may be newer than a surviving member knows. */
 function findShard(history: History, clusterId: string, timeline: string | null): Catalog | null {
   const partOf = (store: StoreCatalog): Catalog | undefined => {
     const isHome = lineageOf(history, store, ({ origin }) => origin === "branch").some(

@@ -7,7 +7,7 @@ export function lastTestOf(markers: readonly Marker[]): RestoreTestSummary | nul
   return test ? { timeMs: test.timeMs, durationMs: test.durationMs, error: test.error } : null;
 }
 
-/** Returns the fences: the `promoted` markers that their standbys haven't withdrawn. */
+/** Returns the markers by which standbys took over from the primary, except withdrawn ones. */
 export function fencesOf(markers: readonly Marker[]): readonly Marker[] {
   const isWithdrawn = ({ id, timeMs }: Marker): boolean =>
     markers.some((one) => one.type === "withdrawn" && one.id === id && one.timeMs === timeMs);

@@ -22,13 +22,13 @@ const NONE = "_";
 
 export interface NamedTimeline extends Timeline, StoreName {}
 
-/** Consecutive log entries. No change up to the range's revision and time comes after them. */
+/** Consecutive archived log entries, with the revision and time up to which they're complete. */
 export interface LogRange extends RestorePoint {
   readonly first: number;
   readonly last: number;
   /** The term of the last entry. */
   readonly term: number;
-  /** The revision at which the shard became read-only, if it still is after `last`; else 0. */
+  /** The revision at which the shard became read-only, or 0 if it's writable at the range's end. */
   readonly demotedAt: number;
 }
 
@@ -82,17 +82,17 @@ export interface Subject {
   readonly index: number;
 }
 
-/** The ID in an `expired` marker for the segments between its index and the next full backup. */
+/** The ID that makes an "expired" marker apply to log segments instead of a full backup. */
 export const LOG_ID = "log";
 
-/** Returns the directory for a timeline's or shard's ID, short so that a name can list them all. */
+/** Returns an ID's last 8 characters, which name its archive directory and keep names short. */
 export function directoryOf(id: string): string {
   return id.slice(-8);
 }
 
 /**
- * The ID of a shard's part of a timeline, if the shard has also archived to the parent timeline.
- * Any other shard uses its cluster ID, so that it can archive before it joins the store.
+ * Derives a shard's archive ID in a new backup history (timeline), if the shard also archived to
+ * the parent history. Any other shard uses its cluster ID, so it can archive before it joins.
  */
 export function inheritedIdOf(timeline: string, clusterId: string): string {
   const [one = 0, other = 0] = [timeline, clusterId].map((id) =>

@@ -20,7 +20,7 @@ test("a restorable period runs from a full backup to the next missing log entry"
   assert.deepEqual(periodsOf({ ranges, fulls: [] }), []);
 });
 
-test("a new leader's overlapping segment doesn't shorten the restorable time by a millisecond", () => {
+test("the latest restorable time doesn't move back when a new leader uploads the same log entries again", () => {
   const repeated = { ...segmentOf(1, 7), timeMs: 59 };
   assert.equal(mergeRanges([segmentOf(3, 6), repeated])[0]?.timeMs, 60);
   assert.equal(mergeRanges([segmentOf(1, 6), repeated])[0]?.timeMs, 60);
@@ -48,7 +48,7 @@ test("the error for an unrestorable target names the nearest restorable points",
   assert.match(at(10), /after the end.* revision 9 .*pass 9 or "latest"/);
 });
 
-test("a shard that joins a store at revision 1 leaves its earlier times restorable", () => {
+test("times before a shard joined stay restorable, even if it joined while the store was at revision 1", () => {
   const between = (fromMs: number, toMs: number): RestorablePeriod => ({
     from: { revision: 1, timeMs: fromMs },
     to: { revision: 9, timeMs: toMs },

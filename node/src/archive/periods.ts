@@ -17,7 +17,7 @@ export interface Coverage {
 /** A restorable chain: full backups, and all log entries from the first of them up to `last`. */
 export interface Chain extends RestorablePeriod {
   readonly fulls: readonly FullBackup[];
-  /** The lowest applied index from which a state can continue with the chain's entries. */
+  /** The index just before the chain's first log entry: the oldest state that can replay them. */
   readonly base: number;
   readonly last: number;
 }
@@ -38,7 +38,8 @@ export function mergeRanges(ranges: readonly LogRange[]): readonly LogRange[] {
     const { first, revision } = previous ?? range;
     const { last, term, timeMs, demotedAt } =
       previous && previous.last > range.last ? previous : range;
-    // A leader that re-uploads entries may report 1 ms less, not knowing that it was complete.
+    // If the two ranges' end times differ by 1 ms, keep the later one. A leader that re-uploads
+    // entries can't know that their last millisecond was complete, and reports 1 ms less.
     const isClosed = previous?.timeMs === timeMs + 1 || range.timeMs === timeMs + 1;
     merged.push({
       first,
@@ -52,7 +53,7 @@ export function mergeRanges(ranges: readonly LogRange[]): readonly LogRange[] {
   return merged;
 }
 
-/** The range whose entries continue a state that has applied `index`, or end there. */
+/** Returns the archived log range that contains the entry at `index` or begins right after it. */
 export function rangeAt(ranges: readonly LogRange[], index: number): LogRange | undefined {
   return ranges.find(({ first, last }) => first <= index + 1 && index <= last);
 }
@@ -69,7 +70,7 @@ export function chainsOf({ ranges, fulls }: Coverage): readonly Chain[] {
     const chain = chains.get(last);
     const own = chain?.fulls ?? [];
     own.push(full);
-    // After a clock has jumped back, a later backup has an earlier time.
+    // Take the earliest and latest times, as a clock jump can give a later backup an earlier time.
     const from = combine(Math.min, chain?.from ?? full, full);
     const to = combine(Math.max, full, range);
     chains.set(last, { from, to, fulls: own, base: first - 1, last });
@@ -108,8 +109,8 @@ export function isOngoing({ to }: RestorablePeriod): boolean {
 }
 
 /**
- * Limits a store's restorable periods to those in which another shard is restorable or not needed.
- * Idle shards can share a revision without sharing a time. Such a period's times are reversed.
+ * Limits a store's restorable periods to those in which one shard is restorable or not in the
+ * store. A result that is restorable only by revision has its end time before its start time.
  */
 export function restrict(
   periods: readonly RestorablePeriod[],

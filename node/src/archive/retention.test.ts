@@ -48,7 +48,7 @@ test("only usable backups count toward the minimum number that retention keeps",
   assert.equal(await pass(new SampleArchive().log(1, 5), 9000), null);
 });
 
-test("retention keeps what the last restore test used, and expires the segments after that", async () => {
+test("retention keeps the backup and log that the last restore test used, but not the old log after them", async () => {
   const tested = {
     type: "tested",
     timeMs: 1,

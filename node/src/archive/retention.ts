@@ -45,11 +45,11 @@ export interface RetentionPlan {
 }
 
 export interface RetentionFacts extends Catalog {
-  /** The IDs of the parts directories, listed before the catalog, except a running backup's. */
+  /** The IDs of all full backups that have uploaded parts, except the one that is running. */
   readonly partIds: readonly string[];
   /** Whether this is shard 0, which also cleans up for former shards, as they have no leader. */
   readonly isHome?: boolean;
-  /** Whether the bucket is too full for markers, so objects are deleted instead of expired. */
+  /** Whether the bucket is full, so old objects are deleted at once, without a grace period. */
   readonly isFull?: boolean;
 }
 
@@ -73,7 +73,7 @@ export function planRetention(
     .slice(0, listed.indexOf(oldest))
     .filter((one) => one !== testedFull);
   const tested = testedFull && passed ? { first: testedFull.index, last: passed.index } : null;
-  // The tested backup is kept, so the segments after the tested range need their own marker.
+  // The last backup that passed a restore test is kept, but the unneeded log after it expires.
   if (
     tested !== null &&
     tested.last + 1 < oldest.index &&
@@ -91,7 +91,7 @@ export function planRetention(
     oldest.index,
   );
   const oldestIndex = Math.min(keptFrom, testedFull?.index ?? keptFrom);
-  // Always keep the last writer's markers: they make an outdated copy start a new timeline.
+  // Keep the markers of the last leader that uploaded: they show a stale clone that it diverged.
   const oldestTerm = markers
     .filter(({ type, index }) => type === "confirmed" && index < oldestIndex)
     .reduce((most, { id }) => Math.max(most, termOfWriter(id)), 0);
@@ -119,7 +119,7 @@ export function planRetention(
   };
 }
 
-/** Finds parts without a manifest, except after the newest one: a listing may be truncated. */
+/** Finds backup parts without a manifest, up to the newest manifest: listings can be cut off. */
 function abandonedParts(
   partIds: readonly string[],
   manifests: Catalog["manifests"],

@@ -35,8 +35,8 @@ export function endsInGap({ shards, periods }: StoreCatalog): boolean {
 }
 
 /**
- * Checks a restore target, and pins it for all shards. `latest` never silently stops at a gap.
- * @throws ArchiveError ARCHIVE_GAP
+ * Checks a restore target, and resolves "latest" to one revision for all shards of a sharded store.
+ * @throws ArchiveError ARCHIVE_GAP if it isn't restorable, or if "latest" would stop at a gap
  */
 export function pinTarget(store: StoreCatalog, target: RestoreTarget): RestoreTarget {
   const period = store.periods.findLast((one) => includes(one, target));

@@ -7,7 +7,7 @@ import { type FileHandle, open } from "node:fs/promises";
 import { POLICY_FILE_BYTES_MAX } from "@kvcluster/protocol";
 import { AuthConfigurationError } from "./failures.ts";
 
-/** Maximum size of a key or policies file. No key is as large as the largest policies file. */
+/** Maximum size of a key file or a policies file, in bytes. */
 export const AUTH_FILE_BYTES_MAX: number = POLICY_FILE_BYTES_MAX;
 
 function octal(mode: number): string {

@@ -183,7 +183,7 @@ test("an idle node drops its most recently received tokens from memory", async (
   const authenticate = (sub: string): void => {
     auth.authorizer.authenticate(`Bearer ${signToken(signer, { ...goodClaims(), sub })}`);
   };
-  // Bob takes the digest cache's only slot, so Alice is cached only by her header.
+  // Bob evicts Alice from the one-slot cache of hashed tokens, but her raw header stays cached.
   for (const sub of ["alice", "alice", "bob", "alice"]) authenticate(sub);
   assert.equal(auth.stats().cacheHits, 2);
   t.mock.timers.tick(RECENT_HEADERS_MS);

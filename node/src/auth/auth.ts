@@ -57,10 +57,10 @@ export interface AuthOptions {
   readonly nowMs: () => number;
 }
 
-/** Maximum length of a token. Tokens list groups, so it's the default limit on all headers. */
+/** Maximum length of a token in characters. It's large because tokens may list many groups. */
 export const TOKEN_CHARS_MAX = 32_768;
 
-/** Longest interval for syncing login renewals. Two must fit into the default clock skew. */
+/** Maximum time between syncs of login renewals. Two syncs must fit in the allowed clock skew. */
 const LOGIN_SYNC_MS_MAX = 10_000;
 const LOGIN_SYNCS_PER_LIFETIME = 16;
 
@@ -106,7 +106,7 @@ export interface Auth {
   peerSecrets(): readonly Uint8Array[];
   /** The client port's certificate, or null for plain HTTP. `start` begins watching its files. */
   readonly certificate: WatchedFiles<ServerCertificate> | null;
-  /** The certificate for peer connections, or null if unconfigured, so that a node can't start. */
+  /** The certificate for peer connections, or null if none is configured. */
   readonly peerCertificate: WatchedFiles<PeerCertificate> | null;
   /** Calls `follow` with the current quotas, now and after each change of the policies. */
   followQuotas(follow: (quotas: readonly Quota[]) => void): void;

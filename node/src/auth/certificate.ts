@@ -35,7 +35,7 @@ export interface PeerCertificate extends ServerCertificate {
 
 type CertificatePaths = Omit<TlsConfig, "mode">;
 
-/** Why clients reject the certificate now, or null. The text is the same at each poll. */
+/** Returns why the certificate is expired or not yet valid, or null if it's valid now. */
 function findValidityProblem(
   { notBefore, notAfter }: ServerCertificate,
   nowMs: number,
@@ -106,8 +106,8 @@ interface SourceOptions<T> {
 }
 
 /**
- * Builds a reloadable certificate source. An invalid certificate never replaces a valid one. At
- * startup it's used anyway: others reject it, but a node that didn't start would be missing too.
+ * Builds a reloadable certificate source. An expired or not-yet-valid certificate never replaces a
+ * valid one. At startup it's accepted, since refusing to start wouldn't make the node reachable.
  */
 function sourceOf<T extends ServerCertificate>(
   config: CertificatePaths,
@@ -148,7 +148,7 @@ export function certificateSource(
   });
 }
 
-/** Loads the peer certificate. @param ownName must be in it, or peers reject this node */
+/** Loads the peer certificate. @param ownName this node's name, which the certificate must have */
 export function peerCertificateSource(
   { certificateFile, keyFile, caFile }: PeerTlsConfig,
   ownName: string,

@@ -2,7 +2,7 @@
 import type { Config } from "../config/index.ts";
 import type { ShardChoice } from "./restore/restore-shard.ts";
 
-/** The allowed age of `--restore-time`. An old time would reuse earlier IDs and revisions. */
+/** `--restore-time` may be 5 minutes ahead or a day old. An older one could reuse cluster IDs. */
 const AGE_MS = { min: -300_000, max: 86_400_000 };
 
 /** Parses the shard flags. @returns null if unsharded, or an error message if they're wrong */

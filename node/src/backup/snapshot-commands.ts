@@ -151,7 +151,7 @@ async function openBackup(
   { authorizationFile, shards }: { authorizationFile: string | undefined; shards: number },
 ): Promise<AsyncIterable<Uint8Array>> {
   const { bavail, bsize } = await statfs(dataDir);
-  // Allow more for a sharded backup, because a shard stores only its own part of the file.
+  // Multiply the size limit by the number of shards, since each stores only its part of the file.
   const bytesMax = shards * Math.max(0, bavail * bsize - storage.freeBytesMin);
   if (isWebAddress(source)) {
     const authorization = authorizationFile ? readText(authorizationFile).trim() : null;
@@ -265,7 +265,7 @@ async function restore(call: Call): Promise<object> {
       from,
       revisionAfter: revisionAfter(bump, choice?.timeMs ?? Date.now()),
       onValue: (key, sealed) => cipher.open(key, sealed),
-      // Record the ring before the member exists, so that it can't start with another.
+      // Record the key ring before the member is created, so it can't start with a different ring.
       beforeCommit: () => KeyUse.record(join(directory.path, KEY_USE_FILE), ring),
     });
   try {

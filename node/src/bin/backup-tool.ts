@@ -210,8 +210,8 @@ async function restore(url: string, flags: Flags, argv: readonly string[]): Prom
 }
 
 /**
- * `--allow-empty` is for a store that starts without data, and restores only if there is something
- * to restore. `--owner NAMESPACE/NAME` is that store. `--standby` identifies a promoted standby.
+ * Runs the `plan` command. With `--allow-empty`, an empty archive isn't an error. `--owner` names
+ * the store that restores itself (NAMESPACE/NAME), and `--standby` the standby to promote.
  */
 async function plan(reader: Reader, { promote, ...flags }: Flags, url: string): Promise<object> {
   if (await isEmpty(reader)) {
@@ -283,7 +283,7 @@ async function run(
   subject: string,
   { flags, rest: settings }: { flags: Flags; rest: readonly string[] },
 ): Promise<unknown> {
-  // Reject these flags. Ignoring one would do more than the user has asked for.
+  // Reject `--dry-run` and `--to` where unsupported: ignoring them would do more than was asked.
   if (flags["dry-run"] && name !== "prune") throw new UsageError(`${name} has no --dry-run`);
   if ((flags.to ?? "latest") !== "latest" && (name === "prune" || flags.promote !== undefined))
     throw new UsageError("--to can't be combined with prune or --promote");

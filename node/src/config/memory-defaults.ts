@@ -9,9 +9,9 @@ import { mebibyte } from "./fields.ts";
 interface MemoryPart {
   /** The setting's default is the memory limit divided by this number. */
   readonly divisor: number;
-  /** The divisor if clients use TLS. Defaults to `divisor`. */
+  /** If set and clients use TLS, the setting's default is the memory limit divided by this. */
   readonly divisorWithTls?: number;
-  /** The lowest default, however little memory there is. Other settings depend on it. */
+  /** The lowest value that the setting defaults to, however little memory there is. */
   readonly min: number;
 }
 

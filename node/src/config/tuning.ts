@@ -51,8 +51,8 @@ function writeQueue(divisor: number): Rule {
 }
 
 /**
- * The length of a queue that has no per-client limits. It has room for all requests in flight, plus
- * those from streams and other shards.
+ * The length of an internal request queue: the limit on client requests in flight, plus room for
+ * requests from streams and from other shards.
  */
 const requestQueue = derived(
   "limits.requestsInFlightMax",
@@ -77,7 +77,7 @@ const rules = {
     ),
     /** Maximum size of a page of results. Its first item may exceed it. */
     pageBytesMax: fixed(4 * MIB, "limits.pageItemsMax"),
-    /** Maximum size of one command's deletions. Each key counts twice, plus 48 bytes. */
+    /** Maximum bytes that one range delete may write: for each key, twice its size plus 48. */
     rangeDeleteBytesMax: memoryShare(16, 16, 256),
     /** Maximum number of keys beyond the page that `count=true` counts. */
     countMax: fixed(1_000_000, "limits.pageItemsMax"),

@@ -251,7 +251,7 @@ export class Encryption implements SealingKeys {
   #follow(key: SealingKey): void {
     const isKnown = this.#ring.keys.has(key.id) && isSameKey(keyOf(this.#ring, key.id), key);
     if (isKnown) {
-      // Record the key again: it may have been retired if the ring's active key is another.
+      // Record the cluster's key as in use, in case it was marked as retired on this node.
       this.#keyUse.note(this.#ring, key.id);
       this.#keyUse.confirm();
       this.#cipher.sealWith(key.id);

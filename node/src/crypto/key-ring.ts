@@ -30,7 +30,7 @@ export interface KeyRing {
   /** The ID of the key that encrypts. */
   readonly active: string;
   readonly keys: ReadonlyMap<string, KeyObject>;
-  /** Maps leaked public recovery keys to their replacements. No key is archived for the former. */
+  /** Maps each leaked public recovery key to the one that backups are encrypted for instead. */
   readonly replacedRecoveryKeys?: ReadonlyMap<string, string>;
 }
 

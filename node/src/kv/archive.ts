@@ -13,7 +13,7 @@ import {
   toRevision,
 } from "./types.ts";
 
-/** How many past leaders are remembered. An archive last written by an older one is foreign. */
+/** Number of past leaders remembered, to tell this cluster's uploads from another cluster's. */
 const WRITERS_MAX = 16;
 
 export const TIMELINE_ORIGINS: readonly TimelineOrigin[] = [
@@ -107,8 +107,8 @@ function applyLeaderStep(view: StateView, sink: EffectSink, step: LeaderStep): v
 }
 
 /**
- * Raises the revision, and compacts everything before it as a restore does, because clients may
- * have seen revisions of another history. An import keeps etcd's revisions.
+ * Raises the store's revision and compacts everything before it, because clients may have seen the
+ * same revisions with other data before a restore. Does nothing during an import from etcd.
  */
 function raiseRevision(view: StateView, sink: EffectSink, revision: number): void {
   if (view.settings.import?.isActive === true) return;
@@ -141,8 +141,8 @@ function demotionAfter(
 }
 
 /**
- * Returns the settings at the first entry of a term, or null if they don't change. Entries that a
- * leader archived after its recorded `end` must come from another copy of the cluster.
+ * Records where the term of the last archiving leader ended, so that entries archived by a copy of
+ * the cluster can be detected. Returns the new settings, or null if they don't change.
  * @param end the last entry of the previous term
  */
 export function settingsAfterTerm(settings: ClusterSettings, end: number): ClusterSettings | null {

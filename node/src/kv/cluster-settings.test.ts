@@ -90,7 +90,7 @@ test("an empty store that gets its first key needs no re-encryption", () => {
   for (const settings of others) assert.equal(settings?.reencryption, undefined);
 });
 
-test("a re-encryption applies each part once, in order, and resets at the next key", () => {
+test("re-encryption applies each batch of keys once and in order, and restarts when the encryption key changes", () => {
   const from = Buffer.from("m");
   const part = { type: "reencrypt", startedAt: 9, from: new Uint8Array(0), keys: 3 } as const;
   let settings: ClusterSettings = { featureVersion: 1, sealingKey };

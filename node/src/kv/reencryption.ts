@@ -41,7 +41,7 @@ export function isSealedForNow(
   return true;
 }
 
-/** Yields the re-encrypted values to store: none if another leader has done this part. */
+/** Yields a command's re-encrypted values to store, or none if the command is outdated. */
 export function* valuesInForce(
   view: ReencryptionView,
   command: ReencryptCommand,
@@ -63,7 +63,7 @@ export function reencryptionAfter(
   command: ReencryptCommand | { readonly type: "beginReencryption" },
 ): Reencryption | undefined {
   if (command.type === "beginReencryption") {
-    // Don't start again: all values written since the last start already use the current key.
+    // Ignore the command if there is no key, or re-encryption with this key has already begun.
     if (settings.reencryption !== undefined || settings.sealingKey === null) return undefined;
     const next = new Uint8Array(0);
     return { startedAt: index, keysDone: 0, next, revision: toRevision(0), endedAtMs: 0 };
@@ -82,7 +82,7 @@ export function reencryptionAfter(
   };
 }
 
-/** Returns a completed re-encryption for an empty store, so that its first key starts none. */
+/** Returns a re-encryption status of "done", for a store that has no values to re-encrypt. */
 export function nothingToReencrypt({
   index,
   timestampMs,

@@ -167,8 +167,9 @@ export interface TransactionPut extends PutOperation {
   /** The key, which must exist, keeps its value (etcd's `ignore_value`). */
   readonly keepsValue?: boolean;
   /**
-   * With `keepsValue`: the modRevision from which `value` was re-encrypted, in case the stored
-   * value uses a key that is being retired. The stored value is used only if it's newer.
+   * For a put that keeps its value: `value` is a re-encrypted copy of the value at this
+   * modRevision, and is stored unless the key has changed since. This avoids reusing a retired
+   * encryption key.
    */
   readonly valueRevision?: Revision;
 }
@@ -267,7 +268,7 @@ export interface ArchiveState extends ArchiveProgress {
   readonly checkedTerm: number;
   /** Whether a standby was promoted in this cluster's place. */
   readonly isReplaced: boolean;
-  /** The ID of a request to end the demotion, which must be archived first. Empty if none. */
+  /** The ID of a pending request to make a read-only store writable again, or empty if none. */
   readonly cancellation: string;
   /** The origin and parent revision that a restore sets for the new cluster's timeline. */
   readonly restored: Pick<Timeline, "origin" | "parentRevision"> | null;
@@ -275,7 +276,7 @@ export interface ArchiveState extends ArchiveProgress {
 
 /** A change of the backup state. A step with a `term` is ignored in any other term. */
 export type ArchiveStep =
-  /** Begins a timeline, unless its parent is no longer the current one. */
+  /** Begins a new backup history, unless the history that it continues is no longer current. */
   | {
       readonly type: "begin";
       readonly term: number;
@@ -305,7 +306,7 @@ export type ArchiveStep =
   | { readonly type: "cancel"; readonly cancellation: string }
   /** Makes the store writable again, if the request with this ID is still pending. */
   | { readonly type: "resume"; readonly cancellation: string }
-  /** Makes the store writable at once. A store that a standby replaced needs `clearsFence`. */
+  /** Makes the store writable at once. If a standby has replaced it, `clearsFence` must be set. */
   | { readonly type: "promote"; readonly clearsFence: boolean };
 
 /** The progress of an import from etcd (apply/import.ts). */
@@ -324,7 +325,7 @@ export interface ImportState {
   readonly changes: number;
   /** The revision at which the imported history starts. */
   readonly base: Revision;
-  /** The last revision that was fully imported before a reload. Loaded records must be newer. */
+  /** When an import reloads its keys, the last revision fully imported. Records must be newer. */
   readonly floor: Revision;
 }
 
@@ -344,11 +345,11 @@ export interface ImportedLease {
 export type ImportStep =
   /** Starts an import. The store must have had no writes, except imports from `source`. */
   | { readonly type: "begin"; readonly source: string }
-  /** Jumps to a later revision and compacts there. `load` steps follow. */
+  /** Skips the import ahead to a later revision and compacts there. The keys are loaded next. */
   | { readonly type: "rebase"; readonly revision: Revision }
   /** Sets records as of the base revision, without events. */
   | { readonly type: "load"; readonly changes: readonly ImportedChange[] }
-  /** Applies changes at their own revisions up to `revision`, which the next step may extend. */
+  /** Replays etcd's changes, each at its original revision, up to `revision`. */
   | {
       readonly type: "replay";
       readonly revision: Revision;
@@ -379,7 +380,7 @@ export interface CopiedBatch {
 export type ShardStep =
   /** Stores the shard map. The first such step also assigns the cluster its shard number. */
   | { readonly type: "configure"; readonly shard: number; readonly map: ShardMap }
-  /** Raises the revision: the shard will never write at or below it. */
+  /** Raises the shard's revision, so that all of its later writes are above `revision`. */
   | { readonly type: "advance"; readonly revision: number }
   /** Compacts the history, and drops past ownerships of ranges that have no history left. */
   | { readonly type: "forget"; readonly revision: number }
@@ -405,7 +406,7 @@ export type ShardStep =
     }
   /** On the source shard: starts to reject writes to the moving range. */
   | { readonly type: "freeze"; readonly move: Move }
-  /** On the source shard: lifts the freeze that began at `revision`. It may freeze again. */
+  /** On the source shard: accepts writes to the moving range again, if blocked at `revision`. */
   | { readonly type: "thaw"; readonly revision: number }
   /** On the source shard: cancels the move for good. */
   | { readonly type: "cancel"; readonly move: number }
@@ -429,7 +430,7 @@ export type ShardStep =
   | { readonly type: "resume"; readonly revision: number }
   /** On shard 0: records that the lease may get keys in `span`. */
   | { readonly type: "widenLease"; readonly lease: bigint; readonly span: Interval }
-  /** Deletes the keys of a lease that has ended, unless one was attached after `grantedAt`. */
+  /** Deletes an ended lease's keys on this shard, unless one was attached after `grantedAt`. */
   | { readonly type: "endGuest"; readonly lease: bigint; readonly grantedAt: number };
 
 /** The progress of re-encrypting all values with the cluster's current encryption key. */
@@ -463,8 +464,8 @@ export interface IdempotencyMark {
   /** A 16-byte fingerprint that only an identical request has. Not interpreted here. */
   readonly fingerprint: Uint8Array;
   /**
-   * One of the request's keys (see `toBound`). The idempotency record moves between shards with
-   * that key. With `LAST`, it never moves. If it's absent, every move copies the record.
+   * One of the request's keys, so that the idempotency record moves between shards with that key.
+   * The special value `LAST` means that it never moves. If absent, every move copies the record.
    */
   readonly key?: string;
 }
@@ -555,7 +556,7 @@ export type Command =
       readonly idle: readonly LeaseRef[];
       readonly renewed: readonly LeaseRef[];
     }
-  /** Applies `command` and stores its result, unless a result with the same mark is stored. */
+  /** Applies `command` and stores its result, unless its idempotency ID already has a result. */
   | {
       readonly type: "idempotent";
       readonly mark: IdempotencyMark;

@@ -27,12 +27,12 @@ function listedMs(read: Read): PulledMetric["read"] {
   });
 }
 
-/** Returns the backup lag, or null before archiving begins, when a 0 would silence alerts. */
+/** Returns the backup lag in seconds, or null if unknown, since a 0 would silence alerts. */
 function lagSecondsOf({ isListed, lagMs }: ShardBackupStatus): number | null {
   return isListed || lagMs > 0 ? lagMs / 1000 : null;
 }
 
-/** Returns 1 if restorable, else 0. Unknown while listings fail, since objects may be gone. */
+/** Returns 1 if the backup is restorable, 0 if not, and null if failed listings leave it open. */
 function restorableOf({ isRestorable, problems }: ShardBackupStatus): number | null {
   return isRestorable && problems.some(({ task }) => task === "list") ? null : Number(isRestorable);
 }

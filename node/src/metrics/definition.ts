@@ -33,7 +33,7 @@ export interface Snapshot {
   readonly version: string;
   readonly phase: NodePhase;
   readonly identity: Identity | null;
-  /** The replica's status. It and the next two fields are null while blank or starting. */
+  /** The replica's status, or null while the node is starting or hasn't joined a cluster. */
   readonly replica: ReplicaStatus | null;
   readonly store: StorageStats | null;
   readonly stalenessMs: number | null;

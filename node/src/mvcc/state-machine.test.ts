@@ -222,7 +222,7 @@ test("a background sync is due after enough bytes, and any sync resets the count
   assert.equal(state.isWriteBackDue, false);
 });
 
-/** Returns a state at revision 10 whose import loaded a large value, removed and reloaded it. */
+/** Returns a state in which an import stored a large value, deleted it and stored it again. */
 function reloaded(): ReturnType<typeof open> {
   const { engine, state } = open();
   const revisions = { modRevision: toRevision(5), createRevision: toRevision(5) };
@@ -246,7 +246,7 @@ test("a record that an import reloads stays in the history after its deletion", 
   assert.equal(readerOf(engine).getAt(bytes("a"), toRevision(10)).type, "found");
 });
 
-test("a compaction keeps the value of a record that an import has reloaded", () => {
+test("a compaction keeps a large value that an import stored, deleted and stored again", () => {
   const { engine, state } = reloaded();
   while (state.isCompactionPending) state.removeCompacted();
   assert.equal(readerOf(engine).getAt(bytes("a"), null).type, "found");

@@ -286,7 +286,7 @@ export class StateMachine {
     const { historyBytes } = this.#effects;
     removeCompacted(this.#engine, this.#effects, { valuesPerStep, keepFrom: this.#keepFrom });
     this.#hasUnsynced = true;
-    // Without further writes, the tombstones would stay in the write buffer and free nothing.
+    // After a large compaction, request a flush: buffered tombstones free no disk space.
     if (historyBytes - this.#effects.historyBytes >= this.#options.largeCompactionBytes) {
       this.#engine.suggestFlush();
     }
@@ -398,8 +398,8 @@ function assertBlank(engine: Engine): void {
 }
 
 /**
- * Checks that the state has every batch up to the applied index. Each batch overwrites the stats,
- * so they can't reveal a lost earlier batch. The counter that each batch increments can.
+ * Checks that no write batch was lost, by comparing the number of batches in the latest stats row
+ * with a counter row that each batch increments. A lost batch leaves the counter too low.
  */
 function assertNoGap(
   engine: Engine,

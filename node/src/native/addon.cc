@@ -240,7 +240,7 @@ long BlocksReadByThisThread() {
 
 struct Lookups {
   static constexpr size_t kThreadsMax = 8, kKeysPerThreadMin = 4;
-  // Disk reads per key that mark a batch as cold, in 512-byte units: about half a RocksDB block.
+  // A batch counts as uncached if it reads this many 512-byte blocks per key from the disk.
   static constexpr long kColdBlocksPerKey = 8;
 
   const std::vector<rocksdb::Slice> keys;
@@ -258,7 +258,7 @@ struct Lookups {
     was_cold = BlocksReadByThisThread() - blocks_before >= kColdBlocksPerKey * std::max(count, 1L);
   }
 
-  // `RunHere` and `RunInParallel` return the number of keys that the calling thread has read.
+  // Reads all keys in the calling thread, and returns their number.
   long RunHere(rocksdb::DB& db, const rocksdb::ReadOptions& options) {
     db.MultiGet(options, db.DefaultColumnFamily(), keys.size(), keys.data(), values.data(),
                 statuses.data());
@@ -273,7 +273,7 @@ struct Lookups {
       long count = 0;
       for (size_t at; (at = next++) < keys.size(); count++) {
         statuses[at] = db.Get(options, db.DefaultColumnFamily(), keys[at], &values[at]);
-        // Stop at a timeout. The result is cut off before this key.
+        // Stop reading at a timeout. The caller gets only the values before this key.
         if (statuses[at].IsTimedOut()) break;
       }
       return count;
@@ -314,7 +314,7 @@ napi_value GetMany(const Call& call) {
 
 struct Scan final : Closable {
   static constexpr napi_type_tag kTag = {0x6b76636c75737465, 2};
-  // Far more than RocksDB skips of one key before it seeks, so each step reaches a later key.
+  // Deleted rows that a scan skips before it pauses. It's enough to always reach a later key.
   static constexpr uint64_t kSkipsPerStep = 512;
   std::string end;
   rocksdb::Slice bound;
@@ -354,7 +354,7 @@ struct Scan final : Closable {
 
   bool IsPaused() const { return !Rows().Valid() && iterator->status().IsIncomplete(); }
 
-  // Moves to the next row. Returns false at the end, or if it pauses and `is_first` is false.
+  // Moves to the next row. False at the end or, except for the first row, at a pause in tombstones.
   bool Advance(bool is_first) {
     while (!Step()) {
       if (!is_first) return false;
@@ -482,7 +482,7 @@ napi_value IngestTable(const Call& call) {
   options.move_files = true;
   rocksdb::DB& db = *DatabaseOf(call).db;
   rocksdb::Status status = db.IngestExternalFile({table.path}, options);
-  // RocksDB moves the file with a hard link, and mishandles EPERM if links aren't supported.
+  // If RocksDB couldn't hard-link the file (it mishandles EPERM), have it copy the file.
   if (status.ToString().find("while link file") != std::string::npos) {
     options.move_files = false;
     Check(db.IngestExternalFile({table.path}, options));

@@ -52,8 +52,8 @@ export function whyImpossible(
 }
 
 /**
- * Repeats the driver's `whyImpossible` check, because earlier inputs of this step may have made
- * this node the leader of the message's term.
+ * Reports whether no correct member could have sent an untrusted message. It's checked on arrival
+ * and again here, because this node may have become the leader in between.
  */
 export function isImpossible(
   node: NodeState,
@@ -98,7 +98,7 @@ function admitLater(node: NodeState, message: Message): boolean {
       if (message.voteGranted) return true;
       break;
     case "requestVote":
-      // Ignore the request. A rejection with our earlier term would mean nothing to the candidate.
+      // Ignore a vote request while the leader is alive: a stale-term rejection is useless.
       if (!message.leadershipTransfer && isLeaderAlive(node)) return false;
       break;
     default:

@@ -87,7 +87,7 @@ test("§4.2.2: a leader that is being removed doesn't count itself toward the ma
     { type: "changeMembership", id: 1, change: { type: "remove", nodeId: toNodeId(1) } },
   ]);
   cluster.stabilize();
-  // Of voters 2 and 3 only node 2 has the entry, beside the leader itself.
+  // The removal stays uncommitted: node 3 lacks it, and the leader's own copy doesn't count.
   assert.equal(cluster.status(1).commitIndex, 4);
   assert.equal(cluster.status(1).role, "leader");
 });

@@ -380,12 +380,12 @@ test("a large entry is sent once, however many heartbeat responses arrive while 
     );
   const response = { type: "heartbeatResponse", from: toNodeId(2), to: toNodeId(1) } as const;
   const heard = received({ ...response, term: inTerm(2), readSequence: 0 });
-  // Node 2 hasn't yet reported where its log matches, so each heartbeat triggers a probe.
+  // Entries 5 and 6 were read from storage, and entry 7 comes from the in-memory cache.
   const probes = [raft.step(proposals(1, 100_000)), raft.step([heard]), raft.step([heard])];
   assert.deepEqual(probes.flatMap(dataSentTo2), [0, 0]);
   const sent = [raft.step([received(acknowledgement(2, 2, 4))]), raft.step([heard])];
   assert.deepEqual(sent.flatMap(dataSentTo2), [100_000]);
-  // The connection breaks. The large entry is next to send, but probes still omit it.
+  // After the connection breaks, the large entry is resent only once a probe has succeeded.
   raft.step([{ type: "unreachable", nodeId: toNodeId(2) }]);
   const again = [raft.step([heard]), raft.step([received(acknowledgement(2, 2, 4))])];
   assert.deepEqual(again.map(dataSentTo2), [[], [100_000]]);

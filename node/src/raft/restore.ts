@@ -10,7 +10,8 @@ import { Outbox } from "./outbox.ts";
 import { higherIndex } from "./types.ts";
 
 /**
- * Read batch numbers start at random, because a response from before a restart may still arrive.
+ * Upper bound on the first ID of a follower's ReadIndex requests. The ID is random, so that a late
+ * response from before a restart matches no request.
  */
 const READ_BATCH_START_MAX = 2 ** 48;
 

@@ -35,7 +35,7 @@ export interface PeerProgress {
   isPaused: boolean;
   /** Whether to send an append even if it's empty. The response reveals a lost earlier append. */
   isAppendDue: boolean;
-  /** The disk read for this follower. `asked`: in progress. `rejected`: was empty, retry later. */
+  /** State of the log read for this follower: "asked" is running, "rejected" found nothing. */
   reading: "idle" | "asked" | "rejected";
   /** The number of consecutive snapshots that this follower failed to install. */
   snapshotFailures: number;
@@ -101,7 +101,7 @@ export function becomeProbe(peer: PeerProgress, nextIndex: LogIndex): void {
   peer.state = "probe";
   peer.isPaused = false;
   peer.nextIndex = higherIndex(nextIndex, indexAfter(peer.matchIndex));
-  // The message with the commit index may have been lost.
+  // Send the commit index again, because the message that carried it may have been lost.
   peer.commitSent = toLogIndex(0);
   peer.inflight.clear();
 }

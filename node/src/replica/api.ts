@@ -143,8 +143,8 @@ export interface ReplicaStatus {
   /** Why the replica isn't ready. Empty if it's ready. */
   readonly notReadyReason: string;
   /**
-   * Whether the state may be older than what this node served before it restarted. The state isn't
-   * synced to disk, and the log doesn't record which entries were applied.
+   * Whether the state may be older than what this node served before it restarted. A crash can lose
+   * applied entries, which aren't synced, and the node can't tell how many it had applied.
    */
   readonly isRecovering: boolean;
   /** Whether a corruption check found that this node's state differs from the majority's. */
@@ -196,8 +196,8 @@ export interface ReplicaService {
   /** Whether the applied state has an active import. Cheaper than `status`. */
   isImporting(): boolean;
   /**
-   * Reports that a request is still reading a revision. If the revision was compacted meanwhile, it
-   * stays in the `retained` window for another grace period, unless disk space is short.
+   * Reports that a request is still reading a revision. If it was compacted meanwhile, that delays
+   * the deletion of its history by another grace period, unless disk space is short.
    */
   touchHistory(revision: number): void;
   /**

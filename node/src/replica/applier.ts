@@ -11,8 +11,8 @@ const APPLIES_IN_FLIGHT_MAX = 4;
 export interface ApplierPorts {
   readonly storage: Pick<Storage, "apply">;
   /**
-   * Reports whether storage is switching to a snapshot. An apply would then report the new state
-   * before readers can see it. The caller must call `resume` afterwards.
+   * Reports whether storage is installing a snapshot. No entries are applied meanwhile, since that
+   * would announce a state that readers can't see yet. Call `resume` after the install.
    */
   paused(): boolean;
   applied(applied: Applied): void;

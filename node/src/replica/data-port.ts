@@ -41,8 +41,8 @@ export interface Consistency {
   /** The limit for a stale read, or null for a linearizable read. */
   readonly stale: StaleLimit | null;
   /**
-   * For a read of one key: its revision must also be current for the directory of that name, which
-   * may be on other shards. Kubernetes gets a resource's revision by reading such a key.
+   * For a read of one key: the returned revision must cover all writes under that key as a prefix,
+   * even on other shards. Kubernetes reads such a key to get a resource's revision.
    */
   readonly coversDirectory?: boolean;
 }
@@ -72,7 +72,7 @@ export interface CurrentRecords {
 /** The latest and the oldest readable revision of a replica, and its number of leases. */
 export interface ReplicaSummary
   extends Pick<StateSummary, "revision" | "compactRevision" | "leases"> {
-  /** The number of applied import steps. A step can change keys without a new revision. */
+  /** Number of applied commands of an etcd import, which can change keys at the same revision. */
   readonly importSteps: number;
 }
 

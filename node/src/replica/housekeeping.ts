@@ -33,7 +33,7 @@ export interface HousekeepingPorts extends HashCheckPorts {
   oldestWriteMs(): number;
   archivedIndex?(): number | undefined;
   snapshotInFlight(): LogIndex | null;
-  /** Storage is switching to a snapshot, which may replace the log. */
+  /** Reports whether storage is installing a snapshot, which may replace the log. */
   isInstalling(): boolean;
   compacted(at: { readonly index: LogIndex; readonly term: Term }): void;
   handOver(): Promise<unknown>;

@@ -58,7 +58,7 @@ export interface StateSummary {
   readonly leaseClockMs: number;
   /** Rolling CRC-32 of every effect since bootstrap; equal on equal states. */
   readonly hash: number;
-  /** The latest index whose hash every replica remembers, for `verifyHash`; null: none yet. */
+  /** The latest log index at which all replicas save their state hash, and that hash, if any. */
   readonly checkpoint: { readonly index: LogIndex; readonly hash: number } | null;
   /** The replicated settings: the feature version and the encryption key in use. */
   readonly settings: ClusterSettings;
@@ -216,7 +216,7 @@ export interface Storage {
 export interface StorageExcess {
   /** The log must be trimmed through this index to meet its size limit. */
   readonly logIndex: number;
-  /** The entries after this index fill the byte allowance that is kept for lagging followers. */
+  /** The log after this index has as many bytes as are kept for followers to catch up from. */
   readonly catchUpIndex: number;
   /** The history must be compacted at this revision to meet its size limit. 0 if it fits. */
   readonly historyRevision: number;
@@ -390,7 +390,7 @@ export interface SealingKeys {
    * @throws Error when it can't be decrypted
    */
   reseal(key: Uint8Array, sealed: Uint8Array): Uint8Array | null;
-  /** Retires `olderKeys`, because no value on this node needs them any more. */
+  /** Stops using the older encryption keys, because no value on this node needs them any more. */
   retireOlderKeys(): void;
 }
 
@@ -461,6 +461,6 @@ export interface OtherShards {
   members(): readonly MemberAnnouncement[];
   /** Reports whether other shards may have values encrypted with this node's older keys. */
   needOlderKeys(): boolean;
-  /** Asks shard 0 how long a lease has left, in ms. It's 0 only if the end is committed. */
+  /** Asks shard 0 how many ms a lease has left. 0 means that its end is already committed. */
   remainingMs(lease: bigint): Promise<number>;
 }

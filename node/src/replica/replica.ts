@@ -148,7 +148,7 @@ export class Replica implements ReplicaService {
     const result = this.#proposals.add(runtime.monotonicMs() + deadlineMs, (sequence) =>
       encodeCommand({ origin: options.origin, sequence, timestampMs: 0 }, command),
     );
-    // A write in flight triggers a step when it completes, which batches the proposals until then.
+    // During a log write, wait: its completion runs the core, with all new proposals at once.
     if (!this.#loop.isWriting) this.#loop.schedule();
     return result;
   }
@@ -162,7 +162,7 @@ export class Replica implements ReplicaService {
   }
 
   lease(query: LeaseQuery, deadlineMs: number): Promise<number> {
-    // Reject lease queries until all members support leases, as for a revocation.
+    // Reject the query if a member doesn't support leases. A dummy revocation tests for that.
     const command = { type: "revokeLease", lease: query.lease } as const;
     const rejection = this.#memberState.rejection() ?? this.#agreement.rejection(command);
     if (rejection !== null) return Promise.reject(rejection);
@@ -239,7 +239,7 @@ export class Replica implements ReplicaService {
     };
   }
 
-  /** Proposes a lease command, and reports expiries: the only key changes without a client. */
+  /** Proposes the leader's own lease command, and reports expiries, which no client caused. */
   #proposeForLeases(command: Command): Promise<CommandResult> {
     const { options, observer } = this.#setup;
     const proposed = this.propose(command, options.healthTimeoutMs);

@@ -78,7 +78,7 @@ export type GetResult =
 /** A lease as it's stored in the applied state. */
 export interface LeaseRow extends Omit<StoredLease, "keyBytes"> {
   readonly id: bigint;
-  /** The cost of deleting the lease, in multiples of a small lease. Absent if it's small. */
+  /** The cost of deleting the lease's keys, relative to a lease with few. Absent if it has few. */
   readonly weight?: number;
 }
 
@@ -140,7 +140,7 @@ export type EventsResult =
   | {
       readonly type: "events";
       readonly events: readonly (EventPosition & StoredEvent)[];
-      /** Where the next read begins. Its `sub` is 0 if the last revision is complete. */
+      /** Where the next read of events begins. It's mid-revision if its `sub` isn't 0. */
       readonly next: EventPosition;
     }
   /** The events are compacted. `revision` is the oldest revision that can still be read. */

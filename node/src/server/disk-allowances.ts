@@ -8,7 +8,7 @@
 import { allPuts, type Command, type DeleteOperation, type PutOperation } from "../kv/index.ts";
 import { type ClientIdentity, ReplicaError, type Runtime } from "../replica/index.ts";
 
-/** A client gets 1/32 of the reserve per node: a quarter in all, with three nodes and overhead. */
+/** On a nearly full disk, each client may store 1/32 of the reserved space per node and period. */
 const RESERVE_DIVISOR = 32;
 const PERIOD_MS = 30 * 60_000;
 /** Maximum number of clients that are tracked separately. Further ones share one allowance. */

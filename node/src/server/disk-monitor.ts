@@ -25,7 +25,7 @@ const GIBIBYTE = 1024 ** 3;
 const DELETE_DIVISOR = 4;
 /** Replicated entries are rejected once less than this fraction (1/2) of the reserve is free. */
 const ENTRIES_DIVISOR = 2;
-/** Each client's allowance applies when less than this multiple of the reserve is free. */
+/** Per-client write limits apply when free disk space is below this multiple of the reserve. */
 const ALLOWANCE_RESERVES = 2;
 
 /** Returns the disk reserve: the setting, or 1/20 of the volume up to 1 GiB if more. 0 stays 0. */

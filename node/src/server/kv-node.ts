@@ -66,7 +66,7 @@ import { type HaltedPhase, haltedPhaseOf } from "./halted-node.ts";
 import { listenAddress } from "./listen-address.ts";
 import { replicaOptions } from "./replica-settings.ts";
 
-/** Log lines for replicas whose hashes differ: who agrees, and whose copy is wrong. */
+/** The fields and message of a log line about replicas whose state hashes differ. */
 type LogLine = readonly [fields: object, message: string];
 
 function hexadecimal(hash: number): string {
@@ -160,7 +160,7 @@ export interface KvNodeSetup {
   onFatal(error: StorageError): void;
 }
 
-/** The history is compacted one segment at a time, so it needs several to stay within its limit. */
+/** Minimum number of segments within the history's size limit. Compaction frees whole segments. */
 const HISTORY_SEGMENTS_MIN = 4;
 
 /** The components that run once the node has an identity. */
@@ -191,7 +191,7 @@ function logPending(log: Logger, pending: readonly PendingChange[]): void {
 export class KvNode implements NodeService {
   readonly name: string;
   readonly applied: AppliedListeners = new Set();
-  /** Sends queries to peers. It's a stand-in, since the service exists before the transport. */
+  /** Passes queries to the peer transport, which is created later than this object's users. */
   readonly peers: PeerQueries = {
     send: async (...query) => {
       if (this.#running === null) throw new Error("this node isn't connected to its cluster");
@@ -218,7 +218,7 @@ export class KvNode implements NodeService {
   #localPort: ShardsSetup["port"] = () => {
     throw new ReplicaError("STARTING", "this node serves no routed calls");
   };
-  /** Set while `sharding.shard` contradicts the data. The node then only replicates. */
+  /** Why the configured shard number contradicts the data, if so. The node only replicates. */
   #shardMismatch: string | null = null;
   #onQuery: QueryHandler = () => Promise.reject(new Error("this node serves no queries"));
   readonly #setup: KvNodeSetup;
@@ -398,7 +398,7 @@ export class KvNode implements NodeService {
     const { log, runtime } = this.#setup;
     log.error({ err: error }, `the node serves nothing: ${error.message}`);
     this.#end().catch((cause: Error) => {
-      // Damaged data can also fail to close; the next start finds the damage again.
+      // Only log a failure to close corrupt data. The next start detects the damage again.
       if (phase === "corrupt") log.error({ err: cause }, "couldn't close the damaged state");
       else runtime.fatal(cause);
     });
@@ -615,7 +615,7 @@ export class KvNode implements NodeService {
           STORAGE_DEFAULTS.historySegmentBytes,
           shares.historyBytesMax / HISTORY_SEGMENTS_MIN,
         ),
-        // Must be above the level at which per-client limits apply, or deletes wouldn't lift them.
+        // Compactions free space at once below this level, early enough to lift client limits.
         freeBytesLow: Math.max(3 * reserve, volumeBytes / 4),
         freeBytesMin: lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
         segmentBytes: config.log.segmentBytes,

@@ -179,7 +179,7 @@ function openAudit({ config, log, stdout }: NodeProcessSetup): Promise<AuditLog 
   });
 }
 
-/** A node without continuous backups doesn't spend memory on their libraries. */
+/** Opens the continuous backups' destination, if any. Importing it lazily saves memory. */
 async function loadDestination(config: Config, encryption: Encryption) {
   if (config.backup.url === "") return undefined;
   const { openDestination } = await import("../backup/restore/destination.ts");
@@ -382,7 +382,7 @@ async function stopAll(parts: Parts & { readonly log: Logger }, servers: Servers
   try {
     await node.drain();
   } catch (error) {
-    // The other members elect a leader once this one stops sending heartbeats.
+    // Shut down anyway. The other members elect a leader once the heartbeats stop.
     log.warn({ err: error }, "couldn't transfer leadership");
   }
   await Promise.all([servers.api.close(), servers.etcd?.close()]);

@@ -33,7 +33,7 @@ test("a call whose client has left keeps its memory until its method returns", a
   assert.equal(streams.bytes, 0);
 });
 
-test("when memory is short, the address with the most permissionless calls loses one", async () => {
+test("when memory is short, a call without permissions is evicted from the address that has the most of them", async () => {
   await using api = await makeApi(SMALLEST_BUDGET);
   const login = open(api, undefined, "10.0.0.2");
   const flood = Array.from({ length: 100 }, (_, at) => open(api, api.bearer([], `pod-${at}`)));
@@ -42,7 +42,7 @@ test("when memory is short, the address with the most permissionless calls loses
   assert.deepEqual(evicted, [false, true, false]);
 });
 
-test("on one address, large uploads are evicted before an older login", async () => {
+test("when memory is short, large anonymous uploads are evicted before an older login from the same address", async () => {
   await using api = await makeApi(SMALLEST_BUDGET);
   const login = open(api, undefined);
   login.call.holdRequest(100);
@@ -51,7 +51,7 @@ test("on one address, large uploads are evicted before an older login", async ()
   assert.deepEqual([login.state.isEvicted, flood[0]?.state.isEvicted], [false, true]);
 });
 
-test("calls that were opened in advance still wait for their client's byte rate", async () => {
+test("requests on calls that are already open wait once their client exceeds its bytes per second", async () => {
   using directory = makeDirectory();
   const limits = { bytesPerSecond: 1000 };
   const policies = [{ name: "all", match: { iss: ISSUER }, limits, grants: [] }];

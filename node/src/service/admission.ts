@@ -44,7 +44,7 @@ export interface MethodRules {
    * counts as a request when it begins, but not as one in flight, and ends when its token expires.
    */
   readonly isOpenEnded: boolean;
-  /** Whether the call is a login. It then queues as its user, not behind all anonymous calls. */
+  /** Whether the call is a login, which is scheduled as its user instead of as anonymous. */
   readonly isLogin?: boolean | undefined;
   /** Returns the maximum bytes of one request that the call may hold in memory. */
   requestBytesMax(limits: LimitsConfig): number;
@@ -60,7 +60,7 @@ export interface CallSource {
   readonly certificate: ClientCertificate | null;
   readonly peer: Peer;
   readonly socket: Socket;
-  /** Makes the client reconnect, with its next certificate. Returns the error to report. */
+  /** Makes the client reconnect, so it can present a renewed certificate. Returns the error. */
   rejectCertificate(error: unknown): unknown;
   /** Aborts the call, because another call needs its memory. */
   evict(): void;
@@ -86,7 +86,7 @@ export const NO_METHOD: MethodRules = {
 /** Maximum size of a user's name and password, and of the HTTP request that has them. */
 export const LOGIN_BYTES_MAX = 4096;
 
-/** Limit on all unfinished calls with tokens that grant nothing, even after their clients left. */
+/** Maximum unfinished calls whose tokens grant no permissions, including abandoned calls. */
 export const CALLS_WITHOUT_OWNER_MAX = 256;
 
 const NO_PERMISSIONS: readonly Permission[] = [];
@@ -127,7 +127,7 @@ export class Admission {
 interface Shared extends AdmissionPorts {
   /** The calls of anonymous or permissionless clients that hold memory, by address. */
   readonly evictable: Groups<AdmittedCall>;
-  /** The evictable calls that hold more memory than a login can, oldest first. */
+  /** The anonymous or permissionless calls that use more memory than a login, oldest first. */
   readonly large: Set<AdmittedCall>;
   /** The unfinished calls of tokens without permissions. */
   readonly withoutOwner: Set<AdmittedCall>;
@@ -237,7 +237,7 @@ export class AdmittedCall {
     }
   }
 
-  /** Charges a client for the memory that its call reserved while awaiting verification. */
+  /** Moves the call's reserved memory from the anonymous pool to the now verified client. */
   #setOwner(owner: Identity): void {
     if (this.#address !== null) {
       const { memory, evictable, large } = this.#shared;
@@ -265,8 +265,8 @@ export class AdmittedCall {
   }
 
   /**
-   * Checks the credentials again, and returns the same identity until keys or policies change.
-   * Until then, a call that ends by itself, such as a backup, may outlast its token.
+   * Returns the call's identity, verifying it again if the call is open-ended or the token keys or
+   * policies have changed. So a finite call, such as a backup, may outlast its token.
    * @throws as `caller`
    */
   identify(): Identity | null {
@@ -282,7 +282,7 @@ export class AdmittedCall {
     return identity;
   }
 
-  /** Records the permissions that the gate granted, unless the call is a stream of requests. */
+  /** Remembers a request's granted permissions for later checks, except on two-way streams. */
   granted(permissions: readonly Permission[]): void {
     if (this.#rules.streams === "both") return;
     this.#permissions = permissions;
@@ -308,7 +308,7 @@ export class AdmittedCall {
     if (!this.tryHoldRequest(bytes)) throw this.#shared.memory.uploads.exhausted(this.owner);
   }
 
-  /** Like `holdRequest`, but returns false instead of throwing. */
+  /** Reserves memory for received request bytes. Returns false if there isn't enough. */
   tryHoldRequest(bytes: number): boolean {
     const { uploads } = this.#shared.memory;
     if (this.#isFinished || !this.#tryReserve(uploads, bytes, this.#requestBytes)) return false;
@@ -330,9 +330,9 @@ export class AdmittedCall {
     if (!this.tryHoldResponse(bytes)) throw this.#shared.memory.responses.exhausted(this.owner);
   }
 
-  /** Like `holdResponse`, but returns false instead of throwing. */
+  /** Reserves memory for a response. Returns false if there isn't enough. */
   tryHoldResponse(bytes: number): boolean {
-    // A finished call's background work may still send. Don't reserve what is never released.
+    // Reserve nothing for a finished stream's late messages, because it would never be released.
     if (this.#isFinished && this.#rules.streams === "both") return true;
     if (!this.#tryReserve(this.#shared.memory.responses, bytes, this.#responseBytes)) return false;
     this.#responseBytes += bytes;
@@ -427,7 +427,7 @@ export class AdmittedCall {
   async logInWithToken(token: string): Promise<Identity> {
     const { gate, clients, queue } = this.#shared;
     const turn = this.#isOpen ? this.#verificationTurn(`Bearer ${token}`) : undefined;
-    // Don't await needlessly, or many calls would pass before the first one is counted.
+    // Await only if the token is queued, or many calls would pass before the first is counted.
     if (turn !== undefined) await turn;
     if (!this.#isOpen) throw new ApiError("LOGIN_FAILED", "the client has left");
     const identity = this.#verify(`Bearer ${token}`);
@@ -507,7 +507,7 @@ export class AdmittedCall {
   #turn(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
     if (!this.#isOpen) return undefined;
     const [{ queue }, lane] = [this.#shared, this.#lane];
-    // Anonymous and admin calls (monitoring, the operator) are constant and need no low latency.
+    // Anonymous and admin calls (monitoring, the operator) get no low-latency scheduling.
     if (this.owner === null || this.#rules.access === "admin")
       return queue.nextMessage(lane, this.#waits, bytes);
     queue.noteActive(lane);

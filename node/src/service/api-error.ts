@@ -16,7 +16,7 @@ export interface ApiErrorExtras {
   readonly revision?: number;
   /** LIMIT_REACHED: how long the client should wait before it retries. Default: about a second. */
   readonly waitMs?: number;
-  /** LIMIT_REACHED: the API holds the response until this resolves with the delay in ms. */
+  /** For LIMIT_REACHED: the response is delayed until this resolves, with the delay in ms. */
   readonly delay?: Promise<number>;
   /** For a stale read that found no key, the age of the data that it read, in ms. */
   readonly age?: number | "unknown" | null;
@@ -69,7 +69,7 @@ export function toApiError(error: unknown, mutates: boolean): ApiError {
     return new ApiError("SEALING_KEY_MISSING", error.message, { cause: error });
   }
   const extras = { cause: error, ...(mutates ? ({ outcome: "unknown" } as const) : {}) };
-  // Storage failed while it read for this call.
+  // Report a failed disk read as CORRUPT, whether the cause is damaged data or an I/O error.
   if (["CORRUPT", "IO"].includes(codeOf(error))) {
     return new ApiError("CORRUPT", "the disk of this node is damaged", extras);
   }

@@ -56,7 +56,7 @@ export interface AuditEntry {
   readonly outcome: string;
 }
 
-/** An audit entry whose `about` may be a function. It isn't called if the entry is only counted. */
+/** An audit entry whose details may be computed lazily, only if the entry is actually written. */
 export interface LazyAuditEntry extends Omit<AuditEntry, "about"> {
   readonly about: object | (() => object);
 }
@@ -73,15 +73,15 @@ export interface Audit {
   /** The key prefixes whose reads are also recorded in the audit log. */
   readonly readRanges: readonly KeyRange[];
   /**
-   * Call this before an action that `note` records.
+   * Checks that the audit log accepts entries, before a login or another action is attempted.
    * @throws ApiError OVERLOADED if the log is blocked, so that the action couldn't be recorded
    */
   admit(): void;
   /**
-   * Call this before a change. If the client has used up its share of the queue, it returns a
-   * promise, and waits for up to `waitMs`.
-   * @param chars the size of the entry's `about` (`charsOf`)
-   * @throws ApiError OVERLOADED as `admit`, or if there is no room and nothing may be dropped
+   * Reserves queue space for a change's audit entry, before the change. If the client has used up
+   * its share of the queue, it returns a promise, and waits for up to `waitMs`.
+   * @param chars the size of the entry's details (`charsOf`)
+   * @throws ApiError OVERLOADED if the log is blocked, or is full and may drop nothing
    */
   reserve(
     actor: Actor,
@@ -92,9 +92,9 @@ export interface Audit {
   record(actor: Actor, entry: AuditEntry): void;
   /** Records a read before it's served. @throws ApiError OVERLOADED as `reserve` */
   recordRead(actor: Actor, entry: AuditEntry): void;
-  /** Records a rejected request. Beyond a budget, it's only counted, which is cheap. */
+  /** Records a rejected request. Above a rate limit, it's only counted, which is cheap. */
   reject(actor: Actor, entry: LazyAuditEntry): void;
-  /** Records a login or a write that changed nothing. Beyond a budget, it's only counted. */
+  /** Records a login or a write that changed nothing. Above a rate limit, it's only counted. */
   note(actor: Actor, entry: LazyAuditEntry): void;
   stats(): AuditStats;
 }
@@ -349,7 +349,7 @@ export class AuditedReplica implements ReplicaPort {
     } else if (result.type !== "transaction") this.#audit.note(this.#actor, entryOf(whole, result));
   }
 
-  /** Records a retried write with its first attempt's revision, which may not be logged yet. */
+  /** Audits a retried write with its first attempt's revision, as that may have no entry yet. */
   async #recordRepeat({ action, about }: Description, record: number): Promise<void> {
     // Ignore a failed read: the caller reads the same record and reports the failure.
     const first = await this.#replica.idempotencyRecord(record).catch(() => undefined);
@@ -496,7 +496,7 @@ function markRecorded(error: unknown): void {
   if (error instanceof Error) recordedErrors.add(error);
 }
 
-/** Whether an error, or the one that it was converted from, already has an entry. */
+/** Reports whether an error or its cause is already recorded in the audit log. */
 function isRecorded(error: Error): boolean {
   const { cause } = error;
   return recordedErrors.has(error) || (cause instanceof Error && recordedErrors.has(cause));

@@ -126,9 +126,7 @@ export class Gate {
   readonly #clients: Clients;
   readonly #shards: ShardAccess | undefined;
   readonly #forwardedAdmins = new WeakSet<Caller>();
-  /**
-   * The last ports returned. Reuse saves an allocation per request, and lets gets share a batch.
-   */
+  /** Cached ports to the local replica. Sharing them saves allocations and lets gets be batched. */
   #reading: LocalReplica | null = null;
   #writing: LocalReplica | null = null;
 
@@ -319,8 +317,8 @@ export class Gate {
   }
 
   /**
-   * Lets a caller use `nodeForAdmin`, because another node has checked its `admin` verb. The peer
-   * transport has authenticated that node. The audit log here names the caller.
+   * Grants admin access for a request that another node has authorized and forwarded. The peer
+   * transport has authenticated that node. This node's audit log names the original caller.
    */
   admitForwarded(caller: Caller): void {
     this.#forwardedAdmins.add(caller);
@@ -428,7 +426,7 @@ export class Gate {
   }
 
   /**
-   * Like `authorizeLeases`, but read-only and for any authenticated client.
+   * Returns a read-only port to the replica that holds the leases, for any authenticated client.
    * @throws ApiError UNAUTHENTICATED, or as `requireServing`
    */
   authorizeLeaseReads({ identity }: Caller): ReplicaPort {
@@ -532,7 +530,7 @@ function isWrite({ verb }: Permission): boolean {
   return verb === "write";
 }
 
-/** Reports whether a request counts against its client's disk allowance. Lease writes do too. */
+/** Reports whether a request writes keys or leases, and so counts against its disk allowance. */
 function isCharged(permissions: readonly Permission[]): boolean {
   return permissions.length === 0 || permissions.some(isWrite);
 }

@@ -91,7 +91,7 @@ const noUsage: UsageMeter = { countUsage: () => undefined, usage: [] };
 export class Service {
   /** Admission control. Every call of every API passes through it first. */
   readonly admission: Admission;
-  /** The gate's calls that need only a valid token. They give no access to the replica. */
+  /** Authentication and permission lookups that any valid token may use. They read no keys. */
   readonly gate: Pick<
     Gate,
     "authenticate" | "accessOf" | "accessRules" | "isSharded" | "positionFor" | "newestPositionFor"

@@ -200,7 +200,7 @@ export class ShardAdmin {
     const alive = former.find((one) => plan.replaced.includes(one.number) && one.leader !== null);
     if (alive !== undefined)
       throw conflict(`shard ${alive.number} still has a leader: stop its nodes`);
-    // Log incomplete ranges first, because a repeated recovery can no longer detect them.
+    // Log ranges with missing keys before the reset, after which they can't be detected.
     for (const { start, end } of plan.incomplete) {
       const range = { start: quote(start), end: quote(end) };
       this.#setup.log.warn(range, "no shard has all keys of this range: check it against a backup");
@@ -236,7 +236,7 @@ export class ShardAdmin {
     }
   }
 
-  /** Checks that all members route requests. Others would serve keys that have moved away. */
+  /** Checks that all members have sharding enabled, or they'd serve keys that have moved away. */
   async #checkMembers(shard: ShardClient, deadline: Deadline): Promise<void> {
     for (;;) {
       const silent = shard.links.find(({ report }) => report?.shard !== shard.number);

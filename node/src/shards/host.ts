@@ -131,8 +131,8 @@ export class Host {
   }
 
   /**
-   * Returns this shard's quota usage. During a move, two shards have the same records. The
-   * non-owner subtracts all of them, which is too much only if some lie outside the quota's prefix.
+   * Returns this shard's quota usage, minus all records that it holds for a move but doesn't own.
+   * The result is too low if some of those records lie outside the quota's prefix.
    */
   usage(): readonly QuotaUsage[] {
     const state = this.#setup.driver().status().state.settings.sharding;

@@ -87,7 +87,7 @@ export class Shards implements Router, OtherShards {
     steps.push(() => this.backups.endOverduePause());
     if (shard === 0) steps.push(() => this.#coordinator.step());
     const tasks = steps.map((step) => async () => !topology.isDetached && step());
-    // This runs on a removed shard too: its nodes still serve clients and report its revision.
+    // Even a removed shard follows the others' revisions, since its nodes still serve clients.
     tasks.push(() => mover.followClock());
     for (const task of tasks) this.#lead(task).catch((error: Error) => runtime.fatal(error));
   }
@@ -151,7 +151,7 @@ export class Shards implements Router, OtherShards {
 
   /** The current hotspots. Only the leader of shard 0 knows them. */
   get hotspots(): readonly Hotspot[] {
-    // Shards are no longer measured once only shard 0 is left.
+    // Report none if only shard 0 is left: measuring has stopped, so the list would be stale.
     const isSurveying = this.#host.role() === "leader" && this.topology.isSharded;
     return isSurveying ? this.#coordinator.hotspots : [];
   }
@@ -166,7 +166,7 @@ export class Shards implements Router, OtherShards {
     const isAdopted = move && shards[move.to]?.position.state?.adopted === move.id;
     const reported = shards.flatMap((shard) => {
       const report = shard === own ? ownReport : shard.report;
-      // Right after a move, the source may still count records that the target already counts.
+      // Skip the source's report from before a move: it counts records that the target now has.
       const isOutdated =
         isAdopted && shard.number === move.from && (report?.decidedMove ?? 0) < move.id;
       return isOutdated ? [] : (report?.usage ?? []);
@@ -270,7 +270,7 @@ export class Shards implements Router, OtherShards {
     const { topology } = this;
     let lastProblem = "";
     while (this.#stopTicks !== null) {
-      // A leader that is shutting down reports another role, but must still end an overdue freeze.
+      // Keep running during shutdown, because this node may still have to unblock a move's writes.
       const mayLead = this.#published?.role === "leader" || this.#isLeaving;
       const changed = (mayLead ? topology.changed : this.#elected).wait();
       const hasJoined = topology.own.position.state !== null;

@@ -37,7 +37,7 @@ export interface OpenFile {
   truncate(size: number): void;
   /** Calls fdatasync. The file's contents and size are durable when it returns. */
   sync(): void;
-  /** Like `sync`, but asynchronous. `done` is called once, with the error if there was one. */
+  /** Calls fdatasync in the background, then calls `done` once, with the error if any. */
   syncLater(done: (error: unknown) => void): void;
   close(): void;
 }

@@ -55,7 +55,7 @@ export interface LogAndStateSetup {
   readonly root: string;
   readonly states: StateDirectories;
   readonly options: StorageOptions;
-  /** Identifies this run of the process. Only its own commands produce results. */
+  /** Identifies this run of the process. Results are returned only for commands it proposed. */
   readonly origin: number;
   /** Returns random numbers in [0, 1), for the log's checksum salts. */
   readonly random: () => number;
@@ -263,13 +263,13 @@ export class LogAndState {
     else this.#setup.states.discard(installation.engine, installation.state, done);
   }
 
-  /** See `StateMachine.countUsage`. The counting continues after a snapshot install. */
+  /** Starts counting keys and bytes under these prefixes, even across snapshot installs. */
   countUsage(prefixes: readonly Uint8Array[]): void {
     this.#countedPrefixes = prefixes;
     this.#state.countUsage(prefixes);
   }
 
-  /** See `StateMachine.retainHistory`. The setting also applies after a snapshot install. */
+  /** Keeps the history from this revision on despite compaction, even across snapshot installs. */
   retainHistory(revision: number): void {
     this.#keepHistoryFrom = revision;
     this.#state.retainHistory(revision);

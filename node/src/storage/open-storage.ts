@@ -90,7 +90,7 @@ export async function openStorage(setup: OpenStorageOptions): Promise<OpenedStor
   client.open(await readers.open(access));
   const close = async (): Promise<void> => {
     await readers.closeAll();
-    // After an error there is nothing left to make durable.
+    // Skip the final sync if the writer thread has already stopped because of an error.
     if (!client.isStopped) await new Promise<void>((resolve) => client.close(resolve));
     client.stop();
     await thread.terminate();

@@ -31,7 +31,7 @@ function replaceCallback(
   if (typeof slot !== "number" || socket.destroyed) return;
   const original: Callback = Reflect.get(parser, slot);
   Reflect.set(parser, slot, replace(original.bind(parser)));
-  // Restore it in `remove`, the first step of freeing. After a CONNECT, that precedes the close.
+  // Restore the callback when Node starts freeing the parser, which can precede socket close.
   const remove: Callback = Reflect.get(parser, "remove");
   Reflect.set(parser, "remove", () => {
     Object.assign(parser, { [slot]: original, remove });
@@ -63,7 +63,7 @@ export function limitParsers(server: Server, ready: "connection" | "secureConnec
     const abortIfUnfinished = (): void => {
       if (Reflect.get(socket, "parser")?._headers.length > 0) abortHttp1(socket);
     };
-    // The parser calls `kOnHeaders` after every 32 headers, to move them to the heap.
+    // Track a connection once its request has 32 headers, when the parser calls `kOnHeaders`.
     replaceCallback(socket, "kOnHeaders", (onHeaders) => (...args) => {
       unfinished.add(abortIfUnfinished);
       return onHeaders(...args);

@@ -3,7 +3,7 @@
  * 150 KB of heap before there is a call to charge for them.
  */
 
-/** Maximum connections with unfinished headers. An ordinary client finishes before it's hit. */
+/** Maximum connections partway through sending many headers. Beyond it, the oldest is closed. */
 export const UNFINISHED_HEADERS_MAX = 128;
 
 export class UnfinishedHeaders {

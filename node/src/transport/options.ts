@@ -75,7 +75,7 @@ export interface TransportLimits {
 
 /** The default transport limits, before a node's settings are applied. */
 export const defaultTransportLimits: TransportLimits = {
-  // This fits twice `raft.appendBytesMax` and the largest `limits.bodyBytesMax`.
+  // Twice the largest Raft append or the largest request body must fit in one frame.
   frameBytesMax: 512 * 1024 * 1024,
   queueMessagesMax: 4096,
   queueBytesMax: 64 * 1024 * 1024,
@@ -99,9 +99,9 @@ export const defaultTransportLimits: TransportLimits = {
   snapshotsReceivedMax: 2,
   snapshotStallMsMax: 120_000,
   queryBytesMax: 4 * 1024,
-  // This is several times the size of the longest metrics history that a member returns.
+  // A response must hold a member's longest metrics history. This allows several times that.
   queryResponseBytesMax: 1024 * 1024,
-  // The queries of six peers together stay below `pendingHandshakesMax`.
+  // Low enough that six peers' queries together stay below the limit on pending handshakes.
   queriesPerPeerMax: 8,
   queryMsMax: 120_000,
 };

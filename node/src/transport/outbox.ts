@@ -98,7 +98,7 @@ export class Outbox {
   #enqueue(message: PeerMessage): void {
     const { queueMessagesMax, queueBytesMax } = this.#options.limits;
     const bytes = queuedBytes(message);
-    // One message always fits: an entry may have been written under higher limits than this node's.
+    // An empty queue accepts any size: an entry may exceed this node's limits and must be sent.
     const isTooMuch = this.queueMessages > 0 && this.#queueBytes + bytes > queueBytesMax;
     if (this.queueMessages >= queueMessagesMax || isTooMuch) {
       this.#options.counters.messagesDropped += 1;

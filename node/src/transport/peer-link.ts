@@ -33,7 +33,7 @@ interface LinkRenewalOptions {
   attempt(done: (outcome: HandshakeOutcome) => void): () => void;
   /** Called when the connection should be replaced by one with newer certificates. */
   renew(): void;
-  /** Reports a failed attempt. `repeated` is set if it has failed before. */
+  /** Reports a failed connection attempt. `repeated` is set if the failure is already known. */
   rejected(rejection: RejectedSocket, repeated: boolean): void;
 }
 
@@ -145,7 +145,7 @@ export class PeerLink {
     this.#outbox = new Outbox(options);
   }
 
-  /** The only incarnation under which the peer may connect. */
+  /** The ID of the peer's admitted data directory. The peer can't connect with any other. */
   get incarnation(): Incarnation {
     return this.#options.incarnation;
   }

@@ -92,7 +92,7 @@ export class Queries {
     return await promise;
   }
 
-  /** Admits a query. It allows twice the sender's limit, as the sender sees queries end first. */
+  /** Rejects a peer's query at twice the per-peer limit, as senders free their slots first. */
   admit(peer: NodeId): RejectionReason | null {
     const { queriesPerPeerMax } = this.#context.options.limits;
     return countOf(this.#incoming, peer) >= 2 * queriesPerPeerMax ? "tooManyQueries" : null;

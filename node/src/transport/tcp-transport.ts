@@ -84,8 +84,8 @@ export class TcpTransport implements Transport {
   send(to: NodeId, message: PeerMessage): void {
     this.#assertAddressed(to, message);
     const link = this.#links.get(to) ?? this.#leaving.get(to)?.link;
-    // While the link's connection is being replaced, queue messages for it, because the inbound one
-    // may close at the same moment. Urgent messages may be lost, but must not wait.
+    // During a reconnect, queue messages rather than use the peer's inbound connection, which may
+    // close too. Urgent messages, such as heartbeats, take that risk so that they don't wait.
     const isWaiting = link?.renewing === true && !isUrgent(message);
     // A joining node responds to its leader on the leader's own connection until it has the
     // leader's address from the log.

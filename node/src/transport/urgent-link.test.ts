@@ -171,7 +171,7 @@ test("a busy main connection isn't considered dead while the urgent one responds
   const { a, b, relay } = await connected(t);
   await becomesUrgent(a, relay);
   relay.hold();
-  // When a peer dials, the connection to it is probed: the peer may have restarted elsewhere.
+  // b now dials a, so a probes its own connection to b, in case b has restarted elsewhere.
   b.transport.setPeers([a.member()]);
   await until(() => a.transport.stats().inboundConnections === 1, "b dials too");
   await turns(100);

@@ -23,9 +23,9 @@ export interface UrgentLinkOptions extends OutboxOptions {
 }
 
 /**
- * Reports whether a message may overtake log entries: Raft messages without entries, and the clock
- * by which forwarded writes expire. An empty append may not, because the follower would reject it
- * and the leader would resend everything in flight.
+ * Reports whether a message may overtake queued log entries. True for the leader's clock messages
+ * and all Raft messages except AppendEntries. Even an empty AppendEntries must stay in order, or
+ * the follower would reject it and the leader would resend everything in flight.
  */
 export function isUrgent(message: PeerMessage): boolean {
   if (message.type === "raft") return message.message.type !== "appendEntries";
@@ -71,7 +71,7 @@ export class UrgentLink {
       this.#connection.beat(nowMs);
       if (waitedMs >= urgentRetryMsMax) this.#attempts = 0;
     } else if (this.#cancelDial === null) {
-      // The delay doubles with each attempt, because every unnoticed break loses heartbeats.
+      // Redial with exponential backoff, as a connection that keeps breaking loses heartbeats.
       const pauseMs = Math.min(urgentRetryMsMax, pingMs * 2 ** Math.min(this.#attempts - 1, 30));
       if (waitedMs >= pauseMs) this.#dial(nowMs);
     }

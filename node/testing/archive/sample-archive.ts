@@ -82,7 +82,7 @@ export class SampleArchive implements Archive {
     return this;
   }
 
-  /** Adds a log segment. @param change its `forkAt` is the first entry of a different term */
+  /** Adds a log segment to the archive. Entries have term 1, or 2 from `change.forkAt` on. */
   log(
     first: number,
     last: number,

@@ -164,7 +164,7 @@ export class MemoryEngine implements Engine {
   }
 
   approximateBytes(): number {
-    // Counting bytes would need a full scan, and the simulation's limits count rows anyway.
+    // Return the row count as the size, because adding up the bytes would need a full scan.
     return this.#tree.size;
   }
 

@@ -156,7 +156,7 @@ class ModelRun {
     this.#apply(Array.from({ length: count }, (_, at) => this.#drawEntry(first + at)));
   }
 
-  /** Applies import steps. Not allowed during a scan, since a step may add to its revision. */
+  /** Applies random import commands. Don't call it during a scan, whose result could change. */
   #import(): void {
     const isDue = this.#log.length < this.#importsUntil;
     if (!isDue && !this.#model.import.isActive) return;
@@ -359,7 +359,7 @@ class ModelRun {
       rowsOf(engine, TAG_HISTORY).map(({ key }) => decodeHistoryKey(key).segment),
     );
     const old = [...segments].filter((segment) => segment <= compactRevision);
-    // An import can add to a revision after it was compacted.
+    // Allow one leftover history segment if an import wrote at the compacted revision.
     const isImported = this.#model.import.revision === compactRevision;
     const oldMax = revision === compactRevision ? Number(isImported) : 2;
     assert.ok(

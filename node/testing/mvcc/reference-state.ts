@@ -43,8 +43,8 @@ interface ModelReencryption {
   /** The revision at which re-encryption finished. */
   readonly revision: Revision;
   /**
-   * Keys that existed when the store was assumed to be empty. A cluster is empty at revision 1, but
-   * the model has no bootstrap entry, so that revision is its first write.
+   * The number of keys that existed at revision 1, which key rotation assumes to be empty. That
+   * holds for a real cluster, but in the model, revision 1 is the first write.
    */
   readonly skipped?: number;
 }

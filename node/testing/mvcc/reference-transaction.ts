@@ -25,7 +25,7 @@ function contains({ start, end }: KeySpan, key: string): boolean {
     : key >= textOf(start) && (end.length === 0 || key < textOf(end));
 }
 
-/** The original length of each re-encrypted value, which determined where the value is stored. */
+/** Each value's length before re-encryption, which decided if it's stored in its key's row. */
 const putLengths = new WeakMap<Uint8Array, number>();
 
 function putLength(value: Uint8Array): number {

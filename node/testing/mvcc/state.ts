@@ -128,7 +128,7 @@ export function drawScan(draw: Draw, revision: Revision): ScanRequest {
   };
 }
 
-/** Groups a scan by a tricky delimiter: keys end with it, equal it or contain it twice. */
+/** Returns a scan that groups keys by a delimiter, which keys may end with, equal or repeat. */
 export function groupingOf(request: ScanRequest, number: number): ScanRequest {
   const delimiter = HARD_KEYS[number % HARD_KEYS.length] ?? bytes("a");
   return { ...request, countMax: 0, grouping: { delimiter, prefixBytes: number % 3 } };

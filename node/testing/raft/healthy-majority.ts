@@ -27,15 +27,15 @@ function sizeOf(set: NodeSet): number {
 interface PossibleConfiguration {
   readonly voters: NodeSet;
   readonly learners: NodeSet;
-  /** The node that has this configuration's entry and acts on it. Null once it was applied. */
+  /** The node whose log has this pending configuration. Null for the applied configuration. */
   readonly holder: NodeSet | null;
 }
 
 /**
- * Returns the largest sets of nodes whose loss leaves a majority. While a membership change is
- * pending, the survivors must be a majority before and after it, because they can't know whether it
- * was committed. A change is ignored if only lost nodes have it, or non-leaders that it removes
- * from the voters.
+ * Returns the largest sets of nodes whose loss leaves a majority. During a membership change, the
+ * survivors must be a majority of both the old and the new voters, because they can't know if it
+ * was committed. A change is ignored if every node that has it in its log is either lost or a
+ * non-leader that the change removes from the voters.
  * @param mayPromoteLost whether a surviving leader may promote learners right after their loss
  */
 export function largestLosses(
@@ -78,7 +78,7 @@ function possibleConfigurations(cluster: TestCluster): readonly PossibleConfigur
     }
   };
   const addLater = (entry: Entry, holder: number): void => {
-    // Skip configurations up to the applied one: the committed log overwrites such leftovers.
+    // Ignore configuration entries at or before the newest applied one: they're obsolete.
     if (entry.type !== "configuration" || entry.index <= (newest?.index ?? 0)) return;
     add(decodeConfiguration(entry.data), holder);
   };

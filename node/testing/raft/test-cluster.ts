@@ -58,7 +58,7 @@ export interface TestNode {
   random: number;
   holdsWrites: boolean;
   holdsApplies: boolean;
-  /** If true, log reads wait for the node's next step, and snapshots for a second delivery. */
+  /** If true, log reads finish a step late, and a snapshot installs on its second delivery. */
   holdsReads: boolean;
   /** Queued inputs that the node processes first in its next step. */
   inbox: Input[];
@@ -344,7 +344,7 @@ export class TestCluster {
     if (isWanted) {
       disk.install(packet.snapshot);
       this.trace(`${id} installed the snapshot up to ${metadata.index}`);
-      // Report the install first, because queued inputs may refer to entries that the log has now.
+      // Put the install event ahead of queued inputs, which may refer to the snapshot's entries.
       inbox.unshift({ type: "snapshotInstalled", snapshot: metadata });
       this.step(id, []);
     }

@@ -244,7 +244,7 @@ const self: Member = {
   role: "voter",
 };
 
-/** The node's incarnation ID after `makeBlank`. */
+/** The ID of the empty data directory that the fake node reports after `makeBlank`. */
 export const blankIncarnation: Incarnation = toIncarnation("b".repeat(32));
 
 export class MemoryNode implements NodeService {

@@ -27,7 +27,7 @@ import { SimulatedFiles } from "./simulated-files.ts";
 
 export const SIMULATED_ROOT = "/data";
 
-/** Small sizes, so that segments roll and tails overflow within a short simulation. */
+/** Tiny storage limits, so that even a short simulation fills log segments and caches. */
 export const SIMULATED_STORAGE: StorageOptions = {
   segmentBytes: 32 * 1024,
   logBytesMax: 1024 ** 3,
@@ -143,7 +143,7 @@ export class SimulatedDisk {
     return joinMember(this.files, SIMULATED_ROOT, { ...record, log: this.#logOptions() });
   }
 
-  /** Simulates `restoreMember`: the log begins after a state that `forceNewCluster` prepared. */
+  /** Creates a member on this disk from a restored state, with an empty log that follows it. */
   restore(identity: Identity, engine: MemoryEngine): void {
     const { appliedIndex: index, appliedTerm: term } = StateMachine.open(engine).summary;
     this.states.add(stateName(1), engine);

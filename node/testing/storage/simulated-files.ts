@@ -76,7 +76,7 @@ export class SimulatedFiles implements Files {
     return this.#operations;
   }
 
-  /** Cuts the power at the `count`-th change from now, before it or after it but unsynced. */
+  /** Schedules a power cut just before or just after the `count`-th disk change from now. */
   crashAfter(count: number): void {
     this.#crashAt = this.#operations + count;
   }

@@ -81,7 +81,7 @@ export function openSimulatedStorage(setup: SimulatedStorageSetup): SimulatedSto
     monotonicMs: () => setup.time.monotonicMs(),
     defer: (task) => thread.defer(task),
     onError: (error) => {
-      // Compare the error by name, because the disk may come from another release's code.
+      // Detect a simulated crash by name, as its class may come from another release's code.
       if (!(error instanceof Error) || error.name !== "SimulatedCrash") return;
       thread.end();
       setup.onPowerLoss(error);

@@ -86,7 +86,7 @@ export class Controller {
     queue.forget(textOf(key));
     metrics.noteReconcile("gone", tookMs);
     metrics.forgetCluster(key);
-    // The deletion of each child triggers another reconcile.
+    // Log the cluster's deletion only once, although each deleted child triggers a reconcile.
     if (this.#present.delete(textOf(key))) {
       log.info({ ...key }, "the KVCluster is gone, or another operator manages it");
     }
@@ -104,7 +104,7 @@ export class Controller {
     metrics.noteReconcile(hasFailed ? "failed" : "ok", tookMs);
     metrics.noteActions(done.length);
     const succeededAt = hasFailed ? null : clock.now();
-    // Export no conditions for a shard: its parent's cover it, and it would alert before joining.
+    // Shards export no condition metrics: the parent's cover them, and a new shard would alert.
     if (result.cluster.spec.shardOf === undefined) metrics.noteCluster(key, status, succeededAt);
     else metrics.noteAttempt(key, succeededAt);
     for (const failure of failures) this.#reportFailure(key, failure);

@@ -193,7 +193,7 @@ interface Release {
 }
 
 /**
- * Removes an owner from a claim and marks it, in one write.
+ * Removes an owner reference from a volume claim and adds labels or annotations, in one write.
  * @throws KubeError conflict: the claim was deleted or changed meanwhile
  */
 async function releaseClaim(

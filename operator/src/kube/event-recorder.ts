@@ -29,8 +29,8 @@ const REPEAT_AFTER_MS = 3_600_000;
 const SERIES_WRITE_MS = 300_000;
 const REMEMBERED_MAX = 2000;
 /**
- * The burst of Events per object and type, refilled by one every ten seconds. It bounds notes with
- * numbers, which never repeat. Scaling 3 → 5 → 3 takes 27. Warnings have their own limit, so that
+ * The burst limit of Events per object and type. One more is allowed every ten seconds. For
+ * comparison, scaling from 3 to 5 nodes and back records 27. Warnings have their own limit, so that
  * Normal Events can't crowd them out.
  */
 const BURST_MAX = 100;

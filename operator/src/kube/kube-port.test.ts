@@ -375,7 +375,7 @@ test("a fresh read reads StatefulSet, pods and claims again, and lists no Secret
       request.reply(200, { metadata: { ...metadata, labels }, data });
     } else if (request.path.endsWith("/store-keyring")) {
       const { metadata } = Object(wireObject("store-keyring", "1"));
-      // The object is owned but lost its label. It must be disowned before data can be retained.
+      // This Secret lost its label but is still owned by the KVCluster, so it must be observed.
       request.reply(200, { metadata: { ...metadata, ownerReferences: [controllerRef(cluster)] } });
     } else if (/(store-peer|data-store-2)$/.test(request.path)) {
       request.reply(200, wireObject(request.path.split("/").at(-1) ?? "", "1"));

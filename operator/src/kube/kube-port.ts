@@ -106,7 +106,7 @@ class ApiServerPort implements KubePort {
     const intent = {
       apiVersion: `${API_GROUP}/${API_VERSION}`,
       kind: "KVCluster",
-      // Kubernetes 1.37 ignores a uid here, but the resourceVersion is unique across objects.
+      // The resourceVersion alone guards against a recreated object. Kubernetes ignores a uid.
       metadata: { namespace, name, resourceVersion: version },
       status,
     };

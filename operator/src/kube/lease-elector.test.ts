@@ -20,7 +20,7 @@ interface Candidate {
   readonly failures: string[];
   /** Resolves with the signal that the work gets once the candidate becomes leader. */
   readonly leading: Promise<AbortSignal>;
-  /** Resolves with the work's second signal, which aborts only when the Lease is lost. */
+  /** Resolves with the abort signal that tells the leader's work that the Lease is lost. */
   readonly holding: Promise<AbortSignal>;
   /** Finishes the leader's work, which otherwise runs forever. */
   readonly finish: () => void;

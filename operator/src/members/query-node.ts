@@ -6,7 +6,7 @@ import type { NodeView } from "../model/index.ts";
 /** The timeout of each of two rounds: first readiness, then a member's status and version. */
 const ROUND_TIMEOUT_MS = 1_500;
 
-/** The node itself waits up to two seconds for shards that don't respond. */
+/** The timeout of a shard map query. It exceeds the 2 s that a node waits for other shards. */
 const SHARDS_TIMEOUT_MS = 5_000;
 
 export interface QueryOptions {
@@ -28,12 +28,12 @@ export async function queryNode(
     return { pod, type: "unreachable", why: describe(error) };
   }
   if (readiness.node !== pod) {
-    // IP addresses are reused, so another pod may respond.
+    // Treat the pod as unreachable if another node responds, since pod IP addresses are reused.
     return { pod, type: "unreachable", why: `node "${readiness.node}" responds at its address` };
   }
   const hasMap =
     readiness.leader !== null && (shardsFrom === "all" || shardsFrom === readiness.role);
-  // Members don't depend on the version, the encryption keys or the shard map.
+  // Only the cluster status is needed to manage members, so the other queries may fail.
   const [status, own, shards, backup] = await Promise.all([
     queryStatus(readiness, client),
     client.status({ timeoutMs: ROUND_TIMEOUT_MS }).catch(toNull),

@@ -41,11 +41,11 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
 
   async queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]> {
     const clients = this.#connections.open(cluster, access);
-    // In a sharding dry run, each node reports only its own clients, so all must be queried.
+    // Ask every node for the shard map during a dry run, as each lists only its own clients.
     const isDryRun = cluster.status?.sharding?.dryRun !== undefined;
     const from = isDryRun ? "all" : hasSharding(cluster) ? "leader" : "none";
     const { backup, encryption, shardOf } = cluster.spec;
-    // An archive needs its keys even after `spec.backup` is removed.
+    // Query the backup status before deleting old keys too, since an archive may still need them.
     const withBackup =
       shardOf === undefined && (backup ?? encryption.deleteOldKeysAfter) !== undefined;
     const options = { shardsFrom: from, withBackup } as const;

@@ -14,7 +14,7 @@ export const STORE_LABEL = "kvcluster.io/store";
 export const SHARD_LABEL = "kvcluster.io/shard";
 /** Annotation on a shard's KVCluster: the spec that its parent has given it, as JSON. */
 export const SPEC_ANNOTATION = "kvcluster.io/given-spec";
-/** On a shard's pod template: the last `kubectl rollout restart` of its parent. */
+/** Annotation that restarts a shard's pods after a `kubectl rollout restart` of its parent. */
 export const PARENT_RESTART_ANNOTATION = "kvcluster.io/parent-restarted-at";
 /** Label that tells the two Services apart: `client` or `peers` (with the metrics port). */
 export const SERVICE_LABEL = "kvcluster.io/service";
@@ -48,7 +48,7 @@ export const NODE_CONTAINER = "node";
 export const RESTORE_CONTAINER = "restore";
 /** The claim template of the first volume generation; a claim is `data-POD`. */
 export const CLAIM_TEMPLATE = "data";
-/** Annotation on a recovery's pods and new claim: the request and the data that they're for. */
+/** Annotation on a recovery's pods and claim that names the KVRestore and the source data. */
 export const SUBJECT_ANNOTATION = "kvcluster.io/recovery-subject";
 /** Annotations on a committed recovery's new claim: the cluster IDs before and after. */
 export const recoveredAnnotations = {
@@ -63,14 +63,14 @@ export const TLS_VOLUME = "node-tls";
 export const ARCHIVE_LABEL = "kvcluster.io/archive-of";
 /** Annotation on the pod that plans a restore: the hash of the spec's restore request. */
 export const REQUEST_ANNOTATION = "kvcluster.io/restore-request";
-/** Annotation on a promoted standby's pods: the restore plan that they finish with. */
+/** Annotation that promotes a standby: it gives its pods the point to restore up to. */
 export const PLAN_ANNOTATION = "kvcluster.io/restore-plan";
 export const archiveVolumes = {
   location: "archive",
   recoveryKey: "recovery-key",
   plan: "restore-plan",
 } as const;
-/** Names of the volumes in a pod that the operator makes; `backup` is in the pod of a restore. */
+/** The volume names that the operator uses in its pods. Users' volumes can't have them. */
 export const ownVolumes: readonly string[] = [
   CLAIM_TEMPLATE,
   ...["config", "access", "auth", "keyring", "peer", "issuers", "backup", TLS_VOLUME],
@@ -112,7 +112,7 @@ export const paths = {
 /** The issuer and audience of the HS256 tokens of administrators and the operator. */
 export const ADMIN_ISSUER = "kvcluster";
 
-/** `iss` of clients that show a certificate instead of a token. */
+/** The issuer name (`iss`) given to clients that authenticate with a TLS certificate. */
 export const CERTIFICATE_ISSUER = "client-certificate";
 
 /** Pod annotation that makes the kubelet refresh the policies file (plan/secrets/users.ts). */

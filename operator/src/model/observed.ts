@@ -119,7 +119,7 @@ export type RestoreOutcome =
       readonly clusterId: string;
       readonly keys: number | null;
       readonly revision: number | null;
-      /** Where a salvage found the newest data. Missing if an earlier attempt had completed it. */
+      /** Whether the recovery used a member's data or the archive. Omitted on a repeated run. */
       readonly newest?: { readonly source: "Member" | "Archive"; readonly reason: string };
     }
   | { readonly type: "failed"; readonly why: string }
@@ -169,7 +169,7 @@ export interface ObservedClaim {
   readonly capacity: string | null;
   /** The claim's storage class. Omitted or empty if it has none. */
   readonly storageClassName?: string;
-  /** The storage class that the spec requested. Omitted if the StatefulSet didn't create it. */
+  /** The storage class that the spec named when the StatefulSet created this claim, if it did. */
   readonly requestedClass?: string;
   readonly isDeleting: boolean;
   /** Whether the KVCluster owns the claim, so that both are deleted together. */
@@ -218,11 +218,11 @@ export type NodeView =
       readonly type: "responded";
       readonly phase: NodePhase;
       readonly isReady: boolean;
-      /** Whether the node works, but its pod isn't ready because its shard isn't in the store. */
+      /** Whether the node is unready only because its shard isn't part of the sharded store. */
       readonly isDetached?: boolean;
       /** The response to `GET /v1/shards`. Only the nodes of shard 0 are queried. */
       readonly shards?: ShardsResponse;
-      /** The response to `GET /v1/backup`. Only from shard 0's leader, if the spec needs it. */
+      /** The response to `GET /v1/backup`. Only the leader of shard 0 is queried for it. */
       readonly backup?: BackupStatus;
       /** Why the node isn't ready, from `/readyz`. */
       readonly reasons: readonly string[];
@@ -231,7 +231,7 @@ export type NodeView =
       readonly version: string | null;
       /** The state of the encryption keys, which only the leader reports. */
       readonly keys?: ReportedKeys;
-      /** Why writes fail on this node. Omitted: there are none. */
+      /** The node's alarms, such as a full disk, which make writes fail. Omitted if none. */
       readonly alarms?: readonly Alarm[];
     };
 
@@ -293,7 +293,7 @@ export interface ObservedSecret {
   readonly error: string | null;
 }
 
-/** What decides whether a Secret is deleted with its KVCluster. */
+/** The ownership fields of a Secret, which decide whether it's deleted with its KVCluster. */
 export type ObservedOwnership = Pick<
   ObservedSecret,
   "name" | "isOwned" | "hasDeletedOwner" | "lacks"
@@ -343,13 +343,13 @@ export interface ObservedCertificates {
   /** The Secrets in which the operator stores the CAs and the certificates. */
   readonly secrets?: readonly ObservedOwnership[];
   /**
-   * Pods created in this period (epoch ms) have keys from a Secret that was deleted since, so they
-   * can't use the new certificates. They do trust the CA that signed those.
+   * Pods created in this period (epoch ms) got their private keys from a Secret that has since been
+   * deleted. They must restart to use the reissued certificates.
    */
   readonly formerKeys?: { readonly from: number; readonly until: number };
 }
 
-/** The objects that have the name of a shard other than 0. They may belong to someone else. */
+/** The Kubernetes objects named like one shard (other than 0). They may not be ours. */
 export interface ObservedShard {
   readonly number: number;
   readonly cluster: KVCluster | null;
@@ -383,7 +383,7 @@ export interface Observed {
   readonly pods: readonly ObservedPod[];
   /** The pods that the StatefulSet can't create, by ascending ordinal. */
   readonly rejectedPods: readonly RejectedPod[];
-  /** The claims of all volume generations. `plan` moves non-current ones to `inactiveClaims`. */
+  /** All volume claims. The planner moves those that nodes don't mount to `inactiveClaims`. */
   readonly claims: readonly ObservedClaim[];
   readonly inactiveClaims?: readonly ObservedClaim[];
   readonly restorePod: ObservedRestorePod | null;

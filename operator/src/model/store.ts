@@ -34,7 +34,7 @@ export function shardNames({ metadata, spec, status }: KVCluster): readonly stri
   return Array.from({ length }, (_, number) => shardName(metadata.name, number));
 }
 
-/** The names of the objects that a KVCluster uses. A shard has only four of its own. */
+/** Returns the names of a KVCluster's objects. A shard shares all but four with its parent. */
 export function namesOf(cluster: KVCluster): ChildNames {
   const own = childNames(cluster.metadata.name);
   if (!isShard(cluster)) return own;

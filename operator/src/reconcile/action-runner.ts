@@ -64,7 +64,7 @@ export class ActionRunner {
         continue;
       }
       this.#done.push(what);
-      // No pod is recreated until the next pass has recreated the StatefulSet.
+      // Stop after deleting the StatefulSet: until it's recreated, deleted pods wouldn't return.
       if (action.type === "orphanStatefulSet") return;
     }
   }
@@ -89,7 +89,7 @@ export class ActionRunner {
     if (action.type === "removeMember" && action.isReplacement) await writer.publish();
     this.#hasChangedMuch = true;
     const result = await members.execute(decision.cluster, action, access);
-    // A bootstrap is the last action, so the status with the new cluster ID is written next.
+    // Remember a bootstrapped store's cluster ID, so that the next status write records it.
     if (result.type === "bootstrapped") writer.noteNewStore(result.clusterId);
   }
 

@@ -18,7 +18,7 @@ export function isManagedBy(own: string, cluster: KVCluster): boolean {
   return (classOf(cluster) ?? own) === own;
 }
 
-/** Returns the Event for a cluster that another operator manages. Null if the spec chose it. */
+/** Returns an Event saying that another operator manages the cluster, unless the spec names it. */
 export function otherOperatorEvent(own: string, cluster: KVCluster): EventIntent | null {
   if (cluster.spec.operatorClass !== undefined) return null;
   const reason: EventReason = "ManagedByOther";

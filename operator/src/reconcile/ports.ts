@@ -94,7 +94,7 @@ export interface NodeAccess {
   readonly caCerts: string;
 }
 
-/** `NodeAccess`, plus the nodes' responses, from which the leader is determined. */
+/** What the operator needs to call a store: credentials, pods, and each node's latest response. */
 export interface StoreAccess extends NodeAccess {
   readonly nodes: readonly NodeView[];
 }

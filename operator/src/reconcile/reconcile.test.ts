@@ -213,7 +213,7 @@ test("if the nodes can't be queried, the status is kept instead of reporting a l
   assert.deepEqual([ports.statuses, ports.events], [[], []]);
 });
 
-test("when a status is replanned for a newer resource, its new Events are recorded first", async () => {
+test("if the KVCluster changes during a reconcile, the recomputed status's Events are recorded before it's written", async () => {
   const ports = new Ports();
   const before = clusterWith();
   ports.fresh = { ...before, metadata: { ...before.metadata, generation: 2 } };

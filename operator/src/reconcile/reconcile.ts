@@ -40,7 +40,7 @@ export type ReconcileResult =
       /** The failures. If there are any, the pass is retried with backoff, not `requeueAfterMs`. */
       readonly failures: readonly Failure[];
       readonly requeueAfterMs: number;
-      /** Replaces the backoff if all failures are transient but unlikely to clear at once. */
+      /** A fixed retry delay, used in place of backoff if the failures take a while to clear. */
       readonly retryAfterMs?: number;
     };
 
@@ -63,7 +63,7 @@ export async function reconcile(parts: ReconcileParts, key: ClusterKey): Promise
 /** Delay until the next pass after an irreversible action. */
 const REQUEUE_AFTER_CHANGE_MS = 1_000;
 
-/** Delay until a rejected action is retried. */
+/** Delay before retrying an action that was rejected for now, such as an eviction. */
 const RETRY_REJECTION_MS = 5_000;
 
 export class Pass {
@@ -119,7 +119,8 @@ export class Pass {
   }
 
   /**
-   * Queries the nodes. There are none without the admin secret, which is created before any pod.
+   * Queries each node's state. If the admin secret doesn't exist yet, no pod does, so none is
+   * asked.
    * @returns null if the whole query failed. An unreachable node is a normal result.
    */
   async #askNodes(view: KubeView): Promise<StoreAccess | null> {

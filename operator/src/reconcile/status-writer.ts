@@ -148,7 +148,7 @@ export interface ReportContext {
   readonly generation: number;
   /** The current time, in ms since the epoch. */
   readonly now: number;
-  /** False if the status is the stored one, whose messages already include earlier failures. */
+  /** Whether this reconcile computed the status. False if it reuses the stored status. */
   readonly isPlanned: boolean;
 }
 

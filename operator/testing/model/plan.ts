@@ -72,7 +72,7 @@ export function makeCluster(
   };
 }
 
-/** A planner that applies only the StatefulSet, if its replicas, image or storage class differ. */
+/** A test planner that updates only the StatefulSet, when its replicas, image or class change. */
 export const planStatefulSetOnly: ChildrenPlanner = ({ statefulSet, cluster }, _, wants) => {
   const requestedClass = requestedClassOf(cluster);
   const hasClass = (statefulSet?.requestedClass ?? requestedClass) === requestedClass;

@@ -46,7 +46,7 @@ const changesOfUsers: ReadonlySet<string> = new Set([
 /** The faults that don't involve a user changing the KVCluster or its StatefulSet. */
 export const accidents: Chances = faults.filter(([, name]) => !changesOfUsers.has(name));
 
-/** All faults, and frequent changes of the storage class. `missing` provisions no volumes. */
+/** All faults, plus frequent changes of the storage class, at times to one that doesn't exist. */
 export const faultsWithMoves: Chances = [
   ...faults,
   [
@@ -92,15 +92,15 @@ function badEdit(world: World): void {
   world.editSpec({ image: `${what}:${random.below(3)}` });
 }
 
-/** Simulates `kubectl delete pvc` for one or all claims. Each stays while a pod uses it. */
+/** Simulates `kubectl delete pvc` for one or all claims. A claim remains while a pod uses it. */
 export function deleteClaims(world: World): void {
   const { kubernetes, random } = world;
-  // Skip this fault until the cluster ID is recorded, because the store has no data yet.
+  // Don't delete claims before the status has a cluster ID, because the store has no data yet.
   if (world.cluster.status?.clusterId === undefined) return;
   const isOfAll = random.chance(0.3);
   for (const claim of isOfAll ? kubernetes.claims : [random.pick(kubernetes.claims)]) {
     const pod = kubernetes.podAt(claim?.ordinal ?? -1);
-    // No operator can keep a pod that the StatefulSet controller is about to delete.
+    // A pod above the StatefulSet's replicas will be deleted, so it doesn't protect its claim.
     const isSurplus = (claim?.ordinal ?? 0) >= (kubernetes.statefulSet?.replicas ?? Infinity);
     const isProtected =
       !isSurplus && pod?.deletingUntil === null && kubernetes.isNodeUp(pod.nodeName);
@@ -218,7 +218,7 @@ export function heal(world: World, replicas: number): void {
     others.length === 0 &&
     kubernetes.claims.some(({ disk, isDeleting }) => isDeleting && disk?.nodeId === only?.id);
   world.editSpec({
-    // Scale up, as the operator advises when the only voter's claim is being deleted.
+    // If the only voter's claim is being deleted, scale to 3 so that its data gets copied.
     replicas: isLastCopy ? 3 : replicas,
     image: "kv:9",
     paused: false,

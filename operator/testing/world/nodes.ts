@@ -101,13 +101,13 @@ export class SimNodes {
     const voter = this.#world.store.voters().find(({ id }) => id === disk?.nodeId);
     if (voter === undefined || disk === null || !this.#world.store.isUp(voter.id, live)) return;
     if (!this.isServing(pod) && !pod.isUp) return;
-    // Allow the restart: there is no quorum to lose, and restarting may bring one back.
+    // Without a quorum, restarting a pod that isn't ready is allowed: it may restore the quorum.
     if (!this.#world.store.hasQuorum(this.#world.store.members, live) && !pod.isReady) return;
     this.#world.restartsByUs += 1;
     const others = this.#world.store.voters().length - 1;
     const { replicas } = this.#world.cluster.spec;
     const needed = Math.max(this.#world.store.othersNeeded(replicas), Math.min(replicas, 3) - 1);
-    // The operator can't add voters through a node that it can't reach.
+    // Too few other voters is a violation, unless the operator can't reach the pod to add more.
     if (others < needed && !isBad(pod, "hidden")) {
       throw new Violation(`${pod.name} is restarted, and only ${others} other voters exist`);
     }
@@ -208,7 +208,7 @@ export class SimNodes {
     else if (isReplacement)
       checkReplacement(this.#world, member, this.#world.cluster.spec.replicas);
     else checkScaleDown(this.#world, member);
-    // A wrong clock can cost clients a few errors, but never data.
+    // Check that the pod has left the Service, unless the operator's clock is set wrong.
     const isInService = pod?.isInService === true && this.#world.clockErrorMs === 0;
     if (isInService && this.isServing(pod)) {
       throw new Violation(`${member.name} is removed while the Service sends clients to it`);

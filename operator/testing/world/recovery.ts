@@ -167,7 +167,7 @@ export class SimRecovery {
     this.commits += 1;
   }
 
-  /** Checks that no node runs, and that no readable volume has a longer log than the new one. */
+  /** Checks a finished recovery: no node runs, and it chose the longest readable log. */
   #checkCommit({ disk }: SimClaim): void {
     const { kubernetes, store } = this.#world;
     if (kubernetes.pods.length > 0) throw new Violation("a recovery commits while nodes run");
@@ -202,7 +202,7 @@ export class SimRecovery {
     }
   }
 
-  /** Simulates the salvage tool with `--if-blank`, which keeps existing data. */
+  /** Simulates the tool that copies a surviving member's data to a new volume, if it's empty. */
   #salvage({ name, disk }: SimClaim, pod: SimRecoveryPod): RecoveryOutcome {
     const target = this.#claim(pod.target);
     if (target === undefined || disk === null) return { type: "failed", why: "it has no volume" };

@@ -23,7 +23,7 @@ function isIntact(scene: Scene, member: SimMember): boolean {
   return diskOf(scene, member)?.isCorrupt === false;
 }
 
-/** Checks that a majority has its data. Faults never destroy that, so only the operator can. */
+/** Checks that a majority of voters still has its data. If not, the operator destroyed it. */
 export function checkData(scene: Scene): void {
   const voters = scene.store.voters();
   const intact = voters.filter((voter) => isIntact(scene, voter));
@@ -96,7 +96,7 @@ export function checkMove(scene: Scene, member: SimMember, spec: KVClusterSpec):
 
 function isOnLostMachine(kubernetes: SimKubernetes, pod: SimPod | undefined): boolean {
   if (pod === undefined || pod.isUp) return false;
-  // The machine just came back, and its kubelet hasn't reported or removed the pod yet.
+  // Count a machine that just came back as lost until its kubelet reports or removes the pod.
   const isHanging = pod.deletingUntil !== null && kubernetes.now > pod.deletingUntil;
   const isSilent = pod.wasReady && !pod.isReady;
   return isHanging || isSilent || !kubernetes.isNodeUp(pod.nodeName);

@@ -72,13 +72,13 @@ export class SimShardMap {
     this.#home.log.push(`map ${this.current.version}: ${phases.join(" ")}`);
   }
 
-  /** Sets the map as a restore from a backup does. It names the clusters that will be created. */
+  /** Simulates a restore's shard map, which lists the IDs that the new clusters will get. */
   restore(count: number): void {
     const shards = this.#home.shards.slice(0, count).map(({ store }) => activeEntry(store.nextId));
     this.#change({ shards, prefixes: ["users/"] });
   }
 
-  /** Simulates `GET /v1/shards` on shard 0's leader. @param isSetUp it has `sharding.shard` */
+  /** Simulates `GET /v1/shards` on shard 0's leader. @param isSetUp whether sharding is on */
   respond(isSetUp: boolean): ShardsResponse {
     const { random, store } = this.#home;
     const isStale = random.chance(this.unreliability);

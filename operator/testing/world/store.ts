@@ -44,7 +44,7 @@ export class SimStore {
   bootstraps = 0;
   /** The times at which the operator removed a voter to replace it. */
   readonly replacements: number[] = [];
-  /** The number of voters that the store had before members were replaced. */
+  /** The store's full number of voters, including those that were removed to be replaced. */
   #size = 0;
   readonly #caughtUpTicks = new Map<number, number>();
   readonly #name: string;
@@ -113,7 +113,7 @@ export class SimStore {
     return this.members.filter(({ role }) => role === "voter");
   }
 
-  /** Limits the store's size to `replicas`. Replaced members above that won't rejoin. */
+  /** Lowers the expected number of voters to `replicas`, as after a scale-down. */
   limitSize(replicas: number): void {
     this.#size = Math.min(this.#size, replicas);
   }

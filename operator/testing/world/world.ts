@@ -64,7 +64,7 @@ export interface Sharding {
 
 export class World {
   readonly name: string;
-  /** The world of shard 0, if this is another shard. They share machines, Secrets and the log. */
+  /** The simulation of shard 0, whose machines and Secrets this shard shares. Null in shard 0. */
   readonly parent: World | null;
   sharding: Sharding | null = null;
   /** Revisions of the pod template whose nodes have the setting `sharding.shard`. */
@@ -300,7 +300,7 @@ export class World {
     const { kubernetes } = this;
     return {
       children: new Map(this.children),
-      // The operator fills this in with the webhook changes that it saw in its own applies.
+      // Changes made by admission webhooks. Empty here, because the operator tracks them itself.
       mutations: new Map(),
       secrets: new Map(this.secrets),
       unmanaged: new Set(this.unmanaged),
@@ -556,7 +556,7 @@ export class World {
     const isMember = this.store.members.some(
       ({ id, name }) => name === member || id === claim.disk?.nodeId,
     );
-    // The reconciler checks this too, but a plan that deletes a member's claim is already a bug.
+    // Fail on any plan that deletes a member's claim, even though the reconciler would refuse it.
     if (isMember) throw new Violation(`the claim of member ${member} would be deleted`);
     claim.isDeleting = true;
   }

@@ -41,7 +41,7 @@ export interface Message<T> {
   encode(message: T): Uint8Array;
   /** Decodes a message. @param partsMax limits nested messages and list items, to bound memory */
   decode(input: Uint8Array, partsMax?: number): T;
-  /** `write` and `read` are for a message inside another one. */
+  /** Encodes the message as part of an enclosing message. */
   write(writer: BinaryWriter, message: T): BinaryWriter;
   read(reader: BinaryReader, length: number): T;
   describe(): readonly FieldSchema[];
@@ -170,7 +170,7 @@ type Items<T> = readonly NonNullable<T>[];
 export function repeated<T>({ describe, absent, write, reads }: Field<T>): Field<Items<T>> {
   const none: Items<T> = [];
   const add = (before: Items<T>, item: T): Items<T> => {
-    // A nested message was already counted when it was decoded.
+    // Count list items toward the decoder's size limit. Nested messages are already counted.
     if (typeof item !== "object" || item instanceof Uint8Array) countPart();
     const items = before === none ? [] : (before as NonNullable<T>[]);
     items.push(item as NonNullable<T>);

@@ -70,7 +70,7 @@ export class TestArchive {
     return site;
   }
 
-  /** Creates a stopped node without data. Its key ring has the usual IDs, but another key. */
+  /** Creates a stopped, empty node whose encryption keys have the default IDs but new values. */
   async blank(options: ClusterOptions = {}): Promise<Site> {
     const cluster = await this.#create(options);
     await wipe(await cluster.addProcess());
@@ -232,7 +232,7 @@ export class Site {
     const { revision } = await this.client.put("gap", "");
     const [time, { lastIndex }] = [new Date().toISOString(), await this.logRange()];
     await eventually("the log is trimmed", async () => {
-      // Write enough to delete a whole log file, or a restart would find the trimmed entries.
+      // Write enough that a whole log file is deleted, so a restart can't recover trimmed entries.
       for (const bytes of [70_000, 0, 0, 0, 0]) await this.client.put("gap", "x".repeat(bytes));
       return (await this.logRange()).firstIndex > lastIndex + 20;
     });

@@ -25,7 +25,7 @@ function reports(site: Site, cause: RegExp): Promise<unknown> {
   );
 }
 
-scenario("retention keeps advertised points, and spares a running restore", async (archive) => {
+scenario("deleting expired backups keeps every point reported as restorable, and doesn't break a running restore", async (archive) => {
   archive.url = server.url("retention");
   const site = await archive.start({ settings: { backup: EAGER_RETENTION } });
   const saveRevision = (revision: number) => site.save("revision", String(revision));
@@ -51,7 +51,7 @@ scenario("retention keeps advertised points, and spares a running restore", asyn
       "the tested and the newest remain",
       async () => (await manifests()).length === 2,
     );
-    // A retention pass deletes the markers last.
+    // Wait until the cleanup of expired backups has deleted their marker objects, its last step.
     await eventually("the pass ends", async () => {
       const { objects } = await store.list(`${clusterId.slice(-8)}/markers`);
       return objects.filter(({ name }) => !/^(claimed|confirmed)-/.test(name)).length === 1;
@@ -108,7 +108,7 @@ scenario("turning off a failing backup releases the log", async (archive) => {
   await assert.rejects(site.client.admin.startFullBackup(), { code: "BACKUP_DISABLED" });
 });
 
-scenario("in a rolling restart, each leader continues at once", async (archive) => {
+scenario("in a rolling restart, each new leader resumes archiving at once", async (archive) => {
   // Make checkpoints rare, to show that a new leader doesn't wait for one.
   const settings = { log: SHORT_LOG, backup: { checkpointMs: 3_600_000 } };
   const site = await archive.start({ nodes: 3, settings });
@@ -159,7 +159,7 @@ scenario("the status names wrong credentials, CA, region or settings", async (ar
   await reports(site, /BACKUP_SETTING_INVALID.*timeZone/);
 });
 
-scenario("retention with a nested prefix, new members and denied deletes", async (archive) => {
+scenario("expired backups are deleted under a nested bucket prefix, despite replaced members and denied deletes", async (archive) => {
   archive.url = server.url("team/prod/shop");
   const neighbor = openStore(server.url("team/prod/shop-2"));
   await neighbor.put("kept", Buffer.from("x"));

@@ -4,7 +4,7 @@ import { cpSync, renameSync, rmSync } from "node:fs";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { flipBit, scenario, wipe } from "./archive.test-kit.ts";
 
-scenario("damage fails the test and shrinks the period; retention goes on", async (archive) => {
+scenario("archive damage fails the restore test and splits the restorable period, but old backups still expire", async (archive) => {
   const site = await archive.start();
   const [good, bad] = [await site.save("a"), await site.save("b")];
   await site.save("c");
@@ -31,7 +31,7 @@ scenario("the histories of cloned volumes are never mixed", async (archive) => {
   const common = await site.save("common");
   await site.node.terminate();
   cpSync(dataDir, `${dataDir}.clone`, { recursive: true });
-  // Archive no later entries, so that the original's last segment ends at its full backup.
+  // Stop archiving the log, so that only a full backup has the original volume's later writes.
   await site.restart({ backup: { intervalMs: 3_600_000, checkpointMs: 3_600_000 } });
   for (let count = 0; count < 30; count += 1) await site.client.put("original", "");
   await site.fullBackup();
@@ -46,7 +46,7 @@ scenario("the histories of cloned volumes are never mixed", async (archive) => {
   assert.deepEqual(await archive.dump(common), { common: "" });
 });
 
-scenario("a cluster that began blank doesn't hide the real data", async (archive) => {
+scenario("if a new, empty cluster writes to an existing archive, a restore makes the user choose between the two", async (archive) => {
   const site = await archive.start();
   await site.save("real");
   const { timeline } = await site.client.admin.backupStatus();

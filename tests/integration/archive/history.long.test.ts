@@ -23,7 +23,7 @@ async function startListening(node: TestNode): Promise<void> {
   await eventually("it listens", () => fetch(`${node.clientAddress}/livez`));
 }
 
-/** Copies the disks of stopped nodes. @returns a function that stops them and restores those */
+/** Copies the nodes' disks. @returns a function that rolls the nodes back to those copies */
 async function snapshotDisks(
   archive: TestArchive,
   nodes: readonly TestNode[],
@@ -42,7 +42,7 @@ async function snapshotDisks(
     });
 }
 
-scenario("a rolled-back disk begins a new timeline, unless it was replaced", async (archive) => {
+scenario("a node with a rolled-back disk starts a new history in the archive, unless its cluster was replaced", async (archive) => {
   const site = await archive.start({ settings: { backup: { name: "shop", namespace: "team-a" } } });
   const common = await site.save("old");
   const rollBack = await snapshotDisks(archive, [site.node]);
@@ -73,7 +73,7 @@ scenario("a rolled-back disk begins a new timeline, unless it was replaced", asy
   assert.ok((await site.client.put("copy", "")).revision > next);
 });
 
-scenario("a replaced primary is read-only with a disk from before a rotation", async (archive) => {
+scenario("a primary that a standby replaced stays read-only, even on a disk from before a key rotation", async (archive) => {
   const site = await archive.start();
   const rollBack = await snapshotDisks(archive, [site.node]);
   const ring = readFileSync(site.node.keyRing);
@@ -89,7 +89,7 @@ scenario("a replaced primary is read-only with a disk from before a rotation", a
   await site.save("forced");
 });
 
-scenario("all shards leave a timeline if one shard's disk was rolled back", async (archive) => {
+scenario("if one shard's disk is rolled back, all shards start a new history in the archive", async (archive) => {
   const store = new ShardedStore(2, { nodes: 1, settings: await archive.settings() });
   archive.clusters.push(...store.shards);
   await store.shard(0).form();
@@ -112,7 +112,7 @@ scenario("all shards leave a timeline if one shard's disk was rolled back", asyn
   assert.equal((await archive.list()).length, 2);
 });
 
-scenario("a demotion ends only once the archive has its cancellation", async (archive) => {
+scenario("a demoted store stays read-only until its promotion has been written to the archive", async (archive) => {
   const { client } = await archive.start();
   await client.admin.demoteCluster();
   await archived(client, 1, Date.now());

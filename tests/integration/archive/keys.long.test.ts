@@ -30,7 +30,7 @@ scenario("a point in the middle of a rotation restores into any key ring", async
   }
 });
 
-scenario("another key with the same ID is a missing key, and not damage", async (archive) => {
+scenario("a wrong encryption key with the right ID is reported as a missing key, not as archive damage", async (archive) => {
   const site = await archive.start();
   await site.save("key", "value");
   await site.node.kill();
@@ -60,7 +60,7 @@ scenario("a full backup replaces a damaged copy of a key", async (archive) => {
   await assert.rejects(archive.run("plan"), /ARCHIVE_KEY_MISSING.*key-2/);
 });
 
-scenario("a key service alone recovers the keys, also if it starts late", async (archive, t) => {
+scenario("an external key service is enough to recover the archive's encryption keys, even if it starts late", async (archive, t) => {
   const kms = await new TestKms(t).start();
   const settings = { keyService: { socket: kms.socket }, backup: { recoveryKeys: [] } };
   const site = await archive.start({ settings });

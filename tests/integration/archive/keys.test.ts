@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { readRing } from "../harness/key-ring.test-kit.ts";
 import { contentsOf, loseAll, scenario } from "./archive.test-kit.ts";
 
-scenario("after two rotations, the bucket and a recovery key suffice", async (archive) => {
+scenario("after two key rotations, a store can be restored from only the bucket and a recovery key", async (archive) => {
   const site = await archive.start();
   for (const key of ["key-2", "key-3", null]) {
     for (const bytes of [0, 900, 970, 1000, 70_000, 1_000_000])

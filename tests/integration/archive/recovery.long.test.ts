@@ -28,7 +28,7 @@ async function copyMember(archive: TestArchive, site: Site, name: string): Promi
   return copy;
 }
 
-/** Sets up a lagging member with the key `old`. The archive also has `first` and `second`. */
+/** Sets up a member that has only the key "old", and an archive that has two later writes. */
 async function leaveBehind(archive: TestArchive) {
   const site = await archive.start();
   await site.save("old");
@@ -43,7 +43,7 @@ async function leaveBehind(archive: TestArchive) {
   return { site, member, file, last, salvage };
 }
 
-scenario("a salvage takes what the archive has beyond the member", async (archive) => {
+scenario("a recovery from a lagging member adds the newer writes from the archive", async (archive) => {
   const { site, member, file, last, salvage } = await leaveBehind(archive);
   await site.node.terminate();
   await assert.rejects(runTool("salvage", member, file), /ARCHIVE_REQUIRED.*--archive URL/);
@@ -77,7 +77,7 @@ scenario("a salvage takes what the archive has beyond the member", async (archiv
   assert.ok((await site.save("new")) > last);
 });
 
-scenario("a salvage crosses a gap with a full backup, and keeps a demotion", async (archive) => {
+scenario("recovering a lagging member skips an archive gap with a full backup, and leaves a demoted store read-only", async (archive) => {
   const { site, file, salvage } = await leaveBehind(archive);
   const bridge = archive.files("*/log/*/*");
   await site.fullBackup();
@@ -98,7 +98,7 @@ scenario("a salvage crosses a gap with a full backup, and keeps a demotion", asy
   await assert.rejects(site.client.put("new", ""), { code: "DEMOTED" });
 });
 
-scenario("a salvage keeps the writes that only the member has", async (archive) => {
+scenario("a recovery from a surviving member keeps its writes that never reached the archive", async (archive) => {
   const site = await archive.start();
   await site.restart({ backup: { url: "" } });
   await site.client.put("unarchived", "");

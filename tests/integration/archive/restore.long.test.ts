@@ -7,7 +7,7 @@ import { archived, contentsOf, loseAll, moment, scenario } from "./archive.test-
 
 type Changes = { changes: ArchivedChange[]; omitted: number };
 
-scenario("a lease that has run out before the replay still has its key", async (archive) => {
+scenario("a restore to a past revision includes a key whose lease has expired since then", async (archive) => {
   const site = await archive.start();
   const revision = Number((await site.http("PUT", "/v1/kv/leased?ttl=2000"))["revision"]);
   await archived(site.client, revision + 1);
@@ -17,7 +17,7 @@ scenario("a lease that has run out before the replay still has its key", async (
   await eventually("it expires again", async () => (await site.client.get("leased")) === null);
 });
 
-scenario("a recreated cluster never starts blank, or restores over data", async (archive) => {
+scenario("a recreated cluster restores from its archive instead of starting empty, but never overwrites data", async (archive) => {
   assert.deepEqual(await archive.run("plan", "--allow-empty"), { isEmpty: true });
   await assert.rejects(archive.run("plan"), /ARCHIVE_EMPTY/);
   const site = await archive.start();
@@ -40,7 +40,7 @@ scenario("a recreated cluster never starts blank, or restores over data", async 
   assert.deepEqual(Object.keys(await archive.run("restore", ...over, "--if-blank")), ["identity"]);
   await site.restart({ backup: { url: "" } });
   assert.deepEqual(await contentsOf(site.client), { kept: "" });
-  // A bucket's lifecycle rule deletes the oldest objects first.
+  // Delete the archive's oldest objects, as a bucket's lifecycle rule would.
   for (const path of archive.files("timelines/*")) rmSync(path);
   await assert.rejects(archive.run("plan", "--allow-empty"), /ARCHIVE_DAMAGED.*timelines/);
 });

@@ -8,7 +8,7 @@ import { archived, contentsOf, scenario } from "./archive.test-kit.ts";
 
 type Changes = { changes: ArchivedChange[]; omitted: number };
 
-scenario("a second restore has the writes since the first", async (archive) => {
+scenario("a second restore includes the writes that were made after the first restore", async (archive) => {
   const site = await archive.start();
   const good = await site.save("first");
   const bad = await site.save("undone");
@@ -30,7 +30,7 @@ scenario("a second restore has the writes since the first", async (archive) => {
   assert.deepEqual(await archive.dump(), { first: "", second: "" });
 });
 
-scenario("one volume of three has all writes, and continues the archive", async (archive) => {
+scenario("a store recovered from one of its three volumes has all writes, and continues the same archive", async (archive) => {
   const site = await archive.start({ nodes: 3, settings: { backup: { intervalMs: 3_600_000 } } });
   await Promise.all(Array.from({ length: 50 }, (_, at) => site.client.put(`key-${at}`, "")));
   const [written, survivor] = [await contentsOf(site.client), await site.cluster.leader()];

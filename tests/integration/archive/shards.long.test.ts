@@ -124,12 +124,12 @@ scenario("three shards restore to one point, also during a move", async (archive
   );
   const expected = { ...at(revision), "m/new": "" };
   assert.deepEqual(await archive.dump("latest", "--timeline", timeline), expected);
-  // The same plan gives the same IDs, so two stores would write to one timeline.
+  // Reusing a restore plan is rejected, because two stores would get the same IDs in the archive.
   await loseAll(...store.nodes);
   await assert.rejects(restore(store.nodes[1]?.configFile), /PLAN_REQUIRED.*already/);
 });
 
-scenario("three standbys take over from a store that is demoted during a move", async (archive) => {
+scenario("three standby shards take over from a store that is demoted while a key range moves between shards", async (archive) => {
   const [store, next] = [await startStore(archive), await createStore(archive)];
   for (const shard of next.shards) await shard.addProcess();
   await loseAll(...next.nodes);

@@ -18,7 +18,7 @@ import { archived, contentsOf, flipBit, scenario } from "./archive.test-kit.ts";
 
 const DEMOTED = { code: "DEMOTED" };
 
-scenario("a demoted store serves reads and retries, and nothing else", async (archive) => {
+scenario("a demoted store serves reads and retries of completed writes, but rejects new writes", async (archive) => {
   const site = await archive.start({ servesEtcd: true });
   const { client } = site;
   const { id } = await site.http("POST", "/v1/leases", { json: { ttlMs: 600_000 } });
@@ -40,7 +40,7 @@ scenario("a demoted store serves reads and retries, and nothing else", async (ar
     ["POST", "/v1/txn", { json: { success: puts } }],
     ["POST", "/v1/leases", { json: { ttlMs: 5000 } }],
     ["DELETE", `/v1/leases/${id}`],
-    // A renewal would let a client keep a lock that the new primary gives to another.
+    // Lease renewals are rejected, or a client could keep a lock that the new primary reassigns.
     ["POST", `/v1/leases/${id}/renew`],
   ] as const)
     assert.partialDeepStrictEqual(await site.http(method, path, options), DEMOTED);
@@ -69,7 +69,7 @@ scenario("a demoted store serves reads and retries, and nothing else", async (ar
   assert.deepEqual(await contentsOf(client), { once: "", new: "" });
 });
 
-scenario("a standby outlasts damage and a missing key; a forced switch fences", async (archive) => {
+scenario("a standby survives archive damage and a missing key, and its forced promotion stops the primary's writes", async (archive) => {
   const primary = await archive.start();
   const next = await archive.blank({ shardOf: primary.cluster });
   archive.keyFlags = ["--key-ring", next.node.keyRing];
@@ -96,11 +96,11 @@ scenario("a standby outlasts damage and a missing key; a forced switch fences", 
   await primary.client.admin.promoteCluster({ force: true });
 });
 
-scenario("a read-only standby gets past damage with the next full backup", async (archive) => {
+scenario("a standby that can't write to the archive skips a damaged log segment by using the next full backup", async (archive) => {
   const [primary, next] = [await archive.start(), await archive.blank()];
   const segment = archive.segmentOf(await primary.save("first"));
   flipBit(segment);
-  // The standby's view of the archive has no markers, and not even root can write any.
+  // Give the standby a view of the archive in which it can't record damage, even as root.
   const view = join(archive.directory, "view");
   const shard = relative(archive.root, segment).replace(/\/.*/, "");
   mkdirSync(join(view, shard), { recursive: true });
@@ -117,7 +117,7 @@ scenario("a read-only standby gets past damage with the next full backup", async
   await standby.reaches(await primary.save("second"));
 });
 
-scenario("a killed standby continues, and so does a restore on its volume", async (archive) => {
+scenario("a killed standby resumes from the data on its volume, and so does a restore on that volume", async (archive) => {
   const [primary, next] = [await archive.start(), await archive.blank()];
   const { dataDir, configFile } = next.node;
   await primary.client.put("large", "x".repeat(5000));

@@ -6,7 +6,7 @@ import { contentsOf, loseAll, scenario } from "./archive.test-kit.ts";
 
 const DEMOTED = { code: "DEMOTED" };
 
-scenario("a planned switch loses nothing, after a gap and rotations", async (archive) => {
+scenario("a planned switch to a standby loses no write, even after an archive gap and key rotations", async (archive) => {
   const [primary, next] = [await archive.start(), await archive.blank()];
   await loseAll(next.node);
   const standby = archive.follow(next.node);

@@ -42,7 +42,7 @@ function good(): object {
   return claimsFor(everything);
 }
 
-/** The claims that a policy matches. */
+/** Returns the token claims of the service account that the test's policy grants access to. */
 function account(): object {
   return serviceAccountClaims("shop", "web");
 }

@@ -30,7 +30,7 @@ import { noHistory } from "../../../node/testing/service/history.ts";
 import { MemoryNode } from "../../../node/testing/service/memory-node.ts";
 import { makeSealer } from "../../../node/testing/service/sealer.ts";
 
-/** Issuer of tokens whose key is not trusted to grant. */
+/** An issuer whose tokens can't carry their own permissions, so only policies grant them access. */
 export const FOREIGN_ISSUER = "https://foreign.test";
 /** Issuer of a Kubernetes cluster, whose keys come as a key set. */
 export const KUBERNETES_ISSUER = "https://kubernetes.default.svc";

@@ -76,7 +76,7 @@ if (isLong) {
     const env = {
       KV_ADDON: buildAddon(process.arch, join(directory.path, "addon.node"), flags),
       LD_PRELOAD: `${execFileSync("g++", ["-print-file-name=libasan.so"])}`.trim(),
-      // Node doesn't free everything before it exits.
+      // Turn off leak detection, because Node doesn't free everything before it exits.
       ASAN_OPTIONS: "detect_leaks=0",
     };
     assertContracts(env, /^$/);

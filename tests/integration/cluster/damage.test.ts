@@ -123,7 +123,7 @@ if (isLong) {
     DEADLINE,
     onCluster(async (cluster, t) => {
       const [node, load] = await stopFollower(cluster);
-      // RocksDB writes what it recovers into a table file.
+      // Restart the node, so that RocksDB flushes its write-ahead log into a table file.
       node.start();
       await cluster.isReady(node);
       await node.terminate();

@@ -55,7 +55,7 @@ test(
     async (cluster, t) => {
       await fill(cluster);
       const before = await cluster.client().get("old/7");
-      // The rotation compacts the history, so only a load of inserts can be fully checked.
+      // Use an insert-only load, which can be checked after the rotation compacts the history.
       const load = await startLoad(cluster, { mix: "inserts" });
       // These clients overwrite and delete keys while they're being re-encrypted.
       const overwriting = await startLoad(cluster, { prefix: "contended/", writers: 2 });

@@ -118,7 +118,7 @@ function largestConsoleFile(): string {
   return names.find((name) => name.startsWith("code-editor-")) ?? assert.fail("no console");
 }
 
-/** Floods that each hold more than the budget of one kind of memory. `scale` is 1 for 256 MiB. */
+/** Request floods, each of which exhausts one kind of memory. `scale` is the memory / 256 MiB. */
 const floods: Readonly<Record<string, (client: Client, scale: number) => void>> = {
   upload: (client, scale) => {
     const head = client.head("PUT /v1/kv/upload", `Content-Length: ${VALUE.length}\r\n`);
@@ -144,7 +144,7 @@ const floods: Readonly<Record<string, (client: Client, scale: number) => void>> 
     const request = `GET /console/files/${largestConsoleFile()} HTTP/1.1\r\nHost: x\r\n\r\n`;
     repeat(scale, () => {
       let socket = client.raw();
-      // The kernel buffers the first megabytes, and a rejection closes the connection.
+      // Keep sending requests to overflow the kernel's buffers, and reconnect after a rejection.
       client.every(100, () => {
         if (socket.destroyed) socket = client.raw();
         socket.write(request.repeat(16));
@@ -180,7 +180,7 @@ const transaction = {
   body: JSON.stringify({ success: [0, 1].map((n) => ({ type: "get", key: `large/${n}` })) }),
 };
 
-/** Requests the largest pages and transactions many at a time, since they can't be held open. */
+/** Uses up memory by requesting many list pages and transactions of the largest size at once. */
 async function readLargest(client: Client): Promise<void> {
   for (let round = 0; round < 3; round += 1) {
     const reads = Array.from({ length: 4 }, () => [
@@ -192,7 +192,7 @@ async function readLargest(client: Client): Promise<void> {
   }
 }
 
-/** Acts as a light client: uses each kind of memory but streams and watches, within its share. */
+/** Sends a few modest requests, which must succeed while other clients exhaust the memory. */
 async function useLightly(client: Client): Promise<void> {
   const put = { method: "PUT", body: VALUE.subarray(0, 200_000) };
   const get = {
@@ -220,7 +220,7 @@ async function fillEverything(
   let usage: Usage = new Map();
   for (const kind of new Set([first, ...Object.keys(floods)])) {
     for (const client of greedy(kind)) floods[kind]?.(client, memoryMiB / SMALLEST_MIB);
-    // Half of the guaranteed memory is reserved for light clients. Floods don't fill all the rest.
+    // Expect floods to fill 60% of what they may use, which excludes the light clients' reserve.
     const halfBytes = (guaranteed.get(kind) ?? assert.fail(kind)) / 2;
     const bytesMin = 0.6 * (kind === first ? (max.get(kind) ?? 0) - halfBytes : halfBytes);
     await eventually(`${kind} is full`, async () => {

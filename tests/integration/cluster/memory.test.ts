@@ -16,7 +16,7 @@ import { environmentWith, MIB, peakMiB } from "../harness/memory-limit.test-kit.
 import { metric } from "../harness/metric.test-kit.ts";
 import type { TestNode } from "../harness/node.test-kit.ts";
 
-/** From 1 GiB on, a node lets its heap grow further before it collects garbage. */
+/** The memory limits to test. At 1 GiB, a node lets its heap grow more between collections. */
 const MEMORIES_MIB = [512, 1024];
 const SMALLEST_MIB = 256;
 const KEYS = 96;

@@ -15,7 +15,7 @@ import { bundleNode } from "../harness/release.test-kit.ts";
 import type { Workload } from "../linearizability/workload.test-kit.ts";
 
 const STOPPED_IN_ORDER = { code: 0, signal: null };
-/** Replicas of both releases compare their hashes while they serve together. */
+/** Check state hashes often, to detect a divergence between nodes of different releases. */
 const settings = { replica: { hashCheckMs: 200 } };
 /** More writes than there are between two checkpoints of the state hash. */
 const WRITES_PER_CHECK = 1100;

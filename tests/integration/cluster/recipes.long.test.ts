@@ -116,7 +116,7 @@ test(
     const [, counted] = await second.prints(/"count":(\d+)}$/);
     const [, next] = await second.prints(/"count":(\d+)}$/);
     assert.equal(Number(next), Number(counted) + 1);
-    // The first process is a candidate again.
+    // Stop the second process, and check that the first one becomes the leader again.
     const stopped = second.end("SIGTERM");
     await first.prints(/^leading with token \d+$/);
     assert.equal(await stopped, 0);
@@ -184,7 +184,7 @@ test(
     await first.prints(/^ready$/);
     await store.set("jobs/waiting/1", "a");
     assert.equal(await first.line(), "jobs/done/1: A");
-    // This job would take an hour to finish.
+    // Queue a job that would take an hour, so that the worker is killed in the middle of it.
     await store.set("jobs/waiting/2", "b".repeat(36_000));
     await eventually("job 2 is claimed", () => store.get("jobs/claimed/2"));
     await first.end("SIGKILL");

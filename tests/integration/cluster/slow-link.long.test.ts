@@ -9,8 +9,8 @@ import { FaultNetwork, Line } from "../linearizability/fault-network.test-kit.ts
 const MEGABITS_PER_SECOND = 10;
 const ONE_WAY_MS = 25;
 /**
- * Even the longest randomized timeout, twice this, expires while a batch is in transit. Shorter
- * ones would also expire when a busy machine stalls this process, which runs the links.
+ * The election timeout. It's short enough to expire while a large batch crosses the slow link, and
+ * long enough not to expire when a busy machine stalls the test.
  */
 const ELECTION_TIMEOUT_MS = 2_000;
 

@@ -44,7 +44,7 @@ test(
     await away.kill();
     await load.progresses(600);
     t.diagnostic(await verify(cluster, load));
-    // The next load begins with the state that the first one left, and is checked against it.
+    // Compact the history, then start a second load that is checked against the current state.
     const compactRevision = await compactTo(cluster, leader);
     load = await startLoad(cluster, { valueBytes: 1_000 });
     await load.progresses(200);

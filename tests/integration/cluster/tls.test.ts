@@ -44,7 +44,7 @@ async function post(url: string, token: string): Promise<number | undefined> {
 }
 
 test(
-  "members with certificates of a private CA drain each other",
+  "a member forwards a drain request to another member over TLS with a private CA",
   DEADLINE,
   onCluster(async (cluster) => {
     const secret = await readSecret(cluster.secrets.tokenSecret);
@@ -78,7 +78,7 @@ if (isLong) {
       const load = await startLoad(cluster, { timeoutMs: TIMEOUT_MS });
       const watch = cluster.client().watch({ prefix: "last" })[Symbol.asyncIterator]();
       const event = watch.next();
-      // Ignore this rejection for now, so that an earlier failure is the one that's reported.
+      // Suppress an unhandled rejection of the watch, so that it doesn't hide an earlier failure.
       event.catch(() => undefined);
       for (let renewal = 0; renewal < 3; renewal += 1) {
         const next = await files.issue();

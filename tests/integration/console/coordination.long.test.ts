@@ -13,7 +13,7 @@ import {
 
 const scenario = shareCluster();
 
-/** The page handles this response, but the browser reports every 404. */
+/** The expected browser error for reading a lease that has ended. The page handles that 404. */
 const ENDED_LEASE = /status of 404 .*\/v1\/leases\/\d+/;
 
 test(

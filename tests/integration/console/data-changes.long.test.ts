@@ -149,7 +149,7 @@ test(
     const page = await visitData(t, cluster, { query: "prefix=elsewhere/" });
     const sent: Request[] = [];
     page.on("request", (request) => sent.push(request));
-    /** If the page reads the key without waiting for the list, it gets the old value. */
+    /** Overwrites the key once the page has had a chance to read its old value. */
     const write = async (): Promise<void> => {
       await page.locator("article").waitFor();
       await page.evaluate("new Promise((done) => requestAnimationFrame(() => setTimeout(done)))");
@@ -269,7 +269,7 @@ test(
     await page.getByRole("button", { name: "Import…" }).click();
     await page.getByLabel("File").setInputFiles({ name: "a", mimeType: "text/plain", buffer });
     await page.getByText("Keys that the file deletes: 1.").waitFor();
-    // Suppress the close event, as on a busy machine where the response arrives before it.
+    // Suppress the dialog's close event, to simulate a response that arrives before that event.
     await page.evaluate('addEventListener("close", (event) => event.stopPropagation(), true)');
     let requests = 0;
     await page.route("**/v1/batch*", async (route) => {
@@ -280,7 +280,7 @@ test(
     const responded = page.waitForResponse("**/v1/batch*");
     await page.getByRole("button", { name: "Import 301 keys" }).click();
     await (await responded).finished();
-    // The page has the response, and would have sent the next request by now.
+    // Wait until the page shows the first batch, then check that it sent no second one.
     await page.getByRole("link", { name: "0", exact: true }).waitFor();
     assert.equal(requests, 1);
     await client.deleteRange({ prefix: "copy/" });

@@ -20,7 +20,7 @@ const REJECTED = /status of 401/;
 test(
   "signing in with a token applies to one tab only, and signing out forgets the token",
   scenario(async (cluster, t) => {
-    // A request can leave between signing out and the next paint.
+    // Tolerate rejected requests, because the page may send one just after signing out.
     const page = await visit(t, { address: addressOf(cluster), expected: REJECTED });
     await page.getByLabel("Token").waitFor();
     await keepShot(page, "sign-in");

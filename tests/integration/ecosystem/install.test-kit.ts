@@ -29,7 +29,7 @@ function installOnce(command: readonly string[], files: Record<string, string> =
   const directory = join(cache, hash("sha256", JSON.stringify([command, files])).slice(0, 12));
   if (existsSync(directory)) return directory;
   mkdirSync(cache, { recursive: true });
-  // Test files run in parallel. Each installs its own copy, and the first to finish links to it.
+  // Install into a private directory and then link to it, because test files run in parallel.
   const own = mkdtempSync(`${directory}-`);
   try {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(own, name), text);

@@ -62,12 +62,12 @@ test(
       await first.query("CREATE TABLE orders AS SELECT 1 AS id");
       await eventually("the standby has the row", () => second.query("TABLE orders"));
 
-      // The primary's token stays valid beyond its TTL, although it only renews its lease.
+      // Check that the primary keeps its lock past its token's TTL, by only renewing its lease.
       await first.patroni.prints(/(the leader with the lock.*?){12}/s);
       assert.doesNotMatch(first.patroni.output, /demot|failed to update leader lock/i);
       assert.doesNotMatch(second.patroni.output, LEADS);
 
-      // The standby loses its KVCluster node, the store's leader and its primary at once.
+      // Kill Patroni's primary and the store's leader, to which Patroni's standby is connected.
       const [, used] = await second.patroni.prints(/^.*Selected new etcd server http:\/\/(\S+)/s);
       const leader = cluster.nodes.find(({ etcdAddress }) => etcdAddress === used) ?? assert.fail();
       if ((await cluster.leader()) !== leader) {

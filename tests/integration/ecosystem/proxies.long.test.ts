@@ -29,7 +29,7 @@ const page = readFileSync(join(import.meta.dirname, "../../../docs/operations/pr
 function install(): Readonly<Record<string, readonly string[]>> {
   fromDebian("haproxy");
   const nginx = fromCondaForge("nginx=1.31.1", "nginx");
-  // The default group doesn't exist on Debian. Without workers, the user has no effect.
+  // Set nginx's user to root, because its default group doesn't exist on Debian.
   const inForeground = "daemon off; master_process off; user root; pid /etc/kv/nginx.pid;";
   return {
     nginx: [nginx, "-c", "/etc/kv/nginx.conf", "-e", "stderr", "-g", inForeground],

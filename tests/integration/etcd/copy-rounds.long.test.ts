@@ -8,7 +8,7 @@ import { Merge } from "../../../cli/src/copy-etcd/merge.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { type Etcd, startEtcd } from "./etcd-server.test-kit.ts";
 
-/** More keys than fit in the first page, but fewer than fit in one transaction. */
+/** The number of keys to copy: more than a list's first page, but less than one transaction. */
 const KEYS = 20;
 
 function nameOf(n: number): string {

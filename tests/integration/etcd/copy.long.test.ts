@@ -130,7 +130,7 @@ test(
 );
 
 test(
-  "a prefix keeps its revisions in a new store, and a finished copy can continue",
+  "copying a prefix into a new store keeps its revisions, and a later run copies the newer changes",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const { source, target, copy } = await prepareMove(cluster, t);
@@ -145,7 +145,7 @@ test(
 );
 
 test(
-  "an imported revision that changes a key twice becomes the start of the history",
+  "if an etcd revision changes one key twice, the import drops the history before that revision",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const move = await prepareMove(cluster, t);

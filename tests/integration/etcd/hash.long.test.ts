@@ -52,7 +52,7 @@ test(
       });
       assert.match([...hashes].join(), /^\d+$/);
     },
-    // The re-encryption begins after the longest deadline of a request.
+    // Shorten the maximum request deadline, because re-encryption waits that long to begin.
     { servesEtcd: true, settings: { timeouts: { requestMaxMs: 5000 } } },
   ),
 );

@@ -141,7 +141,7 @@ export class TestCluster {
 
   async #settings(): Promise<Settings> {
     const { settings: given = {}, servesEtcd } = this.#options;
-    // A single node can't lose its leadership, and would only wait longer for its first election.
+    // Raise the election timeout, except for a single node, where it would only delay startup.
     const patient = this.#options.nodes === 1 ? {} : { electionTimeoutMs: ELECTION_TIMEOUT_MS };
     const raft = { ...patient, ...given["raft"] };
     const settings = { ...given, raft };

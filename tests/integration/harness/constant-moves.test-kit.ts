@@ -7,7 +7,7 @@ import { eventually, pause } from "./polling.test-kit.ts";
 import type { ShardedStore } from "./sharded-store.test-kit.ts";
 
 const POLL_MS = 200;
-/** The timeout of a move. On a busy machine, a move may have to freeze its range several times. */
+/** The timeout of moving a range between shards, which may take several tries on a busy machine. */
 const MOVE = { withinMs: 180_000 } as const;
 
 export class ConstantMoves implements AsyncDisposable {
@@ -30,7 +30,7 @@ export class ConstantMoves implements AsyncDisposable {
     this.#prefixes = prefixes;
     this.#random = random;
     this.#running = this.#run();
-    // Errors are reported by `progresses`, and when the moves are stopped.
+    // Suppress an unhandled rejection. The test gets the error when it waits for or stops moves.
     this.#running.catch(() => undefined);
   }
 

@@ -5,7 +5,7 @@ import { eventually } from "./polling.test-kit.ts";
 
 const VALUE_BYTES = 1_000_000;
 
-/** Waits for each node's peer connections for urgent messages, which open a second later. */
+/** Waits until each node has opened its extra connection to every peer, for urgent messages. */
 export async function haveUrgentConnections({ nodes }: TestCluster): Promise<void> {
   for (const node of nodes) {
     await eventually(`${node.name} has its connections for urgent messages`, async () => {

@@ -34,7 +34,7 @@ export function startLoad(cluster: TestCluster, options: LoadOptions = {}): Prom
     writers: Array.from({ length: writers }, () => new ProductClient(client)),
     readers: [],
   };
-  // The load is slow unless the test waits for writes, because starting nodes need the CPU.
+  // Throttle the load unless the test is waiting for writes, to leave CPU for starting nodes.
   const pace = { pauseMs: 40, awaitedPauseMs: 2, timeoutMs: 5_000 };
   return Workload.start(clients, { random: new Random(seed), prefix: "load/", ...pace, ...more });
 }
@@ -82,7 +82,7 @@ export async function verify(cluster: TestCluster, load: Workload): Promise<stri
   );
 }
 
-/** Like `verify`, for a load whose history was compacted. Checks each node's final state. */
+/** Stops the load and checks only each node's final state, for use after a compaction. */
 export async function verifyFinalState(cluster: TestCluster, load: Workload): Promise<void> {
   await stopLoad(load);
   assert.ok(load.written > 0, "the load did nothing");

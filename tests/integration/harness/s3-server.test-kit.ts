@@ -17,7 +17,7 @@ export type S3Credentials = Readonly<Record<"AWS_ACCESS_KEY_ID" | "AWS_SECRET_AC
 export interface S3Server {
   /** The endpoint of the fault-injecting proxy. */
   readonly endpoint: string;
-  /** The server's own endpoint, for benchmarks. The proxy uses half as much CPU as a restore. */
+  /** The server's direct endpoint. Benchmarks use it to avoid the CPU cost of the proxy. */
   readonly directEndpoint: string;
   readonly bucket: string;
   /** The credentials, usable as environment variables or as the data of a Secret. */

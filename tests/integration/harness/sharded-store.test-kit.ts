@@ -36,7 +36,7 @@ export class ShardedStore {
     return this.shards[number] ?? assert.fail(`no shard ${number}`);
   }
 
-  /** Starts the clusters. They're separate stores until `configure`. */
+  /** Starts each shard's cluster, without joining them into one sharded store yet. */
   async form(): Promise<void> {
     await this.shard(0).peers.ca();
     await Promise.all(this.shards.map((shard) => shard.form()));

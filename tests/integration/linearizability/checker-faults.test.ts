@@ -170,7 +170,7 @@ test("a write of unknown outcome may take effect at once, late or never, but not
   assertWrong(account(put("a", "x"), a1, a2, put("a", "x")), "nothing happens unasked");
 });
 
-/** Returns the two test writes, each acknowledged with its position in `writes` as revision. */
+/** Returns two sequential, acknowledged writes, whose revisions follow the order in `writes`. */
 function bothWritesAt(writes: readonly ReturnType<typeof put>[]): History["operations"] {
   return [
     during([1, 2], a1, written(writes.indexOf(a1) + 1)),

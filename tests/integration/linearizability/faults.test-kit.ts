@@ -191,7 +191,7 @@ async function lagBehindLog(scene: Scene): Promise<void> {
   await node.kill();
   const until = scene.written() + ENTRIES_FOR_A_SNAPSHOT;
   await eventually("the others write on", () => scene.written() >= until);
-  // Trimming waits a minute if the node got a snapshot earlier and hadn't caught up.
+  // The wait may take a minute: the leader keeps its log for a node that recently got a snapshot.
   await eventually(
     "the others' logs begin later",
     async () => {

@@ -30,7 +30,7 @@ export class LockContest {
   /** Starts one loop per client that competes for the lock. */
   constructor(clients: readonly TakeLock[]) {
     this.#running = Promise.all(clients.map((client) => this.#compete(client)));
-    // Errors are reported later, by `end`.
+    // Avoids an unhandled rejection. The error is thrown when the contest is ended.
     this.#running.catch(() => undefined);
   }
 

@@ -26,8 +26,8 @@ export interface CheckOptions {
   /** The nodes to read from. Each provides its final state and a share of the history. */
   readonly nodes: readonly Performer[];
   /**
-   * Describes writes from outside the workload. A prefix means that only its keys were written. A
-   * client means that any key was, and is used to watch for the workload's revisions.
+   * Identifies writes from outside the workload. Either the one key prefix that outsiders wrote to,
+   * or, if they wrote anywhere, a client for finding the workload's own revisions with a watch.
    */
   readonly others: string | KVStoreClient;
   /** More operations to check, such as earlier writes that may still take effect. */

@@ -29,7 +29,7 @@ const DAY_SECONDS = 86_400;
  * power cut can lose the end of one file but not the next. Durability settings are the defaults.
  */
 export const settings: Settings = {
-  // This is the default timeout. Most faults outlast it, and extra elections do no harm.
+  // Uses the product's default election timeout, so that most faults cause an election.
   raft: { electionTimeoutMs: 700 },
   storage: { writeBufferBytes: 1_048_576 },
   log: { snapshotCatchupEntries: 300, snapshotCatchupEntriesMax: 600, trimEntries: 150 },
@@ -60,7 +60,7 @@ export class Site {
     this.#directory = mkdtempSync(join(tmpdir(), "kvcluster-site-"));
     const disks = hasPowerLoss ? NAMES.map((name) => [name, this.#makeDisk(name)] as const) : [];
     this.disks = new Map(disks);
-    // Cleans up after an aborted run. This must follow the disks' own unmount handlers.
+    // Deletes the directory at exit. Registered last, so the disks in it are unmounted first.
     process.once("exit", this.#removeDirectory);
     const dataDirs = Object.fromEntries(disks.map(([name, disk]) => [name, disk.data]));
     const environment = { NODE_COMPILE_CACHE: join(this.#directory, "compiled") };

@@ -13,7 +13,7 @@ export class Watcher {
   /** @param revision where the watch starts */
   constructor(client: Pick<KVStoreClient, "watch">, revision: number) {
     this.#running = this.#run(client, revision);
-    // Errors are reported later, by `compare`.
+    // Avoids an unhandled rejection. The error is reported when the events are checked.
     this.#running.catch(() => undefined);
   }
 

@@ -64,7 +64,7 @@ export interface WorkloadOptions {
   readonly timeoutMs?: number;
   /** Pause between two operations of a client. */
   readonly pauseMs?: number;
-  /** The clients' pause while a test waits in `progresses`. The default is `pauseMs`. */
+  /** The pause between operations while a test waits for more writes to be acknowledged. */
   readonly awaitedPauseMs?: number;
 }
 
@@ -153,7 +153,7 @@ export class Workload {
       const operation = { client, request, calledAt, returnedAt, outcome, isTransaction };
       this.#record(operation, seen);
       if (draw === drawRead && outcome.type === "ok") this.readsServed += 1;
-      // A test that fails closes its clients without stopping the workload.
+      // Stops if the client was closed, which a failed test does without stopping the workload.
       if (outcome.type === "failed" && outcome.code === "CLOSED") return;
       const nextMs = this.#waiters > 0 ? awaitedPauseMs : pauseMs;
       if (outcome.type === "failed") await pause(REJECTED_PAUSE_MS);
@@ -203,7 +203,7 @@ type Draw = (random: Random, drawing: Drawing) => Request;
 interface Drawing {
   /** The workload's prefix. */
   readonly root: string;
-  /** An ID that is unique to this request, as `value` is. */
+  /** An ID that no other request of the workload has. */
   readonly id: string;
   readonly value: string;
   /** Each key's modRevision as this client last saw it. Its conditional writes expect these. */

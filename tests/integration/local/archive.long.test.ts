@@ -109,7 +109,7 @@ for (const shards of ["1", "3"]) {
     assert.deepEqual(await contentsOf(await connect(restored)), before);
     await restored.interrupt();
     await (await launch(restored.env)).shows(/has a cluster already/);
-    // The same recovery key also decrypts the backups of the new timeline.
+    // The original recovery key must also decrypt the backups that the restored store makes.
     assert.match(
       await outputOf(restored, `backup test --recovery-key ${RECOVERY_KEY}`),
       /1200 keys/,
@@ -136,7 +136,7 @@ for (const shards of ["1", "3"]) {
   });
 }
 
-test("a standby is still a standby after a restart, and a forced promotion fences the primary", async () => {
+test("a standby survives a restart, and its forced promotion makes the old primary read-only", async () => {
   const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
   const killed = await launch({ FOLLOW: ARCHIVE, RECOVERY_KEY });
   await killed.shows(/has caught up/);
@@ -178,7 +178,7 @@ test("a promoted standby's archive opens with the recovery key that replaced a l
   assert.equal(code, 0, stderr);
 });
 
-test("a sharded standby that is killed during its promotion needs no new import", async () => {
+test("a sharded standby that is killed during its promotion doesn't import the archive again", async () => {
   const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary("3");
   await archived(client);
   const before = await contentsOf(client);
@@ -212,7 +212,7 @@ test("an undo reads each live key once, although the store is compacted meanwhil
 });
 
 for (const shards of ["1", "3"]) {
-  test(`SHARDS=${shards}: after a restore drill, kv backup still uses the real timeline`, async () => {
+  test(`SHARDS=${shards}: after a trial restore, kv backup still reads the original store's history`, async () => {
     const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
     const { timeline } = await client.admin.backupStatus();
     const drill = await launch({ RESTORE: ARCHIVE, ARCHIVE, RECOVERY_KEY });
@@ -253,7 +253,7 @@ for (const shards of ["1", "3"]) {
   });
 }
 
-test("a restored cluster warns at every start until ARCHIVE is set or off", async () => {
+test("a restored cluster warns that it has no backups, until ARCHIVE names a location or is \"off\"", async () => {
   const { primary, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
   let env: Environment = { RESTORE: ARCHIVE, RECOVERY_KEY };
   await primary.interrupt();

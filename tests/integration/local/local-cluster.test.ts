@@ -131,7 +131,7 @@ async function surviveKills(local: LocalRun): Promise<void> {
     });
     const written = await send(local, ["PUT", `/v1/kv/kill/${name}`], { body: "after" });
     assert.equal(written.status, 200, written.body);
-    // The printed table has only each node's first pid, which is enough to kill each node once.
+    // The pid that was printed at startup is now outdated, but no node is killed twice.
   }
 }
 

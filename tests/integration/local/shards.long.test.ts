@@ -69,9 +69,9 @@ test("a shard that has lost its data isn't bootstrapped again", async () => {
   renameSync(to, from);
 });
 
-test("a shard that has left the map, but wasn't deleted, can join again", async () => {
+test("a shard that was removed from the shard map, but still has its data, can join again", async () => {
   await killAt(start("2"), /shards from 3 to 2/);
-  // The nodes outlive the launcher, and finish the drain.
+  // The nodes outlive the killed launcher, and finish moving all keys off shard 2.
   const endpoints = `http://127.0.0.1:${Number(ports["HTTP_PORT_BASE"]) + 1}`;
   await using node = new KVStoreClient({ endpoints, auth: { tokenFile: join(data, "token") } });
   await eventually("shard 2 has left", async () => (await node.admin.shards()).shards.length === 2);

@@ -80,7 +80,7 @@ export class OrdinaryClient {
       const close = (): void => client.close();
       if (stopping.aborted) return close();
       stopping.addEventListener("abort", close);
-      // The pause limits the rate while a draining node closes after every response.
+      // Pauses to avoid a busy loop while a draining node closes after every response.
       await Promise.all([client.disconnected(), pause(RECONNECT_PAUSE_MS)]);
       stopping.removeEventListener("abort", close);
     };

@@ -24,7 +24,7 @@ test("a release is reproducible, is signed, and refers to the configured registr
   };
   const [first, second] = [join(directory, "1"), join(directory, "2")];
   await makeRelease({ ...options, target: first });
-  // The compiler keeps the declarations of sources that were deleted.
+  // Plants a deleted source's leftover .d.ts file, which must not end up in the release.
   const stale = join(import.meta.dirname, "../../../client/dist/deleted-source.d.ts");
   writeFileSync(stale, "export {};");
   t.after(() => rmSync(stale));

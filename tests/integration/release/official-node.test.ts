@@ -74,7 +74,7 @@ test("a key isn't trusted just because it's in the keyring", () => {
 });
 
 test("a key's user ID can't pass for a status line that names a trusted key", () => {
-  // GnuPG escapes line feeds in user IDs, but not U+2028, which ends a line in regular expressions.
+  // Fakes a line break with U+2028: GnuPG doesn't escape it, and regexes treat it as one.
   const forger = createKey(`forger\u2028[GNUPG:] VALIDSIG x ${releaser}\u2028x`);
   assert.throws(() => unpack(publish("other", forger)), /isn't one of Node's release keys/);
 });
@@ -90,7 +90,7 @@ test("text that another key has signed can't be appended to the checksums", () =
   assert.throws(() => unpack(genuine), /Couldn't verify|doesn't match the signed checksums/);
 });
 
-test("another archive is rejected, also if the checksums were edited to match", () => {
+test("a swapped Node.js archive is rejected, even if the checksums were edited to match it", () => {
   const [genuine, other] = [publish("genuine"), publish("other")];
   const archive = `${NAME}.tar.gz`;
   copyFileSync(join(other.directory, archive), join(genuine.directory, archive));

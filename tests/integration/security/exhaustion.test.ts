@@ -99,8 +99,8 @@ if (isLong) {
     assert.equal((await own.send("/v1/kv/big", { method: "PUT", body: value })).status, 201);
     const token = own.token();
     const get = `GET /v1/kv/big HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer ${token}\r\n\r\n`;
-    // A paused socket notices a close only when it writes. But a write can count as activity, so
-    // the client writes only after the server has checked the connection twice.
+    // The client never reads, so it must write to notice the close. It writes rarely, because a
+    // write can count as activity and keep the server from timing the connection out.
     const pokeEveryMs = 2.5 * (timeouts.requestMaxMs + timeouts.bodyMs);
     const running = own.endpoints.flatMap(({ name, url }) =>
       Array.from({ length: 5 }, async () => {

@@ -63,7 +63,7 @@ async function attackAsPeer(
     if (response.ok) position = ((await response.json()) as ClusterStatus).node;
     const at = { random, term: position.term, index: position.appliedIndex };
     const purpose = random.pick(["messages", "messages", "snapshot", "urgent"] as const);
-    // The node rejects a second snapshot connection, and an urgent one without a main connection.
+    // Skips connections that the node refuses, such as a second one for snapshots.
     const peer = await port.proved(t, { self, purpose }).catch(() => null);
     if (peer === null) continue;
     const { socket } = peer.connection;
@@ -89,7 +89,7 @@ async function execute(attack: Attack, member: NodeId): Promise<void> {
   const last = attack.sent.slice(-30).map(({ what }) => what);
   const report = `sent last:\n${last.join("\n")}\n${node.logTail()}`;
   assert.equal(node.unexpectedEnd, null, `the node ended; ${report}`);
-  // Checked second, because connections fail before this process learns of a node's crash.
+  // Connection errors are checked last, so that a node's crash is reported as a crash.
   for (const outcome of outcomes) {
     if (outcome.status === "rejected") throw new Error(report, { cause: outcome.reason });
   }

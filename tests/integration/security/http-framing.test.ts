@@ -144,7 +144,7 @@ test(
     for (const { name, url } of target.endpoints) {
       const write = `PUT /v1/kv/${name} HTTP/1.1\r\n${head}Content-Length: 1\r\n\r\nx`;
       const response = await exchangeRaw(t, url, `${write}GARBAGE\r\n\r\n`);
-      // A client would take a 400 here for the rejection of its write, which does take effect.
+      // Expects no error response: a client would think that its write failed, although it didn't.
       assert.deepEqual(
         statusesOf(response).filter((status) => status >= 400),
         [],

@@ -47,7 +47,7 @@ export const SELF: NodeId = toNodeId(1);
 export const STRANGER: NodeId = toNodeId(9);
 export const NONCE_BYTES = 32;
 export const PROOF_BYTES = 32;
-/** The incarnation ID of every node that a test impersonates. */
+/** The ID of the data directory (incarnation) that every impersonated node claims to have. */
 const INCARNATION = toIncarnation("9".repeat(32));
 
 export class PeerConnection<S extends Socket = TLSSocket> {

@@ -29,7 +29,7 @@ let port: PeerPort;
 
 before(async () => {
   target = await startTarget({
-    // No test here is about HTTP, and a busy machine may take a second to read a request.
+    // Relaxes the HTTP timeouts, because a busy machine may take a second to read a request.
     timeouts: { ...quick.timeouts, headersMs: 10_000, bodyMs: 10_000 },
     peers: { connectTimeoutMs: 3_000 },
   });

@@ -124,7 +124,7 @@ test(
   },
 );
 
-test("a node starts with a certificate that isn't currently valid, and points to the clock", async () => {
+test("a node starts with an expired certificate, and the errors suggest checking the clock", async () => {
   files.write(await files.issue(expired));
   await node.terminate();
   node.start();
@@ -147,7 +147,7 @@ test("with a client CA, a node accepts only certificates from that CA", async ()
   await node.terminate();
   node.start({ tls: { clientCaFile } });
   const right = { ca, ...(await strangers.issue()) };
-  // A blank node can't serve keys, so this error shows that the request reached it.
+  // The node has no cluster yet, so NOT_BOOTSTRAPPED shows that it accepted the certificate.
   await eventually("it is served", async () => /^NOT_BOOTSTRAPPED/.test(await statusesOver(right)));
   for (const wrong of [{}, await files.issue()]) {
     assert.match(await statusesOver({ ca, ...wrong }), /^FORBIDDEN .* no such client certificate/);

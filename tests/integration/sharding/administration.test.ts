@@ -50,7 +50,7 @@ scenario("kv shards moves a prefix, and shows where keys are", async () => {
   assert.match((await kv("shards cancel")).err, /no move is running/);
 });
 
-scenario("any node responds for the shard that a request names", async () => {
+scenario("any node serves a cluster request for the shard that the request names", async () => {
   for (const [shard, { name }] of store.nodes.entries()) {
     const other = store.via(1 - shard);
     assert.equal((await other.cluster({ shard })).node.name, name);
@@ -75,7 +75,7 @@ scenario("status, members, top and check say which shard they describe", async (
   assert.doesNotMatch(out, /unknown:|unreachable|unavailable/);
 });
 
-scenario("a change that could mean any shard is rejected", async () => {
+scenario("an admin change that doesn't name its shard is rejected", async () => {
   for (const line of ["members remove 1", "members demote 1", "leader transfer"]) {
     assert.match((await kv(line)).err, /several shards: pass --shard/);
   }

@@ -84,7 +84,7 @@ async function restore(shards: number): Promise<void> {
   await wipe();
   const nodes = store.nodes.slice(0, shards);
   const members = nodes.map(({ name, peerAddress }) => `${name}=${peerAddress}`).join(",");
-  // The operator names the shards of its spec, which may be more than the backup has.
+  // Names one shard more than the backup has, as the operator does if its spec has more.
   const flags = [
     "--shards",
     `${members},spare=spare:1`,
@@ -99,7 +99,7 @@ async function restore(shards: number): Promise<void> {
   for (const via of nodes.keys()) await eventually("all shards serve", () => listKeys(via));
 }
 
-scenario("concurrent backups during moves have no write without the earlier ones", async () => {
+scenario("a backup taken while ranges move between shards never has a write without all earlier writes", async () => {
   let written = 0;
   let moves = 0;
   let isRunning = true;
@@ -134,7 +134,7 @@ scenario("concurrent backups during moves have no write without the earlier ones
   assert.partialDeepStrictEqual(verified, { ...expected, decryptedValues: saved.length });
 });
 
-scenario("without one shard, there is no backup, not even a stale one", async () => {
+scenario("while one shard is down, a backup fails, even if it allows stale data", async () => {
   await store.nodes[1]?.kill();
   for (const consistency of ["linearizable", "stale"] as const) {
     const unavailable = { code: "SHARD_UNAVAILABLE", message: /shard 1/ };
@@ -142,7 +142,7 @@ scenario("without one shard, there is no backup, not even a stale one", async ()
   }
 });
 
-scenario("the restored store has new IDs and each key once, and moves ranges", async () => {
+scenario("a restored sharded store has new cluster IDs, holds each key once, and can move ranges", async () => {
   const ids = async () => (await store.via(0).admin.shards()).shards.map((one) => one.clusterId);
   const old = await ids();
   await wipe();
@@ -166,7 +166,7 @@ scenario("the restored store has new IDs and each key once, and moves ranges", a
   assert.deepEqual(await listKeys(), saved);
 });
 
-scenario("a salvage needs every shard, and resolves a range that two survivors own", async () => {
+scenario("a backup from stopped nodes' disks needs every shard, and picks one owner for a range that two claim", async () => {
   const [home = assert.fail(), other = assert.fail()] = store.nodes;
   await http("/v1/kv/b/expiring?ttl=5000", { method: "PUT" });
   const outdated = `${other.dataDir}-outdated`;

@@ -20,7 +20,7 @@ before(() =>
     await store.configure();
     await store.move("b/", 1);
     await store.move("c/", 2);
-    // The grants don't cover all keys, so a lease renewal has to check the lease's keys.
+    // Grants only some prefixes, so that renewing a lease must check access to the lease's keys.
     const grants = [..."abclm"].map((prefix) => ({ prefix, verbs: ["read", "write"] as const }));
     const secret = await readSecret(store.shard(0).secrets.tokenSecret);
     token = mintToken({ secret, subject: "tests", ttlSeconds: 7200, grants });
@@ -89,7 +89,7 @@ function watchStream(client: GrpcClient) {
 }
 
 scenario(
-  "one stream has watches on a shard that leads, one that lags and one that moves",
+  "one watch stream gets events from a busy shard, a quieter shard, and a range that moves",
   async () => {
     using client = grpc(1);
     const stream = watchStream(client);
@@ -109,7 +109,7 @@ scenario(
   },
 );
 
-scenario("a get of a directory's name has the revision of its keys on another shard", async () => {
+scenario("a get of \"c\" returns a revision that covers the writes under \"c/\" on another shard", async () => {
   for (const via of SHARDS) {
     using client = gateway(via);
     const written = await put("c/k");
@@ -172,18 +172,18 @@ scenario("a shard that is down stalls only its own watches on a stream", async (
     await stream.receives("a/w");
     assert.match((await stream.create("c/new")).cancelReason, /SHARD_UNAVAILABLE: shard 2/);
     await stream.receives("a/w");
-    // A stream without other watches ends instead, so that its client retries.
+    // If a stream's only watch is on the shard that is down, the stream ends so the client retries.
     await assert.rejects(watchStream(client).create("c/new"), /SHARD_UNAVAILABLE/);
   });
   await stream.receives("c/w");
 });
 
-scenario("a shard that is down stops only the renewals that must check its keys", async () => {
+scenario("a shard that is down blocks only the lease renewals that need it to authorize the lease's keys", async () => {
   using client = grpc(1);
   using json = gateway(1);
   const [healthy, affected] = [await grant(), await grant()];
   await json.call("kv/put", { key: base64("c/own"), lease: `${healthy}` });
-  // The keys of this lease span more than any one prefix that the client is granted.
+  // This lease has keys under two granted prefixes, so its renewal must look its keys up.
   await json.call("kv/put", { key: base64("a/leased"), lease: `${affected}` });
   await json.call("kv/put", { key: base64("c/leased"), lease: `${affected}` });
   await whileDown(2, async () => {
@@ -199,7 +199,7 @@ scenario("a shard that is down stops only the renewals that must check its keys"
   });
 });
 
-scenario("a contender that leaves while its shard is down doesn't keep the lock", async () => {
+scenario("a client that stops waiting for a lock while the lock's shard is down doesn't end up holding it", async () => {
   const contender = async () => ({
     name: Buffer.from("c/lock"),
     lease: await grant(),

@@ -23,7 +23,7 @@ import { PARTITIONS, Round, type RoundClients } from "./round.test-kit.ts";
 
 /** The minimum counts for each round. A round below any of them has tested too little. */
 const ROUND_MIN = { faults: 4, moves: 3, operations: 200, lists: 3, events: 90, locks: 1 };
-/** A partition whose copy takes several steps. Its values must outlive every compaction. */
+/** A key prefix with so much data that a move copies it in batches. No value may be lost. */
 const BULK = "bulk/";
 const BULK_KEYS = Array.from({ length: 8 }, (_, at) => `${BULK}${at}`);
 const bulkValue = (key: string): string => key.repeat(50_000);

@@ -48,7 +48,7 @@ async function killed(scene: ShardScene, nodes: readonly TestNode[]): Promise<vo
   for (const node of nodes) node.start();
 }
 
-// The snapshot fault needs steady writes on its shard. Replacing a member also tests snapshots.
+// Omits the catch-up-by-snapshot fault, which needs steady writes on the affected shard.
 const { "catch-up by snapshot": _, ...others } = plainFaults;
 export const faultsWithinShard: Readonly<Record<string, Fault<ShardSite>>> = others;
 

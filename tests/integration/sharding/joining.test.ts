@@ -34,7 +34,7 @@ async function readBothWithEtcd(subject: string): Promise<void> {
   assert.equal((await client.call("kv/txn", { success })).succeeded, true);
 }
 
-scenario("the dry run notes only what a second shard would reject, in both APIs", async () => {
+scenario("the sharding dry run records only the HTTP and etcd requests that sharding would reject", async () => {
   const client = store.via(0);
   await client.batch(PUTS);
   await store.configure(1);
@@ -50,7 +50,7 @@ scenario("the dry run notes only what a second shard would reject, in both APIs"
   assert.deepEqual(await noted(), ['tests 3 "a/" and "b/"', 'etcd 1 "a/" and "b/"']);
 });
 
-scenario("the dry run keeps the latest clients, and starts over with other prefixes", async () => {
+scenario("the sharding dry run remembers only the latest clients, and resets when the prefixes change", async () => {
   await store.via(0).batch(PUTS);
   for (let at = 1; at < DRY_RUN_CLIENTS_MAX; at += 1) await readBothWithEtcd(`client-${at}`);
   const clients = await noted();
@@ -60,7 +60,7 @@ scenario("the dry run keeps the latest clients, and starts over with other prefi
   assert.deepEqual(await noted(), []);
 });
 
-scenario("a new shard passes a read barrier, but isn't ready until it has joined", async () => {
+scenario("a new shard reports its members linearizably, but isn't ready until it has joined the store", async () => {
   assert.partialDeepStrictEqual(await store.via(1).readiness(), DETACHED);
   assert.equal((await fetch(`${nodeOf(store, 1).metricsAddress}/readyz`)).status, 503);
   await store.via(1).cluster({ linearizable: true });
@@ -71,7 +71,7 @@ scenario("a new shard passes a read barrier, but isn't ready until it has joined
   assert.equal(node.name, "s1-node-1");
 });
 
-scenario("the map is unconfirmed from the loss of shard 0 until its recovery", async () => {
+scenario("the shard map is reported as unconfirmed from the loss of shard 0 until its recovery", async () => {
   await salvage(store, 0);
   assert.partialDeepStrictEqual(await store.via(0).readiness(), DETACHED);
   assert.ok((await store.via(1).readiness()).ready);
@@ -86,7 +86,7 @@ scenario("a removed shard isn't ready", async () => {
   await eventually("it's detached", async () => (await store.via(1).readiness()).detached === true);
 });
 
-scenario("without a quorum, a node describes its cluster, but not linearizably", async () => {
+scenario("without a quorum, a node still returns its cluster status, unless it's requested as linearizable", async () => {
   const home = store.shard(0);
   const second = await home.addProcess();
   await home.admit(second);

@@ -56,7 +56,7 @@ test(
       await store.shard(2).isReady(absent);
       assert.deepEqual([await statusAt(absent, used), await statusAt(absent, idle)], [200, 401]);
 
-      // After this, no other node is left that could confirm the login token.
+      // Kills all nodes and restarts one, which must accept the login token without the others.
       await Promise.all([home.kill(), other.kill(), absent.kill()]);
       home.start();
       await eventually("the node listens", () => statusAt(home, idle));

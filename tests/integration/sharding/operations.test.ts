@@ -172,7 +172,7 @@ scenario("a write that reaches its shard after its deadline has no effect", asyn
 });
 
 scenario(
-  "without shard 0, the others restart, serve, and recognize a retry from before a move",
+  "with shard 0 down, other shards restart, serve, and deduplicate a write retried after its key moved",
   async () => {
     const put = { method: "PUT", headers: { "idempotency-key": "once" } };
     const etag = (await http(0, "/v1/kv/i/k", put)).headers.get("etag");
@@ -192,7 +192,7 @@ scenario(
   },
 );
 
-scenario("draining brings all keys back, and growing spreads them again", async () => {
+scenario("draining shards moves all keys back to shard 0, and adding shards spreads them again", async () => {
   const client = store.via(0);
   for (let at = 0; at < 30; at += 1) await client.put(`d${at}/k`, LARGE);
   const keys = await listed(client, {});

@@ -60,7 +60,7 @@ async function watch(prefix: string, via: number): Promise<{ end: Promise<unknow
   return { end: drain().catch((error) => error.code) };
 }
 
-scenario("a salvaged shard serves nothing until it's recovered, and the others go on", async () => {
+scenario("a shard rebuilt from a surviving disk serves nothing until it's recovered, while other shards serve", async () => {
   await leaveSurvivor(store, 1);
   const lost = await store.via(0).put("1/lost", "");
   await salvage(store, 1);
@@ -74,7 +74,7 @@ scenario("a salvaged shard serves nothing until it's recovered, and the others g
   assert.ok((await put("1/next", "")) > lost.revision);
 });
 
-scenario("a repeated call changes nothing, and a wrong one is rejected", async () => {
+scenario("repeating a shard recovery request changes nothing, and one with a wrong shard list is rejected", async () => {
   const revision = await put("1/key", "first");
   const { version } = await store.settled();
   assert.equal((await recover(store, 2)).version, version);
@@ -89,7 +89,7 @@ scenario("a repeated call changes nothing, and a wrong one is rejected", async (
   assert.equal((await store.via(0).get("1/key", { revision }))?.text(), "first");
 });
 
-scenario("a survivor has missed moves in both directions, and open watches end", async () => {
+scenario("a shard is recovered from a disk that predates range moves to and from it, and open watches end", async () => {
   await store.move("out/", 1);
   for (const key of ["out/key", "out/deleted", "in/key"]) await store.via(0).put(key, "old");
   await leaveSurvivor(store, 1);
@@ -107,7 +107,7 @@ scenario("a survivor has missed moves in both directions, and open watches end",
   for (const prefix of ["out/", "in/"]) await store.move(prefix, 1);
 });
 
-scenario("shard 0 is recovered with the leases that its survivor knows", async () => {
+scenario("shard 0 is recovered with the leases that are on its surviving disk", async () => {
   const known = await store.via(1).lease({ ttlMs: 3_600_000 });
   await leaveSurvivor(store, 0);
   const missed = await store.via(1).lease({ ttlMs: 3_600_000 });
@@ -125,7 +125,7 @@ scenario("shard 0 is recovered with the leases that its survivor knows", async (
   await store.move("0/", 0);
 });
 
-scenario("two shards are recovered at once, by concurrent calls", async () => {
+scenario("two lost shards are recovered at once, by concurrent recovery requests to different nodes", async () => {
   await leaveSurvivor(store, 1);
   await store.move("out/", 0);
   await put("out/key", "newer");
@@ -134,7 +134,7 @@ scenario("two shards are recovered at once, by concurrent calls", async () => {
 });
 
 for (const [role, lost] of Object.entries({ source: 1, target: 2, coordinator: 0 })) {
-  scenario(`a move loses its ${role}`, async () => {
+  scenario(`the store recovers if a range move's ${role} shard is lost during the copy`, async () => {
     await store.move("large/", 1);
     for (let at = 0; at < 20; at += 1) await put(`large/${at}`, role.padEnd(200_000));
     await store.via(0).admin.moveRange({ prefix: "large/", shard: 2 });
@@ -149,7 +149,7 @@ for (const [role, lost] of Object.entries({ source: 1, target: 2, coordinator: 0
   });
 }
 
-scenario("a salvaged shard gets more members before it's recovered", async () => {
+scenario("a shard that is rebuilt from a surviving disk can gain members before it rejoins the store", async () => {
   const home = store.shard(0);
   await salvage(store, 0);
   const added = await home.addProcess();
@@ -160,7 +160,7 @@ scenario("a salvaged shard gets more members before it's recovered", async () =>
   await eventually("the new member serves", () => home.at(added).get("0/key"));
 });
 
-scenario("a shard isn't replaced while it has a leader", async () => {
+scenario("shard recovery refuses to replace a shard that still has a leader", async () => {
   const old = nodeOf(store, 1);
   await leaveSurvivor(store, 1);
   const next = await store.shard(1).addProcess();

@@ -1,4 +1,4 @@
-/** Loses and recovers single-node shards. A copied data directory is an outdated survivor. */
+/** Helpers that destroy and recover single-node shards, from older copies of their data. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { cpSync, existsSync, renameSync, rmSync } from "node:fs";
@@ -13,7 +13,7 @@ export function nodeOf(store: ShardedStore, shard: number): TestNode {
   return store.shard(shard).nodes[0] ?? assert.fail(`no shard ${shard}`);
 }
 
-/** Copies the shard's data directory for the next salvage, which will lack all later writes. */
+/** Copies a shard's data directory, so that the shard can later be rebuilt from outdated data. */
 export async function leaveSurvivor(store: ShardedStore, shard: number): Promise<void> {
   const node = nodeOf(store, shard);
   await node.kill();
@@ -22,7 +22,7 @@ export async function leaveSurvivor(store: ShardedStore, shard: number): Promise
   await contentsOf(store);
 }
 
-/** Replaces the shard's node with a salvaged one, which has the same name and address. */
+/** Replaces a shard's node with one that is rebuilt from its data, at the same name and address. */
 export async function salvage(store: ShardedStore, shard: number): Promise<void> {
   const node = nodeOf(store, shard);
   const survivor = `${node.dataDir}-survivor`;

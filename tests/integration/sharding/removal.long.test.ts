@@ -48,14 +48,14 @@ scenario("a node serves its clients while its shard leaves and returns", async (
   assert.equal(await viaRemoved().get("b/first"), null);
 });
 
-scenario("a node of a removed shard follows the store's revision", async () => {
+scenario("a node of a removed shard keeps reporting the store's current revision", async () => {
   await store.configure(1);
   let revision = 0;
   for (let at = 0; at < 100; at += 1) ({ revision } = await viaRemoved().put("b/k", ""));
   await eventually("it follows", async () => (await viaRemoved().status()).revision >= revision);
 });
 
-scenario("a removed shard doesn't respond for its successor", async () => {
+scenario("a removed shard's node forwards requests for its shard number to the new shard with that number", async () => {
   const settings = { sharding: { shard: 1 } };
   const next = new TestCluster({ nodes: 1, settings, shardOf: store.shard(0), namePrefix: "new-" });
   store.shards.splice(1, 0, next);

@@ -77,7 +77,7 @@ export class Round implements AsyncDisposable {
       assert.deepEqual(workload.base.records, records);
     }
     this.#listing = this.#keepListing();
-    // Errors are reported later, by `check`.
+    // Avoids an unhandled rejection. The error is thrown when the round is checked.
     this.#listing.catch(() => undefined);
   }
 

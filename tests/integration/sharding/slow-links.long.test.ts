@@ -12,7 +12,7 @@ after(async () => {
   network.close();
 });
 
-test("a move finishes even if its ownership switch outlasts the initial write freeze", () =>
+test("a range move finishes over a link so slow that the handover outlasts the initial write freeze", () =>
   store.check(async () => {
     await store.form();
     await store.configure();
@@ -22,7 +22,7 @@ test("a move finishes even if its ownership switch outlasts the initial write fr
     assert.equal((await store.via(1).get("a/k"))?.text(), "value");
   }));
 
-test("a sharded backup succeeds even if it outlasts its initial pause", () =>
+test("a sharded backup succeeds over a link with 300 ms of delay between the shards", () =>
   store.check(async () => {
     network.set("s1-node-1", "node-1", { type: "delayed", delayMs: 300 });
     await buffer((await store.via(1).snapshot({ timeoutMs: 20_000 })).body);

@@ -52,7 +52,7 @@ async function entries(): Promise<Entry[]> {
   return all;
 }
 
-scenario("2,000 partitions take one revision on each shard", async () => {
+scenario("a non-atomic batch over 2,000 partitions uses only one revision on each shard", async () => {
   const keys = [...numbered("p/a", DELETE_MAX), ...numbered("p/b", DELETE_MAX)];
   const response = await store.via(1).batch(puts(...keys), SPLIT);
   const revisions = new Set((await entries()).map(({ modRevision }) => modRevision));
@@ -61,7 +61,7 @@ scenario("2,000 partitions take one revision on each shard", async () => {
   assert.equal((await store.via(1).deleteRange({ prefix: "p/" }, SPLIT)).deleted, keys.length);
 });
 
-scenario("the default partition is deleted atomically, around another shard's keys", async () => {
+scenario("a non-atomic delete of all keys still deletes the keys of the default partition in one revision", async () => {
   const client = store.via(1);
   const { revision } = await client.batch(puts("a", "p/b", "z"), SPLIT);
   await client.deleteRange({ all: true }, SPLIT);
@@ -114,7 +114,7 @@ scenario("a quota holds for writes that alternate between shards without a pause
   await assert.rejects(store.via(0).batch(rename, SPLIT), full);
 });
 
-scenario("an error after a partial success says so", async () => {
+scenario("the error of a non-atomic write says so if some partitions were already written", async () => {
   const client = store.via(0);
   await client.batch(puts("p/a", ...numbered("p/b", DELETE_MAX + 1)), SPLIT);
   const partial = { code: "OUTCOME_UNKNOWN", message: /partly applied.*RANGE_TOO_LARGE/ };
@@ -124,7 +124,7 @@ scenario("an error after a partial success says so", async () => {
   await client.delete("p/b0");
 });
 
-scenario("each part is applied exactly once while ranges move", async () => {
+scenario("each partition's part of a non-atomic write is applied exactly once while ranges move", async () => {
   let [isMoving, batches] = [true, 0];
   const write = async (via: number): Promise<void> => {
     for (const client = store.via(via); isMoving; batches += 1) {
@@ -145,7 +145,7 @@ scenario("each part is applied exactly once while ranges move", async () => {
   );
 });
 
-scenario("kv imports and deletes over partitions, and a batch only if it's told to", async () => {
+scenario("kv import and delete work across partitions, but kv batch does so only if it's told to", async () => {
   const KV_ENDPOINTS = store.nodes.map(({ clientAddress }) => clientAddress).join();
   const env = { KV_ENDPOINTS, KV_TOKEN: await store.shard(0).adminToken() };
   const stdin = puts("p/a", "p/b")

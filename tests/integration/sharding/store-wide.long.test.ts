@@ -145,7 +145,7 @@ scenario(
   },
 );
 
-scenario("a target without disk space is rejected", {}, async (store, [, target]) => {
+scenario("a range move to a shard without enough disk space is rejected", {}, async (store, [, target]) => {
   await store.via(0).put("m/k", "v");
   await target.terminate();
   target.start({ storage: { freeBytesMin: 2 ** 40 } });
@@ -159,7 +159,7 @@ scenario("a target without disk space is rejected", {}, async (store, [, target]
 });
 
 scenario(
-  "the node that gets a request audits it",
+  "the node that receives a request writes its audit entry, whichever shard owns the key",
   { audit: { file: "-" } },
   async (store, [home, owner]) => {
     await store.via(0).put("b/audited", "v");
@@ -169,7 +169,7 @@ scenario(
   },
 );
 
-scenario("a shard that was down follows a compaction", {}, async (store, [home]) => {
+scenario("a shard that was down during a compaction compacts its history when it returns", {}, async (store, [home]) => {
   const old = await store.via(0).put("a/k", "old");
   await store.via(1).pages().next();
   await home.kill();
@@ -184,7 +184,7 @@ scenario("a shard that was down follows a compaction", {}, async (store, [home])
   );
 });
 
-scenario("a removed prefix's partitions are gathered, and become atomic", {}, async (store) => {
+scenario("removing a partition prefix moves its keys to shard 0, where one atomic batch can write them", {}, async (store) => {
   await store.via(0).put("b/k", "v");
   const { ranges } = await store.configure(2, { prefixes: ["users/"] });
   assert.deepEqual(
@@ -196,7 +196,7 @@ scenario("a removed prefix's partitions are gathered, and become atomic", {}, as
 });
 
 scenario(
-  "the balancer relieves a shard by itself",
+  "the shard balancer automatically moves ranges off a shard that holds most of the data",
   { sharding: { imbalanceMs: 0 } },
   async (store) => {
     for (let at = 0; at < 80; at += 1) await store.via(0).put(`d${at}/k`, "v".repeat(1_000_000));
@@ -211,7 +211,7 @@ scenario(
   },
 );
 
-scenario("a node without its shard's number serves nothing", {}, async (store, [home]) => {
+scenario("a sharded store's node that starts without the sharding.shard setting serves nothing", {}, async (store, [home]) => {
   await store.via(0).put("b/k", "v");
   await home.terminate();
   home.start({ sharding: { shard: -1 } });

@@ -93,7 +93,7 @@ const healthyBackup = backup({
   gaps_total: steady(1),
   restorable_since_timestamp_seconds: steady(-DAY),
   next_full_timestamp_seconds: steady(600),
-  // The clock starts at 0, so a time before that stands for "never".
+  // Means "never tested": the test's clock starts at 0, so this is 1,000 days earlier.
   last_test_timestamp_seconds: steady(-1000 * DAY),
 });
 
@@ -198,7 +198,7 @@ function otherShard(metric: string, values: string, more = {}): Record<string, s
   );
 }
 
-/** The same series from the pods of a shard. Prometheus adds `up`, so it has no such label. */
+/** Relabels series as a shard's. `up` gets no `shard` label, because Prometheus creates it. */
 export function inShard(shard: number, series: SeriesMap): SeriesMap {
   const entries = Object.entries(series).map(([name, values]) => {
     const label = name.startsWith("up{") ? "" : `shard="${shard}",`;
@@ -425,7 +425,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     alert: "KVClusterCertificateExpiring",
-    // The certificate is valid for 50 minutes, so a fifth of that is left after 40.
+    // The certificate is valid for 50 minutes. The alert's threshold, a fifth left, is minute 40.
     ill: {
       [of("kvcluster_certificate_not_before_timestamp_seconds", "store-1")]: steady(0),
       [of("kvcluster_certificate_not_after_timestamp_seconds", "store-1")]: steady(3_000),

@@ -75,7 +75,7 @@ function inputsFor(cluster: KVCluster): DesiredInputs {
   };
 }
 
-/** The same KVCluster with another storage size. */
+/** Returns a test KVCluster and its child objects with the storage size changed to `size`. */
 export function grown({ inputs }: Family, size: string): Family {
   const { cluster } = inputs;
   const storage = { ...cluster.spec.storage, size };

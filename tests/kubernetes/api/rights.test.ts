@@ -212,7 +212,7 @@ test("the operator can reconcile a cluster with the chart's permissions", {
   await applyCluster(switched(true));
   await holds("the cluster is seen", async () => (await port.cluster(key)) !== null);
   await settle();
-  // Once the store has a backup timeline, the operator creates the CronJob for restore tests.
+  // The operator creates the restore test CronJob only after the store reports an archive.
   await applyCluster({ ...switched(true), backup: { s3: { url: "s3://backups/store" } } });
   const patch = JSON.stringify({
     status: { backup: { timeline: "a", periods: [], keysNeeded: [] } },
@@ -267,7 +267,7 @@ test("the operator reads from Events why a quota rejects a pod", {
   t.after(() => kubectl(removeQuota));
   await kubectl(["create", "quota", "none", "--hard=pods=0", "-n", namespace]);
   await holds("the quota is enforced", () => isEnforced("none"));
-  // A change of the pod template may have deleted the pod already.
+  // Deletes the pod so that the quota rejects its replacement. It may be gone already.
   await kubectl(["delete", "pod", "store-0", "--ignore-not-found", "-n", namespace]);
   const cluster = await port.cluster(key, "fresh");
   assert.ok(cluster !== null);

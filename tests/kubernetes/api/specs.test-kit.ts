@@ -250,7 +250,7 @@ export const shardedSpec: JsonObject = {
   sharding: { shards: 3, prefixes: ["users/"], balance: false, retainSeconds: 60 },
 };
 
-/** The spec of the KVCluster store-s1. */
+/** The spec of a KVCluster that is shard 1 of the sharded KVCluster named "store". */
 export const shardSpec: JsonObject = {
   paused: true,
   shardOf: {

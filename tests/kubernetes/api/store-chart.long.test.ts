@@ -25,7 +25,7 @@ for (const [i, helm] of helms.entries()) {
     await assert.rejects(upgrade(3), /was scaled to 0 outside of Helm/);
     assert.equal(await readReplicas(), "0");
 
-    // After the chart's values have set replicas to 0, they can start the store again.
+    // Helm may scale the store up again once its own values have also set replicas to 0.
     await upgrade(0);
     await upgrade(3);
     assert.equal(await readReplicas(), "3");

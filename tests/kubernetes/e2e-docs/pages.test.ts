@@ -15,7 +15,7 @@ const PAGE_MS = 30 * 60_000;
 const stage = setStage("docs", { withOperator: false });
 
 let hasOperator = false;
-/** Set while the store is as it was created, so that the next page can use it. */
+/** The sample application, kept for the next docs page if no page has changed its store. */
 let reusable: Application | null = null;
 
 async function emptyNamespace(): Promise<void> {

@@ -20,7 +20,7 @@ import type { Workspace } from "./workspace.test-kit.ts";
 export interface StepContext {
   readonly stage: Stage;
   readonly workspace: Workspace;
-  /** The terminal in which the page's commands run. */
+  /** The terminal in which the docs page's commands run. */
   readonly terminal: Terminal;
   application: Application | null;
   /** Fails if a request of the application has failed, unless the page has declared an outage. */

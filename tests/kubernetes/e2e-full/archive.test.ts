@@ -13,7 +13,7 @@ import { Store } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 import { SHARDED_SPEC, ShardedStore, sharding } from "./sharded-store.test-kit.ts";
 
-/** The address at which the lab's pods reach this machine. */
+/** The IP address at which pods of the local test cluster reach this machine. */
 const HOST = "10.66.0.1";
 const LOST_MS_MAX = 10_000;
 const WAIT = { withinMs: 300_000, everyMs: 1_000 };

@@ -73,7 +73,7 @@ async function check(): Promise<void> {
   state.found = found;
 }
 
-/** An error ends the program, and its pod. */
+/** Serves the test's requests. An error in the background check ends the program and its pod. */
 serveProgram(async (path) => {
   if (path === "/check") void check();
   return state;

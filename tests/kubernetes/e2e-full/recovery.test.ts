@@ -86,7 +86,7 @@ async function startWriter(prefix: string): Promise<() => Promise<readonly strin
 async function loseMajority(survivor: string): Promise<void> {
   const current = ["get", "pvc", "-l", "!kvcluster.io/superseded", "-o", "name"];
   const claims = (await kubectl(...current)).split("\n").filter(Boolean);
-  // With a pod on it, a deleted claim keeps its data until the pod is gone.
+  // Deletes the claims first. They stay until their pods are killed by the next command.
   await kubectl("delete", "--wait=false", ...claims.filter((name) => !name.endsWith(survivor)));
   await kubectl("delete", "pod", "-l", store.selector, "--force", "--grace-period=0");
   await becomes(
@@ -217,7 +217,7 @@ test("a recovery keeps every write even if the operator is killed at each step",
   };
   const stats = await loseAndRecover({ prefix: "load/second/", survivor: "store-1", disturb });
   stage().measure(t, { ...stats, "operator killed while": killedAt.join(", ") });
-  // The Committing step can be too short to observe. The simulation tests cover every write.
+  // Ignores the Committing step, which can be too short to observe. Simulations cover it.
   const steps = killedAt.filter((step) => step !== "Committing");
   assert.deepEqual(steps, ["Stopping", "Inspecting", "Salvaging", "Starting"]);
   assert.equal((await store.status()).volumeGeneration, 3);

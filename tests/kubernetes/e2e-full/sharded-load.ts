@@ -25,7 +25,7 @@ export interface ShardedLoadReport {
   locks: number;
   /** Requests that didn't succeed. */
   readonly failures: string[];
-  /** Wrong responses, which no outage excuses. */
+  /** Descriptions of incorrect responses, which fail the test even during an outage. */
   readonly violations: string[];
 }
 
@@ -66,7 +66,7 @@ class Clients {
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#running;
-    // A list brings all shards to one revision, so the next write follows all others.
+    // Lists first, which aligns the shards' revisions, so the final put is the watch's last event.
     await client.list({ prefix: "load/", pageSize: 1 }).next();
     await client.put(LAST_KEY, "");
     await this.#watching;

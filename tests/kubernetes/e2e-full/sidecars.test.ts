@@ -14,7 +14,7 @@ const podTemplate = {
       name: "log-shipper",
       image: "docker.io/library/busybox:1",
       command: ["sh", "-c", SCRIPT],
-      // Without a probe, the pod would be ready for a moment after each restart.
+      // The probe keeps the crashing sidecar from being briefly ready after each restart.
       readinessProbe: { exec: { command: ["grep", "-q", "good", "/c/state"] }, periodSeconds: 2 },
       securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ["ALL"] } },
       volumeMounts: [{ name: "shipper", mountPath: "/c" }],

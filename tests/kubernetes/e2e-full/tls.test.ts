@@ -9,7 +9,7 @@ import type { Store } from "../harness/store.test-kit.ts";
 import { underLoad } from "../harness/under-load.test-kit.ts";
 import { areRenewed } from "./renewals.test-kit.ts";
 
-// Both stores use this service account, and would race to create it.
+// Creates the service account up front, so that the two concurrent stores don't race to do so.
 const stage = setStage("tls", { prepare: (it) => it.store("secure").createAccount("load") });
 
 const RENEWALS = 3;
@@ -65,7 +65,7 @@ async function switchOnAndOff(t: TestContext): Promise<void> {
     assert.ok(elections <= 1, `${elections} elections`);
   };
   await change("http", { mode: "Operator", acceptPlainHttp: true });
-  // Now the applications are switched over, one after the other.
+  // Clients now use HTTPS, so the store can stop accepting plain HTTP.
   await change("https", { acceptPlainHttp: false });
   const shell = await stage().startShell(store, "applicant");
   assert.equal((await shell.curl("", "/readyz")).status, 200);

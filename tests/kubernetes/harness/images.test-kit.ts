@@ -34,7 +34,7 @@ export async function provideImages(kube: Kube): Promise<Images> {
   // The default image names of `make images`, which the README and the manifests also use.
   const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const named = (name: string): string => `localhost/kvcluster/${name}:${version}`;
-  // The lab's base image already has curl.
+  // The local test cluster (the lab) needs no client image, because its node image has curl.
   const client = named(provider === "lab" ? "node" : "e2e-client");
   const images = { node: named("node"), operator: named("operator"), client };
   // The UID changes when the cluster is recreated, which discards its images.

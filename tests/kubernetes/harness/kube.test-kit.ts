@@ -82,7 +82,7 @@ export async function run(
   return { code, ...output };
 }
 
-/** Like `run`, but throws with the program's output if it fails. @returns its stdout */
+/** Runs a program and returns its stdout. Throws with the program's output if it fails. */
 export async function mustRun(
   program: string,
   args: readonly string[],

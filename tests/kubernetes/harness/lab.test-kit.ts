@@ -1,4 +1,4 @@
-/** Runs the tests on the lab, a local Kubernetes. Only its machines can be made to fail. */
+/** Runs the tests on "the lab", a local Kubernetes cluster whose machines can be made to fail. */
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -13,7 +13,7 @@ const NODES = 3;
 /** The wait for Ready nodes. One that an earlier test powered on may not have reported yet. */
 const NODES_READY_S = 60;
 
-/** Returns the lab's directory. It isn't cached, because LAB_HOME may change during the run. */
+/** Returns the local test cluster's directory. Not cached, because LAB_HOME may change. */
 export function labHome(): string {
   return process.env["LAB_HOME"] ?? "/var/lib/kvlab";
 }
@@ -45,14 +45,14 @@ async function isLabWhole(): Promise<boolean> {
 
 export async function bringUpLab(command: string): Promise<void> {
   await mustRun(command, ["down"], { timeoutMs: FAULT_MS });
-  // The lab's csi-provisioner prefers KUBECONFIG to its own flag, and would serve that cluster.
+  // Unsets KUBECONFIG, or the CSI provisioner would connect to the cluster that it names.
   const up = ["-u", "KUBECONFIG", command, "up", "--nodes", `${NODES}`];
   await mustRun("env", up, { timeoutMs: UP_MS });
 }
 
 /**
- * Installs a Prometheus that scrapes every monitor. The addon reads its CRDs from the sources of
- * prometheus-operator, which a lab with prebuilt images doesn't have yet.
+ * Installs a Prometheus in the local test cluster (the lab). It first fetches the sources of
+ * prometheus-operator, because the installation reads the CRDs from them.
  */
 export async function addPrometheusToLab(): Promise<void> {
   const cwd = join(dirname(requireLab()), "tools/prometheus-operator");
@@ -68,7 +68,7 @@ const done: Record<Fault, readonly [string, string]> = {
   cut: ["cut-node", "heal-node"],
 };
 
-/** The lab nodes that currently have an injected fault. */
+/** The machines of the local test cluster that currently have an injected fault. */
 const faulted = new Map<string, Fault>();
 
 function indexOf(node: string): string {

@@ -1,4 +1,4 @@
-/** A store for an API server, and a lab in which some programs are replaced. */
+/** Starts a store for an API server, and swaps programs of the local test Kubernetes (the lab). */
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -10,7 +10,7 @@ import { labHome } from "../harness/lab.test-kit.ts";
 
 /** A fixed directory, so that a run can clean up what an earlier run left behind. */
 const home = join(tmpdir(), "kvcluster-lab");
-/** The directories that a running lab writes to. The others are shared with the installed lab. */
+/** The directories that the local test cluster writes to, so each run needs its own copies. */
 const ownDirectories = ["bin", "run", "nodes", "disks"];
 
 interface Store {
@@ -58,7 +58,7 @@ export async function createStore(): Promise<Store> {
 /** Makes this process's lab run without etcd, and passes these flags to its API server. */
 export function useLabOn(lab: string, etcdFlags: readonly string[]): void {
   useLabWith(lab, {
-    // A stand-in for etcd. The lab stops processes whose command line names its directory.
+    // An idle stand-in for etcd. It names the test cluster's directory, so teardown finds it.
     etcd: `exec tail -f ${home}/run/nodes`,
     etcdctl: "exit 0",
     // Drops the first two arguments, which are the lab's own `--etcd-servers` and its value.
@@ -66,7 +66,7 @@ export function useLabOn(lab: string, etcdFlags: readonly string[]): void {
   });
 }
 
-/** From now on, the lab of this process runs these scripts in place of its programs. */
+/** Makes the local test Kubernetes (the lab) run these scripts in place of its programs. */
 export function useLabWith(lab: string, scripts: Readonly<Record<string, string>>): void {
   const installed = labHome();
   assert.ok(existsSync(join(installed, "bin")), `no lab in ${installed}: run "lab install"`);
@@ -86,7 +86,7 @@ export function useLabWith(lab: string, scripts: Readonly<Record<string, string>
   process.once("exit", () => takeLabDown(lab));
 }
 
-/** Makes sure that the lab is taken down, however this process exits. */
+/** Makes sure that the local test cluster is shut down, however this process exits. */
 export function takeLabDown(lab: string): void {
   spawnSync(lab, ["down"], { stdio: "inherit" });
 }

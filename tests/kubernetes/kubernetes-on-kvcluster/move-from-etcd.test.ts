@@ -42,7 +42,7 @@ function versionsOf({ items }: Listing): ReadonlyMap<string, string> {
   return new Map(items.map(({ metadata }) => [metadata.uid, metadata.resourceVersion]));
 }
 
-/** Leases and nodes keep changing, so each list is repeated at its own revision. */
+/** Asserts that each list, repeated at its original resourceVersion, has the same versions. */
 async function assertSameVersions(kube: Kube, lists: ReadonlyMap<string, Listing>): Promise<void> {
   for (const [path, list] of lists) {
     const [before, { resourceVersion }] = [versionsOf(list), list.metadata];

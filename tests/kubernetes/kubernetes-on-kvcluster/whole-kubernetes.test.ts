@@ -4,7 +4,7 @@ import { requireLab } from "../../../scripts/lab.ts";
 import { runCommand, runScript } from "../../program.test-kit.ts";
 
 test("Kubernetes runs on KVCluster while the store's leaders are killed", async () => {
-  // Stops any lab that earlier suites have left running, because it uses the same addresses.
+  // Stops any local test cluster that is still running, because this test needs its addresses.
   await runCommand(requireLab(), ["down"]);
   await runScript("tests/kubernetes/kubernetes-on-kvcluster/main.ts");
 });

@@ -24,7 +24,7 @@ const REACHED = [
   "committed reencrypt",
   "restores inside a move, by revision",
   "restores inside a move, by time",
-  // These are too rare for the few seeds of `make test`.
+  // Only the long tests must cover these situations, which are too rare for a few seeds.
   ...(isLong ? ["gaps in the archive", "snapshots installed"] : []),
 ];
 

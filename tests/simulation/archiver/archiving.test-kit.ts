@@ -40,7 +40,7 @@ interface Node {
   readonly replica: ReplicaService;
 }
 
-/** The parts of a replica's setup that differ, and what to call once it runs. */
+/** The replica options that continuous backups need, and a callback for after its start. */
 export interface ArchivedNode {
   readonly setup: {
     readonly keys: MemberKeys;
@@ -129,7 +129,7 @@ export class Archiving {
     return this.#world.queue.nowUs >= this.#auditAtUs;
   }
 
-  /** Runs the next archive step in no simulated time. Call it between events if `isDue`. */
+  /** Checks the archive and runs due admin actions. Call it between simulated events. */
   async step(): Promise<void> {
     const { queue, random } = this.#world;
     const { isFaulty } = this.#bucket;
@@ -240,7 +240,7 @@ export class Archiving {
     const { system, trace, queue, failed } = this.#world;
     const { nodeProcess, replica, clusterId } = node;
     const shard = this.#truth().shards.findIndex((one) => one.clusterId === clusterId);
-    // The first entry that neither the log nor the bucket had at the last read.
+    // The first log index that was missing from both the Raft log and the bucket when last read.
     let first = 0;
     const readEntries: Storage["readEntries"] = (...[from, to, bytesMax, done]) =>
       storage.readEntries(from, to, bytesMax, (entries) => {

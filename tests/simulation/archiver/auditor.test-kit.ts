@@ -22,7 +22,7 @@ export class Auditor {
   readonly #world: Surroundings;
   readonly #setup: AuditorSetup;
   readonly #restores: Restores;
-  /** When each moved range was released by its source shard, by the revision of the release. */
+  /** The time at which each moved range left its source shard, keyed by that revision. */
   readonly #releases = new Map<number, number>();
   /** A simulated standby, which keeps its listings and restored states for the whole run. */
   readonly #standby: { readonly timelines: Timelines; readonly states: Map<string, ArchivedState> };
@@ -70,7 +70,7 @@ export class Auditor {
     this.#checkKeys(store);
   }
 
-  /** Checks a demoted store. @returns whether a planned promotion would proceed now */
+  /** Checks that a read-only primary's archive is complete. @returns false if it isn't demoted */
   async checkDemotion(): Promise<boolean> {
     const store = await this.#list();
     if (store === null || !this.#world.system.archive.isDemoted(store)) return false;
@@ -79,7 +79,7 @@ export class Auditor {
     return true;
   }
 
-  /** Makes retention keep the newest full backup, as a restore test that passes does. */
+  /** Marks the newest full backup as having passed a restore test, so that retention keeps it. */
   async recordTest(): Promise<void> {
     const { chainsOf, markerPath, NO_BYTES } = this.#world.system.archive;
     for (const catalog of (await this.#list())?.shards ?? []) {
@@ -159,7 +159,7 @@ export class Auditor {
       : { type: "revision", revision: within(from.revision, to.revision) };
   }
 
-  /** Checks a reported period. A leader notices an expired backup only at its next listing. */
+  /** Checks that a period which a leader reports is restorable, unless its backup has expired. */
   #checkReported(store: StoreCatalog, period: RestorablePeriod): void {
     const { includes, compareTo } = this.#world.system.archive;
     for (let count = 0; count < 8; count += 1) {

@@ -44,7 +44,7 @@ export class Bucket {
   readonly #directories: Set<string> | null;
   readonly #untilUs = { outage: 0, slowness: 0, "denied deletes": 0 };
 
-  /** @param contents existing objects, to which this is another route with its own faults */
+  /** @param contents the stored objects, which other simulated buckets may share */
   constructor(world: Surroundings, contents: MemoryStore = new MemoryStore()) {
     const { random } = world;
     this.contents = contents;

@@ -158,7 +158,7 @@ export class Restores {
       PROPERTIES.once,
       () => `${owners}`,
     );
-    // Makes the state samples unreadable, which forces a replay of each shard.
+    // Makes the archived shard summaries unreadable, so the restore must replay each shard.
     const open = () => Promise.reject(new system.archive.ArchiveError("ARCHIVE_KEY_MISSING", ""));
     const { cipher } = this.#archive;
     const withoutSamples = {
@@ -188,7 +188,7 @@ export class Restores {
   ): void {
     const { owned, past } = summary.settings.sharding ?? {};
     const isOwned = target.type === "revision" || owned?.some((one) => hasKey(one, key));
-    // A source shard keeps a moved range as of its release, except for keys whose lease has ended.
+    // For a key that has moved to another shard, expects the value that it had at the move.
     const release = isOwned ? undefined : past?.findLast((one) => hasKey(one, key));
     const revision =
       target.type === "revision" ? target.revision : (release?.until ?? summary.revision);
@@ -212,7 +212,7 @@ export class Restores {
     const { appliedIndex } = summary;
     const included = log.timesMs.slice(this.areClocksRight ? 0 : full.index + 1, appliedIndex + 1);
     const next = log.timesMs.slice(appliedIndex + 1).find((timeMs) => timeMs > 0);
-    // Before a gap in the log, a restore to a backup's own time lacks entries applied after it.
+    // A restore to a full backup's own time may lack later entries if the log has a gap there.
     const isBackup = target.timeMs === full.timeMs;
     const isComplete =
       isBackup || !this.areClocksRight || next === undefined || next > target.timeMs;

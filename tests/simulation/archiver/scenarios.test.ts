@@ -189,7 +189,7 @@ test("the backup status has a bounded size after 10,000 backups", async () => {
     const full = { index, revision: index, timeMs: index, parts: 0, bytes: 0, id: `${index}.a` };
     await archive.store.put(fullPath("11111111", full), NO_BYTES);
   }
-  // A shortcut, because the in-memory store would scan all objects for each backup.
+  // Lists each fake backup's directory as empty, to avoid 10,000 scans of all objects.
   const list = archive.store.list.bind(archive.store);
   archive.store.list = (path) => (path.endsWith(".a") ? new MemoryStore().list(path) : list(path));
   const archiver = archive.start(0, { fullBackupsMin: 20_000 });

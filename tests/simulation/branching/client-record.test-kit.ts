@@ -32,7 +32,7 @@ export class ClientRecord {
     return record;
   }
 
-  /** Creates the record for a store on copies of these disks, which may have any of the writes. */
+  /** Creates the record for a clone of this store, in which every write is possible but unseen. */
   fork(): ClientRecord {
     const record = new ClientRecord();
     for (const [key, { sentMs }] of this.writes) record.expect(key, sentMs);

@@ -124,7 +124,7 @@ export class Events {
     this.#launchCopy({ site: source.site, origin }, kind);
   }
 
-  /** Starts a clone at once. It can keep the timeline if the original is idle or cut off. */
+  /** Clones a running store at once, so that both compete to write to the same archive history. */
   async #startRival(site: Site): Promise<void> {
     const random = this.#random;
     if (random.chance(0.7)) site.bucket.beginOutage(random.between(100_000, 700_000));
@@ -171,7 +171,7 @@ export class Events {
     const origin =
       this.#world.scenario.votersWanted === 1 && random.chance(0.7) ? earlier : site.snapshot();
     site.destroy();
-    // A member that has just joined may have no data yet, but the first one does.
+    // Picks one disk per shard: the survivor's, or the first member's if that one is empty.
     const volumes = [...Map.groupBy(origin.volumes, ({ shard }) => shard).values()].flatMap(
       (all) => {
         const own = all.find(({ host }) => host === survivor.host);

@@ -27,7 +27,7 @@ export function bootstrapVolumes(world: World): readonly Volume[] {
   });
 }
 
-/** Like `restoreMember` for each shard, which needs RocksDB and real files. */
+/** Builds a simulated disk for each shard of a restored store, without RocksDB or real files. */
 export function restoreVolumes(
   world: World,
   { shards }: BuiltStore,

@@ -42,7 +42,7 @@ export class Node {
   readonly clusterId: string;
   readonly nodeProcess: NodeProcess<ProcessWatch>;
   readonly replica: Replica;
-  /** The replica's port, at which the archiver can hold back writes. */
+  /** The interface for requests to the replica, through which the archiver can block writes. */
   readonly service: ReplicaPort;
   readonly archiver: Archiver;
   readonly shards: Shards | null;
@@ -58,7 +58,7 @@ export class Node {
     this.#site = site;
     const nodeProcess = new NodeProcess({
       ...{ host: volume.host, nodeId: toNodeId(volume.nodeId), queue, random, failed },
-      // Uses its own trace, because Raft messages would crowd everything else out of the run's.
+      // Uses a separate trace, so that Raft messages don't flood the simulation's main trace.
       ...{ trace: new Trace(), watch: NO_CHECKS, clockRate: 1, wallMs: () => site.wallMs },
     });
     this.nodeProcess = nodeProcess;

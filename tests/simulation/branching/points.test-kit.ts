@@ -21,7 +21,7 @@ export class Points {
   readonly #world: World;
   readonly #random: Random;
   readonly #sites: readonly Site[];
-  /** The catalog of each timeline, as of the last check. */
+  /** The listing of each archived history (timeline), as of the last check. */
   readonly #listed = new Map<string, StoreCatalog>();
   #restored: Restored[] = [];
   /** The restorable periods that `kv backup list` would have shown for each listing. */
@@ -92,7 +92,7 @@ export class Points {
         await this.#check(store, { type: "revision", revision: to.revision });
   }
 
-  /** The latest listed state of a timeline; empty if it has none. */
+  /** Returns the latest restorable contents of an archived history. Empty if there are none. */
   async latestOf(timeline: string): Promise<Contents> {
     const store = (await this.checkListings()).find(({ id }) => id === timeline);
     const revision = store && this.#advertised(store).at(-1)?.to.revision;
@@ -106,7 +106,7 @@ export class Points {
     return [...latest.keys()].filter((key) => record.writes.has(key));
   }
 
-  /** Asserts that the state which a restored store starts with once existed in its timeline. */
+  /** Asserts that a restored store starts with a state that its source store once had. */
   checkRestored(timeline: string, contents: Contents): void {
     const point = { type: "revision", revision: Math.max(0, ...contents.values()) } as const;
     this.#compare(contents, { timeline, point }, this.#sitesOn(timeline));
@@ -139,7 +139,7 @@ export class Points {
     this.#world.coverage.count("reported points restored");
   }
 
-  /** Restores a point and checks it. @param sites one of them must have had the restored state */
+  /** Restores a point, and asserts that one of the given simulated stores once had that state. */
   async #check(
     store: StoreCatalog,
     point: Point,
@@ -148,7 +148,7 @@ export class Points {
     const what = `${JSON.stringify(point)} of ${store.id}`;
     const built = await new Replay(this.#world).build(store, point).catch((error: unknown) => {
       if (codeOf(error) === "") throw error;
-      // A listing can't show that a state sample is lost, so the restore is allowed to fail.
+      // Allows the failure if the bucket lost a `states/` object, which no listing can reveal.
       if (this.#world.hasLost(store, /\/states\//)) return null;
       throw new Violation(PROPERTIES.restorable, `${what}: ${error}`);
     });

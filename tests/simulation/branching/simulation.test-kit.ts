@@ -56,7 +56,7 @@ export class BranchingSimulation {
     world.coverage.count(`runs with ${world.scenario.shards} shards`);
   }
 
-  /** Checks the listing after each upload while two clones compete for one timeline. */
+  /** Checks the archive after each upload while two clones write to the same backup history. */
   #checkRivals(path: string): void {
     const timelines = this.#sites.running.map(({ lineage }) => lineage.at(-1));
     const contested = timelines.find((id, at) => timelines.indexOf(id) < at);
@@ -85,7 +85,7 @@ export class BranchingSimulation {
     if (!site.origin.isArchived) return;
     await this.#sites.require(site, "the archive", async () => {
       const status = site.status();
-      // An outdated clone that must not take over reports a problem, and uploads nothing.
+      // A read-only clone with outdated data passes if it reports why it has stopped uploading.
       const problems = status?.shards.flatMap((shard) => shard.problems) ?? [];
       if (site.isDemoted && problems.some(({ code }) => STOPPED.includes(code))) return true;
       const written = Math.max(0, ...[...site.record.writes.values()].map((one) => one.revision));

@@ -20,7 +20,7 @@ export const DEADLINE_MS = 2000;
 const GROW_EVERY_US = 200_000;
 const WRITER = { issuer: "simulation", subject: "client" };
 
-/** One period in which a shard was demoted to read-only, and the sites that shared it. */
+/** One period in which a shard was read-only, and the simulated stores that inherited it. */
 export interface Demotion {
   readonly shard: number;
   readonly sites: Set<Site>;
@@ -30,14 +30,14 @@ export interface Demotion {
 export interface Origin {
   readonly volumes: readonly Volume[];
   readonly record: ClientRecord;
-  /** The store's name, as it appears in its timelines. */
+  /** The store's name, as it's recorded in the archive. */
   readonly store: string;
   readonly clockErrorMs: number;
   /** The highest revision that clients had seen before the site's restore or recovery began. */
   readonly revisionMin: number;
-  /** The timelines that the site continues as a clone or by recovery, or whose fence binds it. */
+  /** IDs of the archived histories that this store descends from. A takeover of one stops it. */
   readonly ancestors: readonly string[];
-  /** For each shard, the demotion that its disks may have recorded. */
+  /** For each shard, the switch to read-only (demotion) that its disks may have recorded. */
   readonly demotions: readonly (Demotion | undefined)[];
   readonly isCopy: boolean;
   readonly isArchived: boolean;
@@ -71,11 +71,11 @@ export class Site implements NodeSite {
   readonly network: Network;
   readonly links: Links;
   readonly bucket: Bucket;
-  /** The timelines that the site has been on, oldest first. */
+  /** The IDs of the archived histories (timelines) that this store has written, oldest first. */
   readonly timelines: string[] = [];
-  /** Each shard's latest demotion, which may have ended. */
+  /** Each shard's latest period of being read-only (demoted), which may have ended. */
   readonly demotions: (Demotion | undefined)[] = [];
-  /** The highest revision that the site has acknowledged on each timeline. */
+  /** The highest revision that this store has acknowledged, by archived history (timeline). */
   readonly revisions: Map<string, number> = new Map();
   /** Whether another site runs, or has run, on copies of this site's disks. */
   isCopied = false;
@@ -213,7 +213,7 @@ export class Site implements NodeSite {
     return status;
   }
 
-  /** Returns the backup status like `execute("status")`, but in no simulated time. */
+  /** Returns the backup status of all shards at once, without using simulated time. */
   status(): BackupStatus | null {
     return this.#combine(
       this.#shardNumbers.map((one) => this.leader(one)?.archiver.report() ?? null),
@@ -227,7 +227,7 @@ export class Site implements NodeSite {
       void queue.schedule(this.#random.exponential(meanUs), () => {
         if (this.isDestroyed || !this.isWriting) return;
         this.write(this.#random.pick(PREFIXES)).catch(failed);
-        // Uses a fixed short pause right after a start, because those moments matter most.
+        // Writes every 60 ms on average just after a start, when bugs are most likely.
         next(queue.nowUs < this.startedUs + 500_000 ? 60_000 : scenario.thinkUs);
       });
     next(10_000);

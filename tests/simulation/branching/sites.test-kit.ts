@@ -1,4 +1,4 @@
-/** Tracks all sites of a simulation run, and the checks that apply to them. */
+/** Tracks all simulated stores ("sites") of a run, and the checks that apply to them. */
 import { fromBound } from "../../../node/src/kv/index.ts";
 import { isSettled } from "../../../node/src/shards/index.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
@@ -9,7 +9,7 @@ import { DEADLINE_MS, type Origin, Site } from "./site.test-kit.ts";
 import { Takeovers } from "./takeovers.test-kit.ts";
 import { PROPERTIES, type World } from "./world.test-kit.ts";
 
-/** The most sites that run at once. Beyond that, a new site replaces a running one. */
+/** The most simulated stores that run at once. Beyond that, a new one replaces a running one. */
 const RUNNING_MAX = 3;
 const PROGRESS_US = 30_000_000;
 
@@ -30,8 +30,8 @@ export class Sites {
   }
 
   /**
-   * Returns the highest revision that a client has seen. With wrong clocks, a restore can learn a
-   * timeline's revisions only from the archive, so timelines that it doesn't list are left out.
+   * Returns the highest revision that a client has seen. If clocks are wrong, it ignores stores
+   * whose history isn't in the archive, because a restore can't know their revisions.
    */
   highestRevision(): number {
     const { scenario, contents } = this.#world;

@@ -1,4 +1,4 @@
-/** Checks a standby's takeover: that no write is lost if it says so, and that its fence holds. */
+/** Checks that a standby's promotion loses no write if it says so, and stops the old primary. */
 import type { StoreCatalog } from "../../../node/src/archive/index.ts";
 import { segmentName } from "../../../node/src/archive/names.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
@@ -6,7 +6,7 @@ import { type Contents, PREFIXES } from "./client-record.test-kit.ts";
 import type { Demotion, Site, SiteEvents } from "./site.test-kit.ts";
 import { PROPERTIES, type World } from "./world.test-kit.ts";
 
-/** The time within which a healthy leader notices a fence in the archive. */
+/** The time within which a healthy leader notices a promoted standby's marker in the archive. */
 const FENCE_US = 3_000_000;
 
 interface Fence {
@@ -18,18 +18,18 @@ interface Fence {
 interface Claim {
   readonly store: StoreCatalog;
   readonly contents: Contents;
-  /** The demotions that were in effect at the end of the archive. */
+  /** The shards' switches to read-only that were in effect at the end of the archived log. */
   readonly demotions: readonly Demotion[];
 }
 
 export class Takeovers implements SiteEvents {
-  /** Sites that were restored from a replaced timeline, and haven't been made writable since. */
+  /** Restored stores that must reject writes, because a standby had replaced their source. */
   readonly readOnly: Set<Site> = new Set();
   readonly #world: World;
   readonly #sites: readonly Site[];
   readonly #fences: Fence[] = [];
   readonly #claims: Claim[] = [];
-  /** By the path of a segment: the latest demotion of its shard at the site that uploaded it. */
+  /** For each uploaded log segment, by path: its shard's last switch to read-only at the time. */
   readonly #demotions = new Map<string, Demotion | undefined>();
 
   constructor(world: World, sites: readonly Site[]) {
@@ -54,12 +54,12 @@ export class Takeovers implements SiteEvents {
     }
   }
 
-  /** Whether a standby has taken over from this timeline, or from one that it continues. */
+  /** Whether a standby has taken over from this archived history, or from an ancestor of it. */
   isReplaced(timeline: string): boolean {
     return this.#fencesOf(this.#ancestryOf(timeline)).length > 0;
   }
 
-  /** Records a fence. Call it after a promotion that reported no problem with its fence. */
+  /** Records that a promoted standby has marked the old primary's archive as taken over. */
   addFence(store: StoreCatalog, standby: string): void {
     for (const earlier of this.#fences.filter(
       (one) => one.standby !== standby && this.#isIntact(one),
@@ -111,7 +111,7 @@ export class Takeovers implements SiteEvents {
     }
   }
 
-  /** Returns the timeline, and those that it continues through branches and recoveries. */
+  /** Returns the IDs of an archived history (a timeline) and of all that it descends from. */
   #ancestryOf(timeline: string): readonly string[] {
     const { lineage = [] } = this.#sites.find((one) => one.timelines.includes(timeline)) ?? {};
     return lineage.slice(0, lineage.lastIndexOf(timeline) + 1);

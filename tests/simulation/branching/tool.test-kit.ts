@@ -30,7 +30,7 @@ export class Tool {
   readonly #store: ObjectStore;
   readonly #clockErrorMs: number;
   readonly #replay: Replay;
-  /** The timeline that a standby was told to follow. */
+  /** The ID of the archived history (timeline) that a standby was told to follow. */
   #timeline: string | null = null;
   #isFollowing = false;
 
@@ -50,7 +50,7 @@ export class Tool {
     });
   }
 
-  /** Restores as a store does that starts without its data. @returns null if that fails */
+  /** Simulates the automatic restore of a store that starts empty. @returns null on failure */
   restoreImplicitly({ origin }: Site): Promise<Site | null> {
     return this.#attempt("an implicit restore", () => this.#restore(null, LATEST, origin.store));
   }
@@ -177,8 +177,8 @@ export class Tool {
   }
 
   /**
-   * Returns the archived writes of the site, and of each clone that shared the survivors' timeline
-   * with it. Survivors can't know which of these histories is their own.
+   * Returns the archived writes that a recovery may restore: the lost store's, and those of clones
+   * that wrote to the same archive history, since the surviving disks can't tell them apart.
    */
   async #archivedWrites(
     site: Site,
@@ -196,7 +196,7 @@ export class Tool {
     return writes.filter((keys, at) => at === 0 || keys.length > 0);
   }
 
-  /** Uses the survivor's state, or the archive's if that is ahead. */
+  /** Builds a shard's state from the surviving disk, or from the archive if that is newer. */
   async #salvage(
     history: History,
     { disk, shard }: Volume,

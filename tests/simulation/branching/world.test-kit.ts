@@ -1,4 +1,4 @@
-/** What the parts of a run share: its parameters, its time, the bucket's contents and the sites. */
+/** The shared state of a simulation: its parameters, time, bucket contents and stores. */
 import { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type {
   ArchiverOptions,
@@ -27,7 +27,7 @@ export const PROPERTIES = {
   catchesUp: "every store gets archived in the end",
 } as const;
 
-/** Events that happen to any cluster, and must never make its history branch. */
+/** Ordinary events, which must never make a store start a new history in the archive. */
 export const ORDINARY_EVENTS = [
   "leader crash",
   "restart",

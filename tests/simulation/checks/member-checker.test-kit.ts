@@ -241,8 +241,8 @@ export class MemberChecker {
   }
 
   #acknowledges(term: number, matchIndex: number): void {
-    // The acknowledgement waited for its write while a later leader replaced the entry. That is
-    // harmless, because a node that accepted an entry doesn't vote for a log without it (§5.4.1).
+    // Skips an acknowledgement from an older term, because a later leader may have replaced its
+    // entry while it waited for the disk write. Sending it is still safe (§5.4.1).
     if (term < this.#mirror.writtenTerm) return;
     const held = this.#mirror.termAt(matchIndex);
     const isHeld =

@@ -8,7 +8,7 @@ const byRandomRuns = byUnit(
   "random runs keep every safety property, and every healthy majority makes progress",
 );
 
-/** Edits that let a node which has lost its vote take part in elections with its whole log. */
+/** Edits that let a node that is no longer a voter take part in elections with its whole log. */
 const wholeLog: readonly Edit[] = [
   {
     file: "raft/election/vote.ts",
@@ -92,7 +92,7 @@ export const membershipBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      // Forming a new cluster is such a membership change too, so the cluster may never form.
+      // Includes "progress", because this bug can also keep a new cluster from ever forming.
       properties: ["progress", "members by the log", "commit what a majority holds durably"],
       scenario: { ...CHURN, faults: ["crash", "crashAll"], faultEveryUs: 200_000 },
       seedsMax: 30,

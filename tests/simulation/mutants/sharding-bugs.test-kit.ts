@@ -7,7 +7,7 @@ const STEPS = "kv/apply/shard.ts";
 const FENCE = "kv/shard/fence.ts";
 const PLAN = "shards/moves/plan.ts";
 const PROTOCOL = "the move protocol";
-/** For rules whose guarantee the first design provided with a different mechanism. */
+/** The citation for mutants of move rules that ADR 13 redesigned. */
 const REPLACED = "the move protocol, ADR 13";
 const STORAGE = "ranges that return, ADR 13";
 

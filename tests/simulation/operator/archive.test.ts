@@ -61,7 +61,7 @@ test("a new store starts blank only after it has found the archive empty", async
   await assertRestored(stage, 0, /none/);
 });
 
-test("all shards are restored with one plan, whichever pods are lost", async () => {
+test("all shards are restored to the same planned point, whichever restore pods are lost", async () => {
   for (let seed = 1; seed <= (isLong ? 6 : 3); seed += 1) {
     const count = 1 + (seed % 3);
     const stage = begin(count, { ...archiving(), ...sharded(3) }, seed);
@@ -159,7 +159,7 @@ function deleteClaims(shard: ShardedStage["parent"]): void {
   for (const claim of shard.kubernetes.claims) claim.isDeleting = true;
 }
 
-test("a former primary becomes a standby only when the claims of all shards are gone", async () => {
+test("a former primary becomes a standby only once all of its shards' volume claims are deleted", async () => {
   const stage = begin(0, { ...archiving(), ...sharded(2) });
   await stage.settle();
   const [parent, second] = stage.world.shards;

@@ -6,7 +6,7 @@ import type { Kill, Moment } from "./operator-process.test-kit.ts";
 import { endState, run, runUndisturbed, Stage } from "./scenario.test-kit.ts";
 import { loseVolume, scenarios } from "./scenarios.test-kit.ts";
 
-/** Returns every crash point of a run. Only `addMember` has two parts, and so one in the middle. */
+/** Returns the crash points: before and after each write, and halfway through `addMember`. */
 function killsAround(writes: readonly string[]): readonly Kill[] {
   return writes.flatMap((what, write) => {
     const middle: readonly Moment[] = what.startsWith("addMember") ? ["middle"] : [];
@@ -19,7 +19,7 @@ for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
     const undisturbed = await runUndisturbed(steps);
     assert.equal(undisturbed.world.store.bootstraps, 1);
     const wanted = endState(undisturbed.world);
-    // Most scenarios start with the same install, so each one draws from another offset.
+    // Rotates the crash points, so that scenarios with the same first steps sample different ones.
     const all = killsAround(undisturbed.writes);
     const kills = draw([...all.slice(3 * index), ...all.slice(0, 3 * index)], 127);
     for (const kill of kills) {
@@ -53,7 +53,7 @@ test("the daily replacement limit holds wherever in a replacement the operator i
   const removal = writes.findIndex((write) => write.startsWith("removeMember"));
   assert.ok(removal > 0);
   const crashPoints = [...writes.keys()].slice(removal - 2);
-  // Always tests the writes around the removal, where the replacement could go uncounted.
+  // Always kills at the writes around the member's removal, and samples the later ones.
   for (const write of [...crashPoints.slice(0, 4), ...draw(crashPoints.slice(4), 12)]) {
     await loseTwo({ write, moment: "after" });
   }

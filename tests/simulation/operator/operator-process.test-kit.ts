@@ -68,7 +68,7 @@ export class OperatorProcess {
   readonly #world: World;
   readonly #options: ProcessOptions;
   readonly #history: Snapshot[] = [];
-  /** How many snapshots the cache of each kind has seen. A cache never goes back in time. */
+  /** For each object kind, the number of the newest snapshot that its cache has shown. */
   readonly #seen = new Map<string, number>();
   #taken = 0;
   readonly #mutations = new MutationMemory();
@@ -174,7 +174,7 @@ export class OperatorProcess {
     };
   }
 
-  /** As in kube/observe/shards.ts, a fresh read covers only the KVClusters. */
+  /** Returns a KVCluster's parent or shards. Only KVClusters can be read bypassing the cache. */
   #observeRelatives(cluster: KVCluster, mode: ReadMode): Pick<KubeView, "shards" | "parent"> {
     const { sharding } = this.#world;
     if (sharding === null) return {};
@@ -202,7 +202,7 @@ export class OperatorProcess {
     return {
       ...(certificates === undefined ? {} : { certificates }),
       secrets,
-      // Unmanaged claims are only detected by a fresh read.
+      // A cached read reports only unmanaged Secrets. Unmanaged claims need an uncached read.
       unmanaged: new Set([...unmanaged].filter((key) => key.startsWith("Secret/"))),
       configMaps,
       issuer,

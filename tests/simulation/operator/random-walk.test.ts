@@ -58,7 +58,7 @@ function randomSpec(random: Random): KVClusterSpec {
 function lastSpec(random: Random): KVClusterSpec {
   return {
     ...randomSpec(random),
-    // A single node whose claim was deleted can't be replaced.
+    // Ends with at least two nodes, because a lone node can't recover from a deleted claim.
     replicas: 2 + random.below(4),
     image: "kv:4",
     updatePolicy: { pause: false },

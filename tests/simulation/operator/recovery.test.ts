@@ -292,7 +292,7 @@ test("a recreated KVCluster uses the recovered volumes, never the superseded one
   assert.equal(world.kubernetes.claimAt(0)?.name, "data2-demo-0");
 });
 
-test("a KVRestore older than the KVCluster's status doesn't run while nodes start", async () => {
+test("a KVRestore that is re-applied with its namespace doesn't start a recovery while the nodes start", async () => {
   const stage = await install();
   const { world } = stage;
   const clusterId = world.store.clusterId ?? "";
@@ -351,7 +351,7 @@ test("a recovery doesn't use a volume that an earlier scale-down left behind", a
   assert.match(messageOf(world), /demo-3, demo-4 .*no longer members/);
 });
 
-test("old members that are started around a recovery's commit are stopped", async () => {
+test("pods of the old members are stopped if they start just as a recovery becomes final", async () => {
   const stage = await install();
   const { world } = stage;
   const { kubernetes } = world;
@@ -398,7 +398,7 @@ test("a finished KVRestore that is applied again succeeds, in an outage or a new
   world.recovery.request("recovery", salvage);
   await stage.settle("the recreation");
   assert.equal(stateOf(world), "Succeeded Recovered");
-  // If the KVRestore stayed Running, `kubectl kv recover` would follow it and not create another.
+  // The re-applied KVRestore must succeed, or `kubectl kv recover` would wait for it forever.
   await lose(stage, 0, 1);
   world.recovery.request("recovery", salvage);
   await passes(stage, 2);

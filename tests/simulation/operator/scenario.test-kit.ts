@@ -25,7 +25,7 @@ export interface Run {
   readonly wasKilled: boolean;
 }
 
-/** The passes without writes that count as settled. A pod restart takes several such passes. */
+/** How many reconciliations without a write count as settled. A pod restart takes several. */
 const QUIET_PASSES = 8;
 const PASSES_MAX = 600;
 

@@ -57,7 +57,7 @@ const changeRetention: Change = ({ parent }) => {
   parent.editSpec({ storage: { ...parent.cluster.spec.storage, retention } });
 };
 
-/** Recreates the parent. It doesn't know of shards outside the map, so the user deletes those. */
+/** Recreates the parent KVCluster, which then knows only the shards in the shard map. */
 const recreateParent: Change = ({ parent, world }) => {
   const { spec, status, metadata } = parent.cluster;
   if (status?.observedGeneration !== metadata.generation || status.sharding?.unrestored) return;

@@ -55,7 +55,7 @@ test("a sharded store with TLS grows, shrinks, and grows again despite retained 
   assert.equal(parent.cluster.status?.sharding, undefined);
 });
 
-test("a bad spec stops at shard 0, a good one rolls out shard by shard, and leaders spread", async () => {
+test("a bad image reaches only shard 0, a good one rolls out shard by shard, and leaders spread over machines", async () => {
   const stage = new ShardedStage();
   const { parent, shards } = stage.world;
   for (const machine of [3, 4, 5]) parent.kubernetes.nodes.delete(`node-${machine}`);
@@ -160,7 +160,7 @@ test("hibernation also stops a shard that is being removed", async () => {
   );
 });
 
-test("the parent can't be deleted until its shards have applied Retain", async () => {
+test("the parent KVCluster can't be deleted until its shards have applied whenDeleted: Retain", async () => {
   const stage = await installed(small);
   const [parent, child] = stage.world.shards;
   retain(parent, { whenDeleted: "Delete" });
@@ -199,7 +199,7 @@ test("a recreated parent doesn't restore a lost shard from the old backup", asyn
   assert.match(condition(parent, "Available"), /^False ShardUnavailable/);
 });
 
-test("shard 0 rejoins if it was lost before the status recorded a new shard", async () => {
+test("shard 0 is recovered if it loses its quorum before the status has recorded a newly added shard", async () => {
   const stage = new ShardedStage();
   const [parent, child] = stage.world.shards;
   parent.create({ ...small, replicas: 2 });
@@ -209,7 +209,7 @@ test("shard 0 rejoins if it was lost before the status recorded a new shard", as
   await stage.settle();
 });
 
-test("shard 0 rejoins if the parent is recreated right after its recovery", async () => {
+test("shard 0 rejoins the store if the parent KVCluster is recreated right after shard 0's recovery", async () => {
   const stage = await installed({ ...small, replicas: 2 });
   const { parent } = stage;
   loseQuorum(parent);
@@ -225,7 +225,7 @@ test("recovering shard 0 from a survivor that never knew the other shards delete
   const { parent, map } = stage.world;
   loseQuorum(parent);
   parent.tick();
-  // Each membership change of shard 0 raises the shard map's version.
+  // Gives the survivor a map with no shards but a higher version, as membership changes can.
   map.salvaged = { ...map.current, shards: [], version: map.current.version + 1 };
   await stage.settle();
   assert.equal(map.salvaged, null);

@@ -1,7 +1,6 @@
 /**
- * The oracle: the history that an unsharded store would have. It learns of each change at its
- * commit, which is its linearization point, and knows nothing about copies, tenures or routing.
- * Every shard's records and every response must agree with it.
+ * The reference history that an unsharded store would have. It records each change when it commits,
+ * and ignores which shard owns a key. Every shard's records and every response must agree with it.
  */
 import { inspect, isDeepStrictEqual } from "node:util";
 import {
@@ -161,7 +160,7 @@ export class Oracle {
       const pages = [page, expected].map(describePage).join(", not ");
       return `${inspect(interval)} at ${revision}: ${pages}`;
     });
-    // Only a complete, ungrouped page has read every shard. Other pages may skip some.
+    // Marks the whole range as read only if the page covers all of it and isn't grouped.
     if (!page.more && page.groups.length === 0) this.close(interval, revision);
   }
 

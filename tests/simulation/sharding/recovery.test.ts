@@ -127,7 +127,7 @@ class Store {
     }
     const [key, to] = [this.#random.pick(KEYS), this.#random.pick(NUMBERS)];
     const [from = to] = this.ownersOf(key);
-    // While a shard is lost, only an administrator starts moves.
+    // Starts far fewer moves while a shard is lost, as only an administrator would start one.
     if (from === to || (this.lost.length > 0 && this.#random.chance(0.8))) return;
     const rest = { reason: "manual", size: { keys: 0, bytes: 0 }, startedAtMs: 0 } as const;
     set({ ...prefixInterval(key), id: version, from, to, ...rest });
@@ -180,7 +180,7 @@ function simulate(random: Random): void {
   const store = new Store(random);
   store.work(random.integer(0, 120));
   store.lost = random.pick([[0], [0], [1], [2], [0, 1], [1, 2], NUMBERS]);
-  // Copying may be stuck, as when a compaction overtakes it and shard 0 can't cancel the move.
+  // In half of the runs, range copies make no progress, as when a compaction overtakes one.
   store.copies = random.chance(0.5);
   const missedMax = random.pick([0, 5, 60]);
   const shards = store.shards.map((shard, number) =>

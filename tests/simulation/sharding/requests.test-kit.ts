@@ -280,7 +280,7 @@ export class Requests {
   }
 
   #condition(key: string): Condition {
-    // These keys rarely change, so they return to a shard with the same record.
+    // Keys ending in 3 are only put if absent, so they often move away and back unchanged.
     if (key.endsWith("3")) return { type: "absent" };
     if (this.#random.chance(0.7)) return { type: "none" };
     const revision = this.#oracle.current(key)?.modRevision;

@@ -50,7 +50,7 @@ export interface ShardNode {
   readonly shards: Shards;
 }
 
-/** Builds the real local port, without the scheduler and get batching, which use real timers. */
+/** Builds a replica's request interface without the batching that needs real timers. */
 export function localPort(
   driver: ReplicaService,
   { runtime, guard }: { readonly runtime: Runtime; readonly guard?: WriteGuard },
@@ -89,7 +89,7 @@ export class Shard {
     this.model = new ShardModel({ shard: number, kv: system.kv, oracle, onStep });
     this.log = new CommittedLog(system, coverage, this.model);
     const facts = { log: this.log, coverage, leaders: new Map(), watches: new Map() };
-    // Prefers long history segments, since only those can span two ownerships of the same range.
+    // Mostly uses long history segments, so that a range can leave and return within one.
     const storage = {
       historySegmentRevisions: random.pick([64, 2 ** 20, 2 ** 20]),
       historySegmentBytes: 2 ** 24,

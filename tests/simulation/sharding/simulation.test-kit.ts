@@ -71,7 +71,7 @@ export class ShardedSimulation {
   readonly #workload: Workload;
   readonly #steps: CommittedStep[] = [];
   #violation: Violation | null = null;
-  /** The chance of a crash after a step of a move. Null means that moves aren't disturbed. */
+  /** The chance of a crash after each step of a range move. Null turns these crashes off. */
   #crashChance: number | null = null;
 
   constructor(system: System, seed: number, change: Partial<Scenario> = {}) {
@@ -181,7 +181,7 @@ export class ShardedSimulation {
     const { random, scenario, coverage } = this.#world;
     const workload = this.#workload;
     await this.#require("progress", () => workload.pending.length === 0);
-    // A drained shard's removal waits on the wall clock, which may have jumped back by hours.
+    // Keeps all shards after clock jumps, which could delay a shard's removal by hours.
     const count = scenario.faults.includes("clockJump") ? 3 : random.integer(1, 3);
     const shards = this.#shards.slice(0, count);
     await this.#requireSuccess(() => workload.configure(count));
@@ -255,7 +255,7 @@ export class ShardedSimulation {
     }
   }
 
-  /** Changes the range that is moving, and repeats a step as a deposed leader might. */
+  /** Writes to the range that is moving, and resends a step of the move, as an old leader might. */
   #interfere(): void {
     const { random } = this.#world;
     const { requests } = this.#workload;

@@ -83,7 +83,7 @@ export class Disk {
     return copy;
   }
 
-  /** Like `StoppedMember.salvage`: a copy of the state, after the whole log was applied to it. */
+  /** Returns a copy of the disk's state with the whole log applied, as disaster recovery does. */
   salvage(): MemoryEngine {
     const { files, states, random } = this.copy().#disk;
     const root = SIMULATED_ROOT;

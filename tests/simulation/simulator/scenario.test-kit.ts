@@ -47,7 +47,7 @@ const FAULTS: readonly FaultName[] = [
   "loseVolume",
 ];
 
-/** Faults that were added later. They're drawn separately, so that old seeds don't change. */
+/** Faults that are picked with separate random draws, so that older seeds replay unchanged. */
 const LATER_FAULTS: readonly FaultName[] = ["slowDisk", "corruptState"];
 
 const DAY_US = 86_400_000_000;

@@ -81,7 +81,7 @@ export const nextCommands: readonly Edit[] = [
   writesCommands("this.#applier.summary.settings.featureVersion"),
 ];
 
-/** An edit that stands in for a new command of the next release. */
+/** A source edit that makes `deleteRange` need the next feature version, like a new command. */
 export const nextDeleteRange: Edit = {
   file: "kv/codec/command.ts",
   find: "number>> = {",

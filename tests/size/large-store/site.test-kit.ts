@@ -14,7 +14,7 @@ export const PATIENTLY: WaitOptions = { withinMs: 90 * 60_000, everyMs: 1000 };
 const SETTINGS: Settings = {
   raft: { electionTimeoutMs: 700 },
   auth: { reloadMs: 2000 },
-  // The default history size for a 30 GiB volume, but no hour of retention for an old key.
+  // Uses the history limit of a 30 GiB volume, and keeps no history for old encryption keys.
   compaction: { historyBytesMax: 3072 * MIB, oldKeyRetentionMs: 0 },
   log: { bytesMax: 3072 * MIB },
 };

@@ -158,7 +158,7 @@ async function restore(site: Site): Promise<string> {
     await site.load.verify(copy.client(), puts);
     return `A new node serves after ${took}, with all keys and the last ${whole(puts.length)} puts`;
   } finally {
-    // Wipes the nodes instead of calling `destroy`, which would block the load meanwhile.
+    // Wipes the restored nodes asynchronously, so that the running load isn't blocked.
     await Promise.all(copy.nodes.map(wipe));
   }
 }

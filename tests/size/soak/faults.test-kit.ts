@@ -15,7 +15,7 @@ interface Site {
 export interface Fault {
   /** The label that marks the fault in the charts. */
   readonly label: string;
-  /** The positions of the node that leads, and of the one that fails. */
+  /** The array indexes of the node that must be the leader, and of the node that fails. */
   readonly nodes: readonly [leader: number, victim: number];
   /** Starts the fault, and returns a function that ends it. */
   readonly begin: (node: TestNode, site: Site) => Promise<() => void>;

@@ -26,7 +26,7 @@ function optionsWith(network: FaultNetwork, groups: readonly MemoryGroup[]): Clu
     const own = network.environmentOf(name);
     return { ...own, NODE_OPTIONS: `${own["NODE_OPTIONS"]} ${environment["NODE_OPTIONS"]}` };
   };
-  // The archive goes through its whole cycle in minutes instead of weeks.
+  // Shortens the backup schedule and retention, so that backups expire during the test.
   const cycle = {
     fullSchedule: "*/5 * * * *",
     retentionMs: 900_000,

@@ -43,7 +43,7 @@ function Rules({ access }: { access: AccessResponse }): JSX.Element {
   useEffect(() => flagPage("access", isDead), [isDead]);
   if (value === null && error === null) return <Skeleton />;
   const problem = { tone: "bad", sentence: messageOf(error) } as const;
-  // The previous rules stay while new ones load, but not if the request for another query fails.
+  // True if the request failed and the loaded rules are for an earlier query. They're then hidden.
   const isOther = error !== null && valuePath !== path;
   return (
     <div class="page">

@@ -22,7 +22,7 @@ function judge(...changes: readonly Partial<ShardBackupStatus>[]): string[] {
   return [`${tone}: ${sentence}`, ...findings.map(({ message }) => message)];
 }
 
-test("the summary promises only what is known to be restorable", () => {
+test("the backups page's headline calls a time restorable only if the archive is known to cover it", () => {
   assert.deepEqual(judge({}), ["ok: Restorable to any moment since 2026-01-08 08:00:00"]);
   assert.equal(judge({ lagMs: 400_000 })[0], "warn: Restorable only until 2026-01-10 12:00:00");
   assert.deepEqual(judge({}, { isListed: false, isRestorable: false }), [
@@ -52,7 +52,7 @@ test("the summary doesn't claim that the current state is restorable during a la
   assert.equal(judge({ problems })[0], "warn: The leader can’t check the archive");
 });
 
-test("the time after the last period is restorable only if no shard has a backlog", () => {
+test("the archive counts as caught up with the store only if no shard has unarchived writes or upload errors", () => {
   const idle = { ...healthy, lagMs: 0, revision: healthy.archivedRevision };
   const { periods, revision } = healthy;
   const problems = [{ task: "log", code: "AccessDenied", message: "" }] as const;
@@ -61,14 +61,14 @@ test("the time after the last period is restorable only if no shard has a backlo
     assert.ok(!isUnchanged({ periods, shards: [idle, { ...idle, ...change }] }));
 });
 
-test("a restore test is outdated after eight days, and after a gap", () => {
+test("the last restore test is outdated if it's eight days old, or predates a gap in the archive", () => {
   const beforeGap = { timeMs: nowMs - 70 * 3_600_000, durationMs: 1, error: "" };
   assert.equal(isTestOutdated(healthy, nowMs), false);
   assert.equal(isTestOutdated(healthy, nowMs + 8 * 86_400_000), true);
   assert.equal(isTestOutdated({ ...healthy, lastTest: beforeGap }, nowMs), true);
 });
 
-test("a takeover, a recent branch and a second cluster in the archive are shown", () => {
+test("the backups page reports a standby's takeover, a start from a cloned disk, and a second cluster in the archive", () => {
   assert.equal(judge({ demotedAt: 1, demotion: "replaced" })[1], "A standby has taken over");
   const status = {
     ...{ timeline: "b", periods: [], shards: [healthy] },

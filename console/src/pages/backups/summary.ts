@@ -10,7 +10,7 @@ import { formatDateTime } from "../../components/formats.ts";
 
 /** Archive lag above which a shard counts as lagging. The alerts use the same threshold. */
 const LAG_MS_MAX = 300_000;
-/** If the archive lags by more than this, the summary names the time at which it ends. */
+/** Archive lag above which the summary states the last restorable time. */
 const RECENT_MS = 60_000;
 /** Age at which a restore test is outdated. By default, tests run weekly. */
 const TEST_AGE_MS_MAX = 8 * 86_400_000;

@@ -58,7 +58,7 @@ export function Timeline({ status, nowMs }: { status: BackupStatus; nowMs: numbe
   const all = lanes.flatMap(({ marks }) => marks);
   if (all.length === 0) return <p class="note">No full backup is known yet.</p>;
   const startMs = Math.min(...all.map(({ fromMs }) => fromMs));
-  // The browser's clock may be behind the leader's.
+  // Extends the axis to the newest backup, in case the browser's clock is behind the leader's.
   const endMs = Math.max(nowMs, startMs + 1, ...all.map(({ fromMs, toMs }) => toMs ?? fromMs));
   const percent = (ms: number): string => `${(100 * Math.max(0, ms)) / (endMs - startMs)}%`;
   const place = ({ fromMs, toMs }: Mark): Record<string, string> => ({

@@ -13,7 +13,7 @@ export type Histories = ReadonlyMap<string, MemberHistory>;
 type Values = readonly (number | null)[];
 
 function joinSeries(before: MetricSeries, next: MetricSeries, fromMs: number): MetricSeries {
-  // Drops duplicates: samples are sent again until every member has a newer one.
+  // Drops stored samples that the new response repeats, because responses can overlap.
   const sent = new Set(next.at);
   const kept = [...before.at.entries()].filter(([, at]) => at > fromMs && !sent.has(at));
   const names = Object.keys(next.stats).filter((name): name is MetricName => name in next.stats);
@@ -29,7 +29,7 @@ function joinSeries(before: MetricSeries, next: MetricSeries, fromMs: number): M
   };
 }
 
-/** Merges a response into the histories. Silent members keep their data. @param fromMs cutoff */
+/** Adds new samples to each member's metric history, and drops those before `fromMs`. */
 export function addResponse(
   known: Histories,
   { members }: ClusterHistory,
@@ -50,7 +50,7 @@ export function knownUntil(response: ClusterHistory): number {
   return Math.min(...response.members.map(({ series }) => series.at.at(-1) ?? 0));
 }
 
-/** Chart lines that are aligned to the same timestamps, although members sample at others. */
+/** Chart lines resampled to shared timestamps, because members sample at different times. */
 export interface Lines {
   /** The shared timestamps, in seconds since 1970. */
   readonly at: readonly number[];

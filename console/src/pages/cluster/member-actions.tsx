@@ -36,7 +36,7 @@ function remove(name: string): Promise<unknown> {
 
 function HandOver({ member, onDone }: { member: MemberRow; onDone: () => void }): JSX.Element {
   const { name, role } = member;
-  // Fixed when the dialog opens, so that an election can't reverse what the button does.
+  // Remembers the role at opening, so that an election can't reverse what the button does.
   const [isLeader] = useState(role === "Leader");
   return (
     <Dialog

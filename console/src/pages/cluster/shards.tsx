@@ -36,7 +36,7 @@ function KeySpace({ status }: { status: ShardsResponse }): JSX.Element {
           key={`${describeRange(one)} ${one.shard}`}
           class={classOf(one)}
           title={`Shard ${one.shard}: ${describeRange(one)}`}
-          // Half of the bar is shared equally, so that an empty range is visible.
+          // Every range gets a base width plus a share by size, so that empty ones show.
           style={{ flexGrow: 1 + one.bytes / meanBytes }}
         >
           <b>{one.isMoving ? `${one.shard} → ${move?.to}` : one.shard}</b>

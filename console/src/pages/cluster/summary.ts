@@ -50,7 +50,7 @@ export function canLead({ role, state }: MemberRow): boolean {
   return role === "Follower" && !servesNothing.has(state);
 }
 
-/** Whether another member can serve this one's requests. A drain can't be ended early. */
+/** Whether a member may be drained. Another one must be serving, as drains can't end early. */
 export function canDrain(row: MemberRow, rows: readonly MemberRow[]): boolean {
   return (
     row.state !== "Unreachable" &&

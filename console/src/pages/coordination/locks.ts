@@ -25,7 +25,7 @@ export interface LockQueue {
   readonly waiters: readonly Waiter[];
 }
 
-/** With less than this share of its TTL left, a renewal is late: clients renew after a third. */
+/** A lease is late with less than this share of its TTL left. Clients renew with 2/3 left. */
 const LATE_SHARE = 0.4;
 
 export function isLate({ ttlMs, endsAt }: KnownLease, nowMs: number): boolean {

@@ -52,7 +52,7 @@ function useKey(key: ByteString, at: number | null, level: Level): KeyState {
   );
   const hasBegun = level.hasBegun.value;
   useEffect(() => {
-    // Waits for the list's first page, because its watch would miss changes before that.
+    // Reads the key only once the key list's watch has started, so that no change is missed.
     if (!hasBegun) return;
     const left = new AbortController();
     readKey(key, at, left.signal).then(
@@ -192,7 +192,7 @@ async function restoreLast(
 ): Promise<void> {
   const reading = existedAt === null ? Promise.resolve(null) : readKey(key, existedAt);
   const found = await reading.catch((error: unknown) => {
-    // The revision was compacted, so the version that this page saw is restored.
+    // If the key's last version was compacted, restores the version that this page last saw.
     if (isCompacted(error)) return null;
     throw error;
   });
@@ -266,7 +266,7 @@ interface StoredProps {
 
 function Stored({ view, stored, onEdit, onChanged }: StoredProps): JSX.Element {
   const key = view.key ?? "";
-  /** The version when the dialog opened, so that a later change isn't deleted unseen. */
+  /** The version that the delete dialog opened with. The delete fails if the key has changed. */
   const [toDelete, setToDelete] = useState<StoredValue | null>(null);
   const isOpen = view.at === null && mayWrite(key);
   const isText = useMemo(() => toDraft(stored.value) !== null, [stored]);
@@ -305,7 +305,7 @@ function Stored({ view, stored, onEdit, onChanged }: StoredProps): JSX.Element {
   );
 }
 
-/** Shows the selected key. It remembers what it has seen, so each key needs a new instance. */
+/** Shows the selected key. It keeps the key's last value, so don't reuse it for another key. */
 export function KeyPane({ view, level }: { view: BrowserView; level: Level }): JSX.Element {
   const key = view.key ?? "";
   const { read, existedAt, refresh } = useKey(key, view.at, level);

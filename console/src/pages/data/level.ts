@@ -43,7 +43,7 @@ export interface LevelOptions {
 
 export class Level {
   readonly state: Signal<LevelState> = signal(nothing);
-  /** Keys that have just changed, shown or not, and the last revision at which they existed. */
+  /** Recently changed keys, even unlisted ones, each with the last revision at which it existed. */
   readonly changed: Signal<ReadonlyMap<ByteString, number>> = signal(new Map());
   /** Whether the first page has loaded or failed. Changes before that are never reported. */
   readonly hasBegun: ReadonlySignal<boolean> = computed(
@@ -117,7 +117,7 @@ export class Level {
         if (this.#gathered.length > GATHERED_MAX || this.#ahead.size > AHEAD_MAX) break;
       }
     } catch {
-      // The list then shows that it's no longer live, and a refresh shows the error.
+      // Ignores a failed watch. The list is marked as not live, and a refresh shows the error.
     }
     if (!signal.aborted) this.#change({ isLive: false });
   }

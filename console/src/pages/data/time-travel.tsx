@@ -68,12 +68,12 @@ export function TimeTravel({ view, name, latest, onChanged }: TimeTravelProps): 
   const { versions, end } = useHistory(name, latest);
   const newest = versions.length - 1;
   const chosen = useSignal<readonly [number, number] | null>(null);
-  /** The version to restore and the then-latest one, so a later change isn't replaced unseen. */
+  /** The version to restore, and the latest one. The restore fails if the key changes again. */
   const restored = useSignal<Pick<RestoreProps, "restored" | "latest"> | null>(null);
   useEffect(() => {
     chosen.value = null;
   }, [chosen, latest]);
-  // The selection counts from the newest version, because older ones may still be loading.
+  // The selected versions are indexed from the newest, because older ones may still be loading.
   const [fromAge, toAge] = chosen.value ?? [1, 0];
   const before = versions[fromAge];
   const after = versions[toAge];

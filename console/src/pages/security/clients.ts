@@ -47,7 +47,7 @@ function listSeen(now: ClusterSecurity, before: ClusterSecurity | null): readonl
   });
 }
 
-/** Returns a client's rate, or null if the member has just seen it first or has restarted. */
+/** Returns a client's rate on one member. Null without a previous sample, or after a restart. */
 function rateOf(
   { client, before, seconds }: Seen,
   field: "requestsServed" | "bytesServed",

@@ -60,7 +60,7 @@ export async function* inBatches<T>(
     while (isOpen || batch.length > 0) {
       if (batch.length === 0) {
         await changed.promise;
-        // The other requests from the same read of the socket follow within this turn.
+        // Wait one event loop turn, so that requests that arrived together form one batch.
         await nextTurn();
         continue;
       }
@@ -83,7 +83,7 @@ const LEASES_PER_PAGE = 1000;
 const RENEWALS_PER_BATCH_MAX = 2048;
 /** The memory of a renewal until its response is sent. */
 const RENEWAL_BYTES = 256;
-/** Renewals per stream that aren't charged to the memory budget, so leases survive a full one. */
+/** Renewals per stream that bypass the memory budget, so leases stay alive when it's used up. */
 const UNCHARGED_RENEWALS = 32;
 /** The memory of a lease in a list that is being built. */
 const LISTED_LEASE_BYTES = 80;
@@ -146,7 +146,7 @@ async function keepAlive(
     const { remainingMs, revision } = await call.service.leases
       .renewAll(caller, ids)
       .catch(async (error: unknown) => {
-        // A client that can't write has no leases.
+        // If the client has no write permission, report all of its leases as missing.
         if (!(error instanceof ApiError && error.code === "FORBIDDEN")) throw error;
         return { ...(await call.service.gate.newestPositionFor(caller)), remainingMs: [] };
       });

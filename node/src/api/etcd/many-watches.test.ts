@@ -17,7 +17,7 @@ import { deleteOf, putOf, watchOf } from "../../../testing/api/grpc/requests.ts"
 import { until } from "../../../testing/api/http/api.ts";
 
 const KEYS = 2_000;
-/** Long keys make reading the history take many steps. */
+/** The test's keys. They're long, so that a watch needs many reads to get their history. */
 const keys = Array.from({ length: KEYS }, (_, n) => `k/${10_000 + n}/`.padEnd(200, "x"));
 
 function start(): Promise<TestEtcd> {

@@ -101,7 +101,7 @@ async function select(query: RangeQuery, consistency: Consistency, call: Call) {
   const { gate, keys } = call.service;
   const caller = callerOf(call);
   const isPast = consistency.revision !== null;
-  // For a past revision, catch up to know whether it's compacted. Other reads catch up later.
+  // Before reading a past revision, catch up with the leader to learn whether it's compacted.
   const position =
     isPast && consistency.stale === null && !gate.isSharded
       ? await gate.newestPositionFor(caller)
@@ -131,7 +131,8 @@ async function range(request: RangeRequest, call: Call): Promise<Uint8Array | La
       stale: consistency.stale,
     });
     if (found !== null) return encodeGet(position, revision, { key, found, keysOnly });
-    // A missing key's revision can be too low, so read again. A local read suffices by now.
+    // The key is missing, and the revision reported for that may be too low. Repeat the read as a
+    // range. It can be local, since the first read has made this node current enough.
     consistency = { revision: null, stale: { maxAgeMs: null } };
   }
   const { selection, header } = await select(query, consistency, call);
@@ -164,7 +165,7 @@ async function streamRange(
       return { kvs: keys.map((key) => toKeyValue(key, query.keysOnly)), bytes };
     });
     type Page = { kvs: RangeResponse["kvs"]; readonly bytes: number };
-    // From here on, the page exists only as the encoded message, which `send` accounts for.
+    // Sends a page. Its keys and memory are released first, as `send` accounts for the message.
     const sendPage = (page: Page, rest: Omit<RangeResponse, "kvs">): Promise<void> => {
       const { kvs } = page;
       page.kvs = [];
@@ -187,7 +188,7 @@ const reads = { access: "read", holds: "values" } as const;
 
 export const rangeMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.KV/Range": unary([RangeRequest, RangeResponse], range, reads),
-  // A RangeStream call ends by itself, unless its client stops reading.
+  // Only the responses are streamed, and the call isn't open-ended: it ends after the last page.
   "/etcdserverpb.KV/RangeStream": streaming([RangeRequest, RangeStreamResponse], streamRange, {
     ...reads,
     streams: "responses",

@@ -124,7 +124,7 @@ function toTransaction({ compare, success, failure }: TxnRequest): ClientOperati
   };
 }
 
-/** Whether an operation has changed the store. */
+/** Reports whether an operation's result shows that it wrote or deleted a key. */
 function hasChanged(result: LazyResult): boolean {
   switch (result.type) {
     case "put":

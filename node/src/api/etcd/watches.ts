@@ -115,7 +115,7 @@ function onlyOf(filters: readonly Filter[]): Change["type"] | "none" | null {
   return noDeletes ? "put" : null;
 }
 
-/** Encodes the responses of a watch with `fragment`. There's one for each watch, so it's small. */
+/** Encodes the responses of a watch that set etcd's `fragment` option. One exists per watch. */
 class Encoder implements WatchEncoder<Event> {
   protected readonly owner: WatchCall;
   protected readonly id: bigint;
@@ -153,7 +153,8 @@ class Encoder implements WatchEncoder<Event> {
   }
 
   sendProgress(revision: number): Promise<void> | undefined {
-    // Skip a watch that starts at a future revision, or other watches' headers would report it.
+    // Send no progress for a revision that this node hasn't reached, as when a watch starts in the
+    // future. The stream's other watches would report that revision in their headers.
     if (!this.#progressNotify || revision > this.#watch.latest) return undefined;
     return this.owner.respond(this.id, revision, {});
   }
@@ -385,7 +386,7 @@ class WatchCall {
 export const watchMethods: Methods = {
   "/etcdserverpb.Watch/Watch": streaming(
     [WatchRequest, WatchResponse],
-    // The watch stream paces and authorizes its events itself, because it must keep their order.
+    // Don't use `send`: watches do their own rate limiting and authorization, to keep event order.
     (requests, _send, call) => new WatchCall(call).serve(requests),
     // As in etcd, a missing permission cancels a watch, not its stream.
     { access: "token", holds: "keys", streams: "both", isOpenEnded: true },

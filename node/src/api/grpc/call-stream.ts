@@ -16,7 +16,7 @@ const okTrailers = encodeHeaders({ "grpc-status": "0" });
 
 /** Maximum size of an error text. Clients accept 8 KiB of trailers, and escaping can triple it. */
 const TEXT_BYTES_MAX = 2_048;
-/** The memory that is reserved for each stream covers one request of this size. */
+/** Size up to which a request needs no memory beyond what every stream reserves. */
 const SMALL_MESSAGE_BYTES = 1_024;
 
 function percentEncode(text: string): string {
@@ -27,7 +27,7 @@ function percentEncode(text: string): string {
 
 export interface Intake {
   readonly messageBytesMax: number;
-  /** Accounts for each message from its arrival until the next one, or the call's release. */
+  /** The call's admission record, which is charged for each message until the next arrives. */
   readonly admitted: AdmittedCall;
   /** Time limit for receiving a message. */
   readonly bodyMs: number;
@@ -67,7 +67,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   }
 
   read(): Promise<Uint8Array | null> {
-    // The method can still refer to the last message while it waits for the next one.
+    // Keep charging a large previous message to the budget, since the handler may still use it.
     const lastBytes = this.#lastBytes > SMALL_MESSAGE_BYTES ? this.#lastBytes : 0;
     this.admitted.keepRequest(this.#reader.pendingBytes + lastBytes);
     this.#receivingMs = 0;
@@ -143,7 +143,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   tick(elapsedMs: number): void {
     const { bodyMs, mayBeSilent } = this.#intake;
     if (this.#reading === null || (mayBeSilent && this.#reader.pendingBytes === 0)) return;
-    // Check the limit before adding the time, because only a part of the first interval has passed.
+    // Time out one tick late rather than early, since the wait began partway through a tick.
     if (this.#receivingMs < bodyMs) this.#receivingMs += elapsedMs;
     else {
       const why = `a request took more than ${bodyMs} ms to arrive (timeouts.bodyMs)`;

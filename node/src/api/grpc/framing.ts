@@ -16,7 +16,7 @@ export function prefixOf(length: number): Uint8Array {
 
 /** Joins the pieces of a body into messages. */
 export abstract class DelimitedReader {
-  /** Whether the call will end soon, so that its message may share memory with others. */
+  /** Whether the call is short-lived, so that its message can use a shared buffer. */
   isBrief = false;
   readonly #prefixBytes: number;
   /** The receive buffer. Its first `#bytes` bytes are filled. */
@@ -61,7 +61,7 @@ export abstract class DelimitedReader {
     this.#bytes -= this.#wanted;
     this.#buffer = this.#bytes === 0 ? noBytes : this.#buffer.subarray(this.#wanted);
     this.#wanted = 0;
-    // Only the pending bytes are counted, so they must not keep much more memory alive.
+    // Copy a small remainder out of a large buffer, since only its own size is charged.
     if (this.#bytes > 0 && 4 * this.#bytes < this.#buffer.buffer.byteLength)
       this.#resize(this.#bytes);
     return message;

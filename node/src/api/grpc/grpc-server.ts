@@ -110,7 +110,7 @@ export class GrpcServer {
     this.#setup = { ...setup, log: limitErrorLines(setup.log) };
     this.#methods = new Map(Object.entries(withReflection(setup.methods)));
     this.#stopMonitor = service.freshness.monitor((problem) => {
-      // Going stale implies that the node was once ready. It still serves serializable reads.
+      // Accept connections from now on, since even a stale node serves serializable reads.
       this.#hasBegun = true;
       for (const [messages, request] of this.#streams) {
         const { status, message } = this.#statusOf(problem, request);
@@ -125,7 +125,7 @@ export class GrpcServer {
       // Like etcd, wait until ready: clients send calls to any node that accepts connections.
       acceptsConnections: () => {
         this.#hasBegun ||= service.health.check("/readyz", false).status === 200;
-        // Patroni changes nodes only when it can't connect, and a removed etcd member exits.
+        // A removed or corrupt node refuses connections, as only that makes Patroni change nodes.
         return this.#hasBegun && !["removed", "corrupt"].includes(service.facts.phase());
       },
       handle: (stream, origin) => this.#handle(stream, origin),

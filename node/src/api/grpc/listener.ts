@@ -82,7 +82,7 @@ function createSecureServer(setup: ListenerSetup, certificate: CertificateSource
     ALPNProtocols: ["h2", "http/1.1", "http/1.0"],
     handshakeTimeout: headersMs,
     requestCert: context.ca !== undefined,
-    // Only a client CA makes a certificate mandatory. Otherwise, a client may use a token.
+    // Require a client certificate only if a client CA is configured. Without one, tokens suffice.
     rejectUnauthorized: certificate.current().ca !== undefined,
   });
   server.on("tlsClientError", (_, socket) => socket.destroy());

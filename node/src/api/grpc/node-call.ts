@@ -43,13 +43,13 @@ function readTimeout(headers: RequestHeaders): number | null {
   return found === null ? null : Number(found[1]) * (unitsMs[found[2] ?? ""] ?? 1);
 }
 
-/** Each connection's last token. The token cache finds the same string without hashing it. */
+/** Each connection's last token. Reusing that string spares the token cache from rehashing it. */
 const bearers = new WeakMap<Origin, ReadonlyMap<string, string>>();
 /** Length of the longest token that a connection caches, which bounds its memory. */
 const KEPT_TOKEN_CHARS_MAX = 2048;
 
 function toBearer(token: string, origin: Origin): string {
-  // A Map compares hashes first, so its timing doesn't reveal a prefix of another client's token.
+  // Compare tokens with a Map lookup, not `===`, whose timing could reveal another client's token.
   const known = bearers.get(origin)?.get(token);
   if (known !== undefined) return known;
   const authorization = `Bearer ${token}`;
@@ -119,7 +119,7 @@ interface Request {
 export function toCall({ service, limits, timeouts }: Shared, request: Request): Call {
   const { headers, peer, rules, client } = request;
   const { requestDefaultMs, requestMaxMs } = timeouts;
-  // An open-ended call's deadline covers the whole call, so it doesn't apply to each request.
+  // On a long-lived stream, such as a watch, ignore the client's deadline for single requests.
   const askedMs = rules.isOpenEnded ? null : readTimeout(headers);
   const deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
   return {

@@ -86,7 +86,7 @@ test("the store isn't read for a client that has disconnected", BOUNDED, async (
   assert.ok(pages.callCount() < 10, `${pages.callCount()} pages`);
 });
 
-// Without the limit of the grace period, the shutdown would wait for this client forever.
+// This test has a timeout, because a shutdown that ignored its grace period would hang forever.
 test(
   "a client that never closes its connection doesn't block a node's shutdown",
   BOUNDED,

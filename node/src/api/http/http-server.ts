@@ -57,7 +57,7 @@ export interface ServerSetup extends ListenerSetup {
 
 /** Longest path parameter, for example a member's id. */
 const PARAMETER_CHARS_MAX = 128;
-/** The memory of a request that waits for its verification. */
+/** Memory that is charged for a request while it waits for its token to be verified. */
 const WAITING_REQUEST_BYTES = 16_384;
 const noBody = new Uint8Array(0);
 
@@ -303,7 +303,7 @@ export class ApiServer {
     });
   }
 
-  /** Serves a request on the fast path, with the same steps as in `#register`. */
+  /** Serves a request that bypassed node:http and fastify, with the same checks as any other. */
   #servePlain(request: PlainRequest, raw: RawExchange): Exchange {
     const target = splitTarget(request.url);
     const route =
@@ -465,7 +465,7 @@ function afterVerification({ admitted }: Exchange, next: () => void): void {
     next();
     return;
   }
-  // Makes the call evictable. Otherwise, requests whose clients have left could pile up.
+  // Charge memory for the waiting request, so abandoned ones can be evicted instead of piling up.
   if (!admitted.holdStream(WAITING_REQUEST_BYTES)) admitted.close();
   void admitted.verifying.then(next);
 }

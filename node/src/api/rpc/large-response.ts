@@ -18,7 +18,7 @@ export type Encoded = readonly (
   | { readonly length: number; readonly encode: Encode }
 )[];
 
-/** One response can hold at most the memory budget divided by this number. */
+/** One response may use at most an eighth of the memory budget. */
 const BUDGET_DIVISOR = 8;
 /** The maximum message size of protobuf and of etcd. */
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;

@@ -34,7 +34,7 @@ export interface Client extends Pick<Messages, "send"> {
   /**
    * Begins a response whose bytes follow in any number of writes. Each field must come once, and
    * the items of a repeated field must be adjacent.
-   * @param wireBytes the total of a meter. Streams need it to send the response as one HTTP chunk.
+   * @param wireBytes its size in the client's format, which is needed to send it as one HTTP chunk
    */
   beginMessage(bytes: number, wireBytes?: number): void;
   /** Writes a part of a response. Returns a promise to await if the client doesn't keep up. */
@@ -85,7 +85,7 @@ const requestSizes: Readonly<Record<Declaration["holds"], MethodRules["requestBy
   credentials: ({ headerBytesMax }) => headerBytesMax,
 };
 
-/** What the definition of a method must state. The flags are false by default. */
+/** The access rule, request size class and optional flags with which an RPC method is declared. */
 export interface Declaration extends Partial<Pick<Method, "mutates" | "isOpenEnded" | "isLogin">> {
   readonly access: Access;
   /** The largest kind of content that a request can have, which sets its size limit. */
@@ -115,7 +115,7 @@ function decode<T>(codec: Message<T>, bytes: Uint8Array, { holds }: Declaration)
   }
 }
 
-/** Authenticates the client again, for one request to the service. @throws ApiError */
+/** Rechecks a call's credentials, and returns its caller for one request. @throws ApiError */
 export function callerOf({ admitted, deadlineMs }: Call): Caller {
   return admitted.caller(Math.max(1, deadlineMs - admitted.waitedMs));
 }
@@ -197,7 +197,7 @@ export function streaming<Request, Response>(
   };
 }
 
-/** Sends a stream's next response. @throws ApiError OVERLOADED, or as `authorizeResponse` does */
+/** Sends a stream's next response. @throws ApiError if memory or permission is lacking */
 async function sendNext(message: Uint8Array, { admitted, client }: Call): Promise<void> {
   const heldBytes = message.length > SMALL_RESPONSE_BYTES ? message.length : 0;
   if (heldBytes > 0) admitted.holdResponse(heldBytes);

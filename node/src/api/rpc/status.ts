@@ -108,7 +108,7 @@ const rows: Partial<Record<ErrorCode, Row>> = {
   OVERLOADED: tooMany,
   LIMIT_REACHED: tooMany,
   MEMBER_NOT_FOUND: etcdErrors.memberNotFound,
-  // After `invalid auth token`, a client without a token would retry a hundred times.
+  // Don't report this as "invalid auth token", which makes etcd's client retry a hundred times.
   UNAUTHENTICATED: etcdErrors.noUser,
   LOGIN_FAILED: etcdErrors.authFailed,
   TOKEN_INVALID: invalidToken,
@@ -167,9 +167,9 @@ export function describeStatus({ status, message }: Pick<GrpcError, "status" | "
 }
 
 /**
- * Converts the error of a watch, keepalive or observe stream. After `no leader` or `too many
- * requests`, Go's client closes all watches of the stream instead of resuming them.
- * @param needsLeader the client has asked for `no leader`
+ * Converts the error of a watch, keepalive or observe stream. It avoids etcd's texts "no leader"
+ * and "too many requests", after which Go's client closes its watches instead of resuming them.
+ * @param needsLeader the client set `WithRequireLeader`, and so does get "no leader"
  */
 export function toStreamError(error: ApiError, needsLeader: boolean): GrpcError {
   const row = rows[error.code];

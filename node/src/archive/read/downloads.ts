@@ -108,7 +108,7 @@ export async function* readLog(
   // Entries that are held back until they've been compared with all overlapping segments.
   let held: LogPiece[] = [];
   let damage: DamageError | null = null;
-  // A full backup's own last segment shows whether the later ones are from the same cluster.
+  // After a full backup, start one entry early: the overlap exposes another cluster's log.
   const listed = { ...wanted, after: wanted.after - Number(wanted.followsFull ?? false) };
   for await (const { item, download } of prefetch(listSegments(archive, catalog, listed), read)) {
     if (item.first > next) break;

@@ -23,7 +23,7 @@ function copying(move: Pick<Move, "id" | "from" | "to">): Partial<ShardState> {
   return { incoming: { move: { ...ALL_KEYS, ...move } } } as Partial<ShardState>;
 }
 
-/** Returns how many ranges each shard owns if the replays to a revision end in these states. */
+/** Returns how many key ranges each shard owns after a restore that ends in these states. */
 async function rangeCounts(...states: readonly Partial<ShardState>[]): Promise<unknown> {
   const archive = new SampleArchive();
   for (const name of NAMES) new SampleArchive(name, archive.store).fulls(1).sample(1, []);
@@ -44,7 +44,7 @@ test("a shard that was added after the target revision is restored only if it ow
   assert.deepEqual(await rangeCounts({ map: mapOf(2) }, {}, { owned }), [0, 0, 1]);
 });
 
-test("a released range is restored on its move's target, not that of a canceled or later move", async () => {
+test("a key range that was moving between shards is restored on that move's target, not on another move's", async () => {
   const source = { decided: { move: 6, until: 1, atMs: 0 } };
   const target = copying({ id: 6, from: 0, to: 2 });
   for (const other of [copying({ id: 5, from: 0, to: 1 }), copying({ id: 7, from: 2, to: 1 })])

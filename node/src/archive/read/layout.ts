@@ -29,7 +29,7 @@ export interface RestoredShard {
   readonly catalog: Catalog;
   /** The shard's state as `restoreShards` returns it, or undefined in an unsharded store. */
   readonly state: ShardState | undefined;
-  /** Fingerprint of the assumed state. Only set for a time, as it can vary within a revision. */
+  /** A hash of the shard state that the restore expects. It's set only when restoring to a time. */
   readonly fingerprint?: string;
 }
 
@@ -55,7 +55,8 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
     const state = (await stateAt(request, catalog)) ?? firstShardState(shards.length, map);
     shards.push({ catalog, state });
     if (shards.length < map.shards.length) continue;
-    // A shard whose revision lags may have moved keys to one that shard 0 adds after the target.
+    // Add shards until every key has an owner: a shard may have moved keys to one that shard 0's
+    // map doesn't list yet at the restore target.
     const known = finishMoves(shards.map((one) => one.state));
     if (
       covers(
@@ -67,7 +68,8 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
     const larger = known.map((one) => one.map).filter((one) => one.shards.length > shards.length);
     map = newestMap([map, ...larger]);
   }
-  // Reset the map's version: an idle store can change it without a revision, so readers may differ.
+  // Set the shard map's version to 1, so that all restore processes derive the same map. An idle
+  // store can change the version without a new revision.
   const states = shards.map(({ state }) => ({ ...state, map: { ...map, version: 1 } }));
   const prefixes = [...new Set(shards.flatMap(({ state }) => state.map.prefixes))].sort();
   const settled = (target.type === "time" ? states : finishMoves(states)).map((one) => ({
@@ -88,9 +90,9 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
 }
 
 /**
- * Completes the moves whose source has released the range. A release has a higher revision than the
- * whole copy, so the target shard has the range, even if it hadn't adopted it at that revision. If
- * the source has forgotten the release, it's the last decided move of a range without an owner.
+ * Assigns each moving key range to its target shard if the source shard had already given it up,
+ * which happens only after the whole range was copied. A range without an owner goes to the target
+ * of the latest move that its source had decided.
  */
 function finishMoves(states: readonly ShardState[]): readonly ShardState[] {
   const finished = [...states];
@@ -155,8 +157,8 @@ async function stateAt(request: LayoutRequest, catalog: Catalog): Promise<ShardS
 }
 
 /**
- * Confirms the layout with a shard's replayed state, so that a missing sample can't lose keys.
- * @throws ArchiveError ARCHIVE_DAMAGED
+ * Checks that a shard's replayed state matches the key ranges that the restore assumed for it.
+ * @throws ArchiveError ARCHIVE_DAMAGED if not, since keys could be lost
  */
 export function checkLayout(
   { catalog, state, fingerprint }: RestoredShard,

@@ -43,7 +43,7 @@ export async function promote(request: PromotionRequest): Promise<Promotion> {
     const history = await timelines.readAll();
     const decision = decide(history, { ...request, type: "promotion", nowMs: nowMs() });
     if (decision.type === "reject") {
-      // Withdraw only this attempt's fences. An earlier attempt may have promoted the standby.
+      // Withdraw only the takeover markers of this attempt, as an earlier one may have succeeded.
       await withdraw(request, history, fenced);
       throw decision.error;
     }
@@ -91,7 +91,7 @@ export async function openLastSegment(archive: Archive, catalog: Catalog): Promi
   throw new ArchiveError("ARCHIVE_DAMAGED", `${directory} has no segment`);
 }
 
-/** Writes the marker that makes the old leader demote its shard, with the key it used last. */
+/** Writes the encrypted takeover marker that makes the old primary's shard read-only. */
 async function fence(
   archive: Archive,
   catalog: Catalog,

@@ -30,7 +30,7 @@ test("in a chain of timelines, the restore target selects the timeline", async (
   await assert.rejects(select(new SampleArchive()), { code: "ARCHIVE_EMPTY" });
 });
 
-test("a blank cluster's or a copy's timeline isn't chosen over the real one, unless promoted", async () => {
+test("a restore doesn't prefer the backups of a blank or copied cluster to the original's, unless it took over", async () => {
   await assert.rejects(select(begin("b", 20, begin("a", 1))), { code: "TIMELINE_AMBIGUOUS" });
   const real = begin("a", 1);
   await assert.rejects(select(begin("b", 5, { ...real, parent: "a" })), {
@@ -55,7 +55,7 @@ test("the latest restorable point is one that all shards have, and never one bef
   await assert.rejects(latest(), { code: "ARCHIVE_GAP" });
   shard.fulls(13);
   await assert.rejects(latest(), { code: "ARCHIVE_GAP" });
-  // The state sample that records the shard's removal is ahead of the archived log.
+  // Record the shard's removal at index 20, which the archived log (up to 14) hasn't reached.
   home.log(11, 14).sample(20, []);
   assert.deepEqual(await latest(), { type: "revision", revision: 14 });
 });

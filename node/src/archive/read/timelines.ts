@@ -24,7 +24,7 @@ export class Timelines {
   readonly #isCautious: boolean;
   readonly #readers = new Map<string, CatalogReader>();
 
-  /** @param isCautious omits the segments that a rival writer's pending claim could invalidate */
+  /** @param isCautious omits log segments that a clone's unfinished takeover could invalidate */
   constructor(store: ObjectStore, isCautious = false) {
     this.#isCautious = isCautious;
     this.#store = store;
@@ -39,7 +39,7 @@ export class Timelines {
       catalogs.set(directory, catalog);
       periods = restrict(periods, periodsOf(catalog), membership);
     }
-    // A state sample is uploaded before its segments, so the log may lack a shard's removal yet.
+    // Use the last shard list that the archived log has reached, since lists are uploaded first.
     const lastIndex = lastIndexOf(home);
     const reached = Math.max(
       0,
@@ -58,9 +58,9 @@ export class Timelines {
   }
 
   /**
-   * Returns the periods that are sure to stay restorable. While a clone's claim is pending, the
-   * original's last segment may still be invalidated. A clone that claims after this listing of the
-   * markers sees all segments of `store`, and starts a new timeline instead.
+   * Returns the periods that are sure to stay restorable. It omits log segments that a clone of the
+   * cluster could invalidate by finishing its takeover of the archive. A clone that starts later
+   * sees all of these segments, and archives to a separate history.
    */
   async settledPeriods(store: StoreCatalog): Promise<readonly RestorablePeriod[]> {
     for (const catalog of store.shards) {

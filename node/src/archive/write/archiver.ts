@@ -1,6 +1,6 @@
 /**
- * Continuous backups on one node. While the node leads, it archives its shard. Apart from a
- * node's first writes (write-hold.ts), nothing waits for it: members only trim their log later.
+ * Continuous backups on one node. While the node leads, it archives its shard. Slow backups delay
+ * only the trimming of the Raft log, and a node's first writes after a start (write-hold.ts).
  */
 import type { BackupStatus, RestorablePeriod, ShardBackupStatus } from "@kvcluster/protocol";
 import type { ArchiveState, ClusterSettings } from "../../kv/index.ts";
@@ -20,7 +20,7 @@ const FLUSH_MS = 2000;
 /** Time within which a new leader is assumed to have archived its predecessor's backlog. */
 const HANDOVER_MS = 15_000;
 
-/** The backup actions that a leader executes. Only shards send `timeline` and `branch`. */
+/** The backup actions that a leader executes. "timeline" and "branch" come from other shards. */
 export const BACKUP_ACTIONS = [
   "status",
   "flush",
@@ -46,7 +46,7 @@ export interface ShardReport extends ShardClaim {
 
 /** Combines all shards' backup reports. @param others the reports of shards 1, 2 and so on */
 export function combineReports(home: ShardReport, others: readonly ShardReport[]): BackupStatus {
-  // A shard that has just left reports nothing, and shard 0 hasn't listed its objects yet.
+  // Find the shards that the archive lists as members but that sent no report, having just left.
   const unknown = Object.entries(home.memberships).filter(
     ([shard, one]) => isOngoing(one) && !others.some(({ directory }) => directory === shard),
   );
@@ -189,15 +189,15 @@ export class Archiver {
   }
 
   /**
-   * Cancels a demotion. A standby may take over as long as the archive ends with it, so the store
-   * stays read-only until the cancellation is archived, which may be after the deadline.
+   * Makes a demoted (read-only) store writable again. That happens only once the cancellation is
+   * archived, possibly after the deadline, because a standby may take over until then.
    */
   async #cancelDemotion(deadlineMs: number): Promise<void> {
     const { replica, runtime, destination } = this.#setup;
     const settings = (): ClusterSettings => replica.status().state.settings;
     if (settings().demotedAt === undefined) return;
     const { archive } = settings();
-    // No standby follows a cluster that has no timeline yet, unless it's the recovered primary.
+    // Promote at once if the cluster never archived or is a restored copy: no standby follows it.
     const isCopy = archive?.restored && archive.restored.origin !== "recovery";
     if (archive === undefined || isCopy) return await this.#forcePromotion();
     if (destination === null || this.#leadership?.tenure.rejection) return;
@@ -209,7 +209,7 @@ export class Archiver {
       await sleep(runtime, POLL_MS);
   }
 
-  /** Ends a demotion without waiting for the archive. A fence is cleared only if it's gone. */
+  /** Makes a demoted store writable at once, unless a standby's takeover marker still exists. */
   async #forcePromotion(): Promise<void> {
     const { tenure } = this.#leadership ?? {};
     const { demotedAt, archive } = this.#setup.replica.status().state.settings;
@@ -256,7 +256,7 @@ export class Archiver {
     this.#leadership.tick(archive, isHolding);
   }
 
-  /** Releases the members' held writes, so they don't wait while backups are being re-enabled. */
+  /** Proposes a checkpoint entry, so that members stop delaying writes for an archive check. */
   #releaseHolds(archive: ArchiveState, term: number): void {
     if (archive.checkedTerm === term) return;
     const { index, revision, timeMs, keys, inheritedKeys, timeline } = archive;

@@ -76,7 +76,7 @@ export class Inventory {
       if (!catalog.samples.at(-1)?.shards.includes(shard))
         former.set(shard, periodsOf(await new CatalogReader(this.#store, shard).read()));
     }
-    // The leader's own timeline may not be listed yet, but it always is once a full backup exists.
+    // Assume that the archive has other histories until a full backup proves that ours is listed.
     this.hasOtherTimelines = timelines.length > 1 || catalog.fulls.length === 0;
     this.#formerShards = former;
     this.catalog = catalog;
@@ -98,7 +98,7 @@ export class Inventory {
     return membershipsOf([...(this.catalog?.samples ?? []), ...this.#samples]);
   }
 
-  /** The restorable periods. Shard 0 omits those that need a former shard's missing objects. */
+  /** Returns the restorable periods, except those for which a removed shard's backups are gone. */
   periods(): readonly RestorablePeriod[] {
     const former = [...this.memberships()].filter(([, one]) => this.#isHome && !isOngoing(one));
     return former.reduce(

@@ -31,7 +31,7 @@ import { Uploader } from "./uploader.ts";
 
 /** Maximum number of restorable periods, and of full backups, that a status lists. */
 export const REPORTED_MAX = 10;
-/** Log size, in segments, that forces a checkpoint. It bounds re-uploads and followers' logs. */
+/** How many segments' worth of log may be written before archiving progress is checkpointed. */
 const OBJECTS_PER_CHECKPOINT = 2;
 /** Number of failed deletes that end a retention pass. */
 const FAILED_DELETES_MAX = 100;
@@ -66,7 +66,7 @@ export class Leadership {
   readonly #tasks: Readonly<Record<BackupProblem["task"] | "checkpoint" | "resume", Task>>;
   readonly #lost: LostBackups;
   #hasEnded = false;
-  /** Why uploads failed at the last tick, and when a listing first succeeded despite that. */
+  /** Set while uploads fail: whether the bucket is full, and when a listing first succeeded. */
   #blocked: { readonly isFull: boolean; listedAtMs: number | null } | null = null;
   /** The log's size at the last tick, and its growth since the last upload began. */
   #logBytes = { size: 0, growth: 0 };
@@ -74,7 +74,7 @@ export class Leadership {
   #isCheckpointDue = false;
   #scanDueAtMs = 0;
   #reclaimAtMs = 0;
-  /** The entry that a requested flush waits for. It ends at the first listing after its upload. */
+  /** The log index that a requested flush must upload, or null if no flush is pending. */
   #flushIndex: number | null = null;
   #retention: { readonly catalog: Catalog; readonly plan: RetentionPlan } | null = null;
   /** The index of the oldest entry that any retained object covers. */
@@ -97,7 +97,7 @@ export class Leadership {
       verify: () => this.#check("markers"),
       isLeader: () => !this.#hasEnded,
       onGap,
-      // If the shards changed, list the former shards' periods, and checkpoint for a common time.
+      // If the set of shards changed, list the archive again and propose a checkpoint at once.
       onSample: (sample) => {
         if (!this.inventory.addSample(sample)) return;
         this.#scanDueAtMs = 0;
@@ -145,7 +145,7 @@ export class Leadership {
     await Promise.race([this.#log.flush().catch(tolerate), sleep(runtime, leftMs)]);
   }
 
-  /** Starts the tasks that are due. @param isHolding whether this node still holds its writes */
+  /** Starts the backup tasks that are due. @param isHolding whether writes are still delayed */
   tick(archive: ArchiveState, isHolding: boolean): void {
     const { options, storage, runtime, replica } = this.#setup;
     const { log, full, list, checkpoint } = this.#tasks;
@@ -173,7 +173,8 @@ export class Leadership {
     );
     const isLarge = this.#bytesSinceCheckpoint >= OBJECTS_PER_CHECKPOINT * options.objectBytes;
     const isUrgent = hasNewKey || isLarge || this.#isCheckpointDue;
-    // The first checkpoint releases the writes that the members hold (write-hold.ts).
+    // Members delay writes until the first checkpoint entry. So while this node delays them,
+    // propose one only after the archive was verified or the bucket has failed.
     const hasFailed = log.problem !== null && !CLUSTER_ERRORS.includes(log.problem.code);
     if (isVerified || hasFailed || !isHolding)
       checkpoint.runAfter(isUrgent ? 0 : options.checkpointMs, () => this.#checkpoint(archive));
@@ -249,7 +250,7 @@ export class Leadership {
     return this.#blocked.isFull || nowMs - this.#blocked.listedAtMs >= BLOCKED_MS_MAX;
   }
 
-  /** Rechecks the timeline. If the leader's claim is gone, backups are probably lost too. */
+  /** Checks that this leader may still upload, and warns if its claim vanished from the bucket. */
   async #check(depth: "markers" | "lineage"): Promise<void> {
     const { runtime, options, uploader, log } = this.#setup;
     const { tenure } = this;
@@ -278,8 +279,8 @@ export class Leadership {
   }
 
   /**
-   * Makes the store writable once its cancellation is archived. A standby that fences the timeline
-   * later sees the cancellation, and an earlier fence is seen here (read/promotion.ts).
+   * Makes a demoted store writable after the cancellation of its demotion is archived, unless a
+   * standby has taken over. A standby that tries later sees the cancellation (read/promotion.ts).
    */
   async #resume(cancellation: string): Promise<void> {
     await this.tenure.check("lineage");
@@ -357,7 +358,7 @@ export class Leadership {
       this.#checkLeader();
     });
     if (this.inventory.coverage.fulls.length > 0) await uploader.renewKeys().catch(tolerate);
-    // This checkpoint commits every entry that was appended before the backup's time.
+    // Commit a checkpoint entry, so that all entries from before the backup's time are committed.
     await this.#checkpoint(replica.status().state.settings.archive ?? archive);
     // Flush the log, so that the backup is never ahead of the segments and the state samples.
     await this.#log.flush();
@@ -374,7 +375,7 @@ export class Leadership {
     const { tenure, inventory, neighbors } = this;
     const isDue = runtime.monotonicMs() >= this.#scanDueAtMs || this.#tasks.list.problem !== null;
     if (!isDue) await this.#check("lineage");
-    // Ignore the leader's own claim, which is no reason for a new listing.
+    // List the archive again if its markers changed, ignoring those that this leader wrote.
     const namesOf = (markers: readonly Marker[] = []): string =>
       JSON.stringify(markers.filter(({ id }) => id !== tenure.writer));
     if (isDue || namesOf(tenure.markers) !== namesOf(inventory.catalog?.markers)) {
@@ -389,7 +390,7 @@ export class Leadership {
   async #scan(): Promise<void> {
     const { replica, uploader, destination } = this.#setup;
     const expected = this.#lost.unlisted;
-    // List the parts first, so only the running backup can get a manifest that the catalog misses.
+    // List backup parts before manifests, so that a finished backup's parts never look abandoned.
     const { directories } = await destination.store.list(`${uploader.directory}/parts`);
     const partIds = directories.filter((id) => !this.#tasks.full.isRunning || id !== this.#full.id);
     const catalog = await this.inventory.scan();

@@ -25,8 +25,8 @@ import type { EnabledSetup } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
 /**
- * Maximum entries per log read. Each read waits for a turn of the writer thread, so it must exceed
- * what a turn appends. But it also blocks appends, and each entry may need a system call.
+ * Maximum entries per read of the Raft log. It must exceed what is appended between two reads, or
+ * archiving falls behind. But a read blocks appends, so it can't be much larger.
  */
 const READ_ENTRIES_MAX = 2 * 1024;
 
@@ -50,7 +50,7 @@ export interface LogEvents {
   onGap(): void;
 }
 
-/** The state of the store up to which a flush uploads the log. */
+/** The store's state at the last log entry that a flush has to upload. */
 interface Goal extends StateSummary {
   /** The earliest time that any later entry can have. */
   readonly openMs: number;
@@ -60,7 +60,7 @@ export class LogArchiver {
   /** The index up to which all entries are either archived or lost. */
   index: number;
   point: RestorePoint;
-  /** The ID of the demotion cancellation that the archive ends with, or empty. */
+  /** The ID of the archived request to make a demoted store writable again, or empty if none. */
   cancellation = "";
   readonly #setup: EnabledSetup & { readonly uploader: Uploader };
   readonly #events: LogEvents;
@@ -73,9 +73,9 @@ export class LogArchiver {
   readonly #startIndex: number;
   /** The time of the oldest entry that isn't archived. */
   #pendingSinceMs: number | null = null;
-  /** Completes an upload whose check has failed, so that the segment isn't uploaded again. */
+  /** Marks an uploaded segment as archived, once the failed ownership check after it succeeds. */
   #unverified: (() => void) | null = null;
-  /** The latest known state of this leader's term. A writer never uploads a later term. */
+  /** The store's latest state within this leader's term. Entries of later terms aren't uploaded. */
   #own: StateSummary;
 
   constructor(
@@ -170,7 +170,7 @@ export class LogArchiver {
     const { uploader, runtime } = this.#setup;
     // The store's state is known only for the last entry of this flush.
     const state = last === goal.appliedIndex ? goal : null;
-    // A millisecond is restorable only once no further entry can have the same time.
+    // Report the last entry's time minus 1 ms as restorable if a later entry could have that time.
     const closedMs = latestMs < (state?.openMs ?? 0) ? latestMs : latestMs - 1;
     const point = {
       revision: (state ?? this.point).revision,
@@ -201,12 +201,12 @@ export class LogArchiver {
     this.#unverified = null;
   }
 
-  /** Skips entries trimmed from the log. That's no gap if another leader has archived them. */
+  /** Skips entries that were trimmed from the Raft log, and reports a gap if they're unarchived. */
   async #skipTrimmed(goal: Goal): Promise<void> {
     const { destination, uploader, replica } = this.#setup;
     let archived = this.#state.settings.archive?.index ?? 0;
     if (this.index === this.#startIndex) {
-      // The previous leader may have archived past its checkpoint before this node got a snapshot.
+      // List the bucket, since the previous leader may have archived more than it recorded.
       const { ranges } = await new CatalogReader(destination.store, uploader.directory).read();
       const { firstIndex } = replica.status().raft;
       archived = Math.max(archived, ranges.find(({ last }) => last + 1 >= firstIndex)?.last ?? 0);

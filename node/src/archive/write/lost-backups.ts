@@ -11,14 +11,14 @@ import type { ArchiverSetup } from "./setup.ts";
 /** An uploaded full backup that the next listing must include. */
 export interface Uploaded {
   readonly fullId: string;
-  /** The index of an entry in the last segment before the manifest, or null after a gap. */
+  /** A log index that was archived before the backup finished, or null if the log has a gap. */
   readonly index: number | null;
 }
 
 export class LostBackups {
   /** The error after two lost backups in a row. One may be a manual delete, and is repaired. */
   problem: ArchiveError | null = null;
-  /** The last uploaded full backup, until a listing that began after the upload has finished. */
+  /** The last uploaded full backup, if no listing of the bucket has checked for it yet. */
   unlisted: Uploaded | null = null;
   readonly #setup: Pick<ArchiverSetup, "runtime" | "options">;
   #count = 0;
@@ -38,7 +38,7 @@ export class LostBackups {
     return this.#setup.runtime.monotonicMs() < this.#retryAtMs;
   }
 
-  /** Checks a listing for a lost backup. @param expected `unlisted` when the listing began */
+  /** Checks that a listing has the last full backup. @param expected the upload to look for */
   check({ directory, fulls, markers, ranges }: Catalog, expected: Uploaded | null): void {
     if (expected === null) return;
     if (this.unlisted === expected) this.unlisted = null;

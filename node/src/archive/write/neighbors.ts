@@ -5,7 +5,7 @@ import type { EnabledSetup } from "./setup.ts";
 
 /** How many of the newest timelines are checked. Each costs about three requests. */
 const CHECKED_MAX = 10;
-/** Missed checkpoints after which a timeline counts as inactive. A live cluster archives each. */
+/** Missed checkpoint intervals after which another cluster in the archive counts as inactive. */
 const SILENT_CHECKPOINTS_MAX = 3;
 
 export class Neighbors {

@@ -32,7 +32,7 @@ export interface HomeTimeline {
   readonly timeline: Timeline;
   readonly inheritedShards: readonly string[];
   readonly isReplaced: boolean;
-  /** Whether shard 0 is read-only, and may neither continue its timeline nor start a new one. */
+  /** Whether shard 0 is read-only and may not archive, as after a standby has taken over. */
   readonly isRejected: boolean;
   /** Whether shard 0 has claimed the timeline. */
   readonly isConfirmed: boolean;

@@ -25,7 +25,7 @@ import { listTimelines } from "../read/timelines.ts";
 import { type ArchiverSetup, type EnabledSetup, type HomeTimeline, PROPOSAL_MS } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
-/** A check reads at most this many fences, and the markers of this many timelines. */
+/** Maximum number of standby takeover markers, and of backup histories, that one check reads. */
 const FENCES_MAX = 16;
 const SHARDS_POLL_MS = 100;
 
@@ -63,7 +63,7 @@ export function beginTimeline(setup: ArchiverSetup, term: number): Promise<unkno
   return begin(setup, term, { id: setup.clusterId });
 }
 
-/** Builds the error for a timeline that has ended. The next tick continues with the new state. */
+/** Builds the error that stops archiving to a backup history that the cluster has just left. */
 function superseded(why: string): ArchiveError {
   return new ArchiveError("NO_LEADER", why);
 }
@@ -146,7 +146,7 @@ export class Tenure {
       else if (!deadline.hasPassed) await sleep(runtime, SHARDS_POLL_MS);
       else throw unverified(waiting.shard);
     }
-    // A shard may have made the store branch, and then have claimed its part of the new timeline.
+    // Fail if the store switched to a new backup history while this leader waited for the shards.
     if (!this.isConfirmed || this.#archive.writers.at(-1)?.id !== this.writer)
       throw superseded("the timeline has changed");
   }
@@ -177,7 +177,8 @@ export class Tenure {
     if (decision.type !== "continue") [this.isVerified, this.isConfirmed] = [false, false];
     const home = await this.#followHome();
     if (decision.type === "continue") return home ? 0 : decision.revisionMin;
-    // Only the last segment shows whether the diverged history ends with a demotion.
+    // After a partial listing, recheck with the last log segment, which shows whether the archived
+    // history ended with a demotion to read-only.
     if (depth === "markers" || depth === "lineage") await this.check("tail");
     else if (decision.type === "branch") await this.branch(decision.reason, decision.firstRevision);
     throw this.rejection ?? superseded("the timeline has changed");
@@ -262,7 +263,7 @@ export class Tenure {
     return false;
   }
 
-  /** Whether a fence is authentic, which takes an encryption key. Forgeries go to `problems`. */
+  /** Whether a standby's takeover marker exists and decrypts. Forged ones go to `problems`. */
   async #hasFence(
     directory: string,
     markers: readonly Marker[],
@@ -283,8 +284,8 @@ export class Tenure {
   }
 
   /**
-   * Makes another shard follow shard 0 into a new timeline or a demotion. It claims its directory
-   * only after shard 0 has claimed the timeline, so all shards are from one copy of the store.
+   * On shards other than 0, adopts shard 0's backup history and read-only state. The shard starts
+   * uploading only after shard 0 has claimed that history, so all shards are from one store.
    */
   async #followHome(): Promise<HomeTimeline | null> {
     const { askHome, clusterId } = this.#setup;
@@ -296,7 +297,7 @@ export class Tenure {
     const { home } = response;
     if (home?.isReplaced && !this.#archive.isReplaced)
       await propose(this.#setup, { type: "fence" });
-    // Follow the demotion only once, because all shards execute a forced promotion together.
+    // Become read-only with shard 0, but only once, so that a later forced promotion isn't undone.
     if (home?.isRejected && !this.#hasFollowedDemotion) {
       await propose(this.#setup, { type: "demote" });
       this.#hasFollowedDemotion = true;

@@ -45,7 +45,7 @@ export class Uploader {
     });
   }
 
-  /** Re-uploads the keys, as a node can't check their copies for damage or a retiring KMS key. */
+  /** Re-uploads the encryption keys, as archived copies may be damaged or use an old KMS key. */
   async renewKeys(): Promise<void> {
     const { destination } = this.#setup;
     for (const key of destination.recoverableKeys())
@@ -58,7 +58,7 @@ export class Uploader {
     const keys = destination.recoverableKeys();
     const { id } = this.#timeline;
     if (shard === 0 && !(await listTimelines(store)).some((one) => one.id === id)) {
-      // Use the latest state, because claiming the timeline may have raised its first revision.
+      // Record the backup history from the latest state, as its first revision may have risen.
       const latest = replica.status().state.settings.archive?.timeline;
       const { name, namespace } = options;
       const timeline = { ...(latest?.id === id ? latest : this.#timeline), name, namespace };

@@ -35,7 +35,7 @@ export interface AuditFileSetup {
   readonly freeBytesMin: (volumeBytes: number) => number;
 }
 
-/** Returns the space that reads and rejections each get in a file, on top of `fileBytesMax`. */
+/** Returns the extra bytes that an audit file allows for reads, and separately for rejections. */
 export function extraBytesMax({ fileBytesMax }: AuditFileSetup): number {
   return Math.floor(fileBytesMax / 4);
 }

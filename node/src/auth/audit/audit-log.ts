@@ -20,7 +20,7 @@ import { LimitedEntries } from "./limited-entries.ts";
 import { QueueShares } from "./queue-shares.ts";
 
 export interface AuditLogSetup extends Pick<ChainWriterSetup, "output" | "node" | "log"> {
-  /** Where reads and rejections go while the current file of `output` has no room for them. */
+  /** Overflow outputs for read and rejection entries that don't fit in the main audit file. */
   readonly overflows: ReadonlyMap<AuditExtra, AuditOutput>;
   readonly readRanges: readonly KeyRange[];
   readonly whenFull: "block" | "drop";
@@ -122,7 +122,7 @@ export class AuditLog implements Audit {
   }
 
   record(actor: Actor, entry: AuditEntry): void {
-    // In `block` mode the entry needn't fit, as `admit` and `reserve` already limit such entries.
+    // In "block" mode, queue the entry even if the queue is full: its request was already admitted.
     this.#addComplete(this.#changes, actor, { entry, mustFit: !this.#blocks });
   }
 
@@ -216,7 +216,7 @@ export class AuditLog implements Audit {
     this.#add([line], "rejections", { bytes, release });
   }
 
-  /** Queues a `lost` line for dropped entries, at the place where they would have been. */
+  /** Queues an audit line that reports how many entries were dropped, and whose they were. */
   #reportLosses(): void {
     for (const queue of [this.#changes, this.#reads]) {
       if (queue.lost === 0) continue;

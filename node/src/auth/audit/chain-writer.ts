@@ -18,7 +18,7 @@ export function noExtraBytes(): ExtraBytes {
 export interface AuditOutput {
   /** The log's last sealed position, and any lines after it that a killed node left unsealed. */
   readonly end: { readonly sealed: AuditPosition; readonly unsealed: Uint8Array };
-  /** The position that the log should have reached if its end is missing, or else null. */
+  /** If the audit log was truncated, the position that it had reached before; otherwise null. */
   readonly missing: AuditPosition | null;
   /** Whether the next batch needs a new file. Reads and rejections never make a file full. */
   readonly isFull: boolean;
@@ -177,7 +177,8 @@ export class ChainWriter {
     const seal = Buffer.from(auditLine("seal", sealed));
     const extraBytes = noExtraBytes();
     for (const { extra, bytes } of lines) if (extra !== null) extraBytes[extra] += bytes;
-    // Charge the seal to the batch's kind, or the seals of slow rejections would fill the file.
+    // Count a batch's hash line as a read or rejection if the batch starts with one, so that a
+    // trickle of rejections can't make the file rotate.
     const cause = lines[0]?.extra ?? null;
     if (cause !== null) extraBytes[cause] += seal.length;
     await output.write(Buffer.concat([added, seal]), extraBytes);

@@ -63,7 +63,7 @@ test("rejections of any number of clients with long names are counted in limited
   const subjects = new Set(state.entries.slice(detailed).map(({ subject }) => subject));
   assert.equal(subjects.size, NAMED_COUNTS_MAX + 1);
   assert.ok(state.bytes < 600 * state.entries.length);
-  // So many counts were written that the next ones are collected for longer.
+  // After writing so many summary lines, the log waits longer before it writes the next ones.
   const written = state.entries.length;
   flood(1);
   for (let tick = 0; tick < COUNT_TICKS_MAX; tick += 1) {

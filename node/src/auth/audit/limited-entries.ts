@@ -19,11 +19,11 @@ export const TOTAL_RATE: Rate = { burstBytes: 128 * 1024, bytesPerSecond: 4096 }
 const COUNTS_RATE: Rate = { burstBytes: 2 * 2 ** 20, bytesPerSecond: 16 * 1024 };
 export const COUNT_TICK_MS = 1000;
 export const COUNT_TICKS_MAX = 60;
-/** Maximum number of counts that name their client. Clients without a valid token can use half. */
+/** Maximum number of per-client counters of requests. Clients without a token can use half. */
 export const NAMED_COUNTS_MAX = 10_000;
-/** Maximum number of counts that name their action and outcome. */
+/** Maximum number of request counters that are kept separately by action and outcome. */
 const COUNTS_MAX = NAMED_COUNTS_MAX + 1000;
-/** Number of client budgets at which all are reset. The total budget still applies. */
+/** Number of tracked clients at which all per-client byte budgets are reset, to bound memory. */
 const BUDGETS_MAX = 1000;
 
 /** A token bucket that can be overdrawn, because a line's size is known only afterwards. */

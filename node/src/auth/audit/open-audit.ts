@@ -27,7 +27,7 @@ function stdoutOutputs(write: WriteStdout): Outputs {
   return { output, overflows: new Map() };
 }
 
-/** Opens a log's file, and an overflow file for each of `extras`. @throws AuditFileError */
+/** Opens the audit file, and overflow files for reads or rejections. @throws AuditFileError */
 export async function openAuditFiles(
   setup: AuditFileSetup,
   extras: readonly AuditExtra[],

@@ -6,7 +6,7 @@
 import type { ClientName } from "./entry-lines.ts";
 
 export const QUEUE_BYTES_MAX: number = 16 * 2 ** 20;
-/** The most that one entry is charged, so that it fits. `limits.bodyBytesMax` bounds its size. */
+/** The most queue memory that one audit entry is charged, so that even a huge one is accepted. */
 const ENTRY_BYTES_MAX = QUEUE_BYTES_MAX / 4;
 
 export class QueueShares {

@@ -211,7 +211,7 @@ export function grantsOfPolicies(set: PolicySet, claims: JsonObject): readonly K
     .flatMap((policy) => policy.grants);
 }
 
-/** Returns each limit's highest value among the matching policies, which allows exceptions. */
+/** Returns a client's limits. If several policies match, each limit gets its highest value. */
 export function limitsOfPolicies(set: PolicySet, claims: JsonObject): ClientLimits {
   const highest: { -readonly [Name in keyof ClientLimits]: ClientLimits[Name] } = {};
   for (const policy of set.policies) {

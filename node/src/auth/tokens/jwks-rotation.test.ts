@@ -91,7 +91,7 @@ test("a key rotation accepts the new key and rejects the old one at once", async
   assert.equal(opened.auth.stats().reloads.jwks.reloads, 2);
 });
 
-test("a broken new key file is logged, keeps the old keys, and doesn't block other files", async () => {
+test("a broken key set file is logged, its old keys stay in use, and other key files still reload", async () => {
   using directory = makeDirectory();
   using opened = await open(directory, keySetText(jwk(first, "1")));
   const privateJwk = first.signer.privateKey.export({ format: "jwk" });

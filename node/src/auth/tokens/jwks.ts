@@ -27,8 +27,8 @@ export const KEY_SET_KEYS_MAX = 1024;
 const SHOWN_CHARS_MAX = 256;
 
 /**
- * Further algorithms for an RSA key without `alg`, which is optional (RFC 7517 §4.4). Only the
- * key's holder can sign with any of these, so a token gains nothing by choosing among them.
+ * The algorithms besides RS256 that an RSA key may verify if it has no `alg` (RFC 7517 §4.4). Each
+ * needs the private key to sign, so it's safe to let the token choose among them.
  */
 const otherRsaAlgorithms = ["RS384", "RS512", "PS256", "PS384", "PS512"] as const;
 

@@ -63,7 +63,7 @@ function findHeaderProblem(header: JsonObject): string | null {
 /** Length up to which parsing a token takes no longer than the rest of a request. */
 const SHORT_TOKEN_CHARS = 512;
 
-/** Whether the token is long, or its header names an algorithm other than HMAC. */
+/** Whether a token is expensive to verify: it's long, or its algorithm isn't an HMAC. */
 export function isCostlyToken(token: string): boolean {
   if (token.length > SHORT_TOKEN_CHARS) return true;
   const algorithm = parseObject(token.slice(0, token.indexOf(".")))?.["alg"];

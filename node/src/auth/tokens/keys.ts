@@ -43,7 +43,7 @@ export interface AuthKeySpec extends TokenIssuer {
 export interface KeySetSpec extends TokenIssuer {
   /** Path or URL of a JSON Web Key Set (RFC 7517 §5) of public keys. */
   readonly location: string;
-  /** Allows an empty key set, with which an issuer revokes all keys. Not for local files. */
+  /** Whether a downloaded key set may be empty, which is how an issuer revokes all its keys. */
   readonly mayBeEmpty?: boolean;
 }
 

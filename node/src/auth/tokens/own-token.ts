@@ -19,8 +19,8 @@ function lifetimeWithin({ tokenLifetimeMaxMs }: AuthConfig, wanted: number): num
 }
 
 /**
- * Returns a 30-second `admin` token, signed with the first secret that is trusted to grant.
- * @throws AuthConfigurationError if there is no such secret, or its file can't be read
+ * Returns a 30-second `admin` token, signed with the first HS256 key with `grants: trusted`.
+ * @throws AuthConfigurationError if there is no such key, or its file can't be read
  */
 export async function mintOwnToken(config: AuthConfig, subject: string): Promise<string> {
   const key = config.keys.find((one) => one.algorithm === "HS256" && one.grants === "trusted");

@@ -25,7 +25,7 @@ test("clearing the token cache removes both the digests and the recent headers",
   assert.equal(memory.size(), 0);
 });
 
-test("a token whose digest was evicted stays cached until the headers are cleared", () => {
+test("a token evicted from the cache of digests is still found by its raw header until those are cleared", () => {
   const memory = createTokenCache(1);
   memory.remember("alice", verified(1e9));
   memory.recall("Bearer alice", "alice", 1);

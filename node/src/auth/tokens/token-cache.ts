@@ -9,7 +9,7 @@ import type { ValidityWindow } from "./claims.ts";
 
 /** Maximum number of unhashed headers in the cache. When it's exceeded, all are dropped. */
 export const RECENT_HEADERS_MAX = 1024;
-/** Longer headers are hashed for each request, which limits the header cache to 8 MiB. */
+/** Maximum length of an Authorization header that is cached unhashed. Caps that cache at 8 MiB. */
 const RECENT_HEADER_CHARS_MAX = 8192;
 const POWERLESS_TOKENS_MAX = 1024;
 /** How often to call `forgetHeaders`. A memory dump exposes only tokens from this period. */
@@ -18,11 +18,11 @@ export const RECENT_HEADERS_MS = 10_000;
 export interface TokenCache<T extends ValidityWindow> {
   /** Returns the cached result for `token`, sent in `header`. The caller checks its expiry. */
   recall(header: string, token: string, nowMs: number): T | undefined;
-  /** Caches a token. @param grantsNothing such tokens are easy to get, so only evict each other */
+  /** Caches a token. @param grantsNothing if true, it can't evict tokens that have grants */
   remember(token: string, verified: T, grantsNothing?: boolean): void;
   /** Clears the cache. Call it when keys or policies change. */
   forgetAll(): void;
-  /** Drops the headers, which hold usable tokens. Their digests stay. */
+  /** Drops the cached raw Authorization headers. Their tokens stay cached by SHA-256 digest. */
   forgetHeaders(): void;
   /** Returns the number of tokens that are cached by digest. */
   size(): number;

@@ -28,7 +28,7 @@ export interface VerifiedIdentity extends Identity, ValidityWindow {
   /** The configured name of the key that signed the token. */
   readonly keyName: string;
   readonly grants: readonly KeyGrant[];
-  /** Set for a password login. Renewals decide its expiry, so `notAfterMs` is infinite. */
+  /** Set if the token came from a password login. Such a token expires when it goes unused. */
   readonly login?: Login;
 }
 
@@ -62,7 +62,7 @@ export interface Verifier {
   /** Whether verifying is expensive: the token is uncached, and long or public-key signed. */
   isCostly(authorization: string | undefined, nowMs: number): boolean;
   identify(certificate: ClientCertificate, nowMs: number): VerifiedIdentity | AuthFailure;
-  /** Returns a user's identity under the current rules, and renews even an expired token. */
+  /** Rechecks a logged-in user against the current policies, and renews even an expired token. */
   resume(identity: VerifiedIdentity, nowMs: number): VerifiedIdentity | AuthFailure;
   /** Replaces the rules, and drops all cached tokens that were verified under the old ones. */
   setRules(rules: AuthRules): void;
@@ -215,7 +215,7 @@ export function createVerifier(initial: AuthRules, limits: VerifierLimits): Veri
     isCostly: (authorization = "", nowMs) => {
       const token = readBearer(authorization);
       if (typeof token !== "string" || token.length > limits.tokenCharsMax) return false;
-      // The cache returns an expired token one last time.
+      // Compare the cached token's expiry with the time, since the cache can return an expired one.
       const known = memory.recall(authorization, token, nowMs);
       return nowMs >= (known?.notAfterMs ?? nowMs) && isCostlyToken(token);
     },

@@ -9,7 +9,7 @@ import { mintLoginToken } from "./login-tokens.ts";
 import { Pace } from "./pace.ts";
 import { PasswordChecker } from "./passwords.ts";
 
-/** Maximum number of rate limiters. The policies file can't have this many passwords. */
+/** Maximum number of login rate limiters (one per password). No policies file needs as many. */
 const PACES_MAX = 4096;
 /** Maximum number of delayed logins. Each stays in memory even if its client disconnects. */
 const DELAYED_MAX = 1024;

@@ -69,7 +69,7 @@ test("a rate-limited address can't use the password cache, but others are served
   await guesses;
 });
 
-test("neither a known password tag nor many addresses bypass the login limits", async () => {
+test("logins are rate-limited even if they use a generated password's prefix or come from many addresses", async () => {
   const credential = makeCredential();
   const { check, flood } = makeChecker(credential);
   assert.equal((await flood(QUEUED_PER_ADDRESS_MAX + 2, credential.password)).at(-1), "limited");
@@ -85,7 +85,7 @@ test("a wrong password is checked again only after the user's passwords have cha
   assert.equal(await check("next"), credentials[1]);
 });
 
-test("a rate-limited address can't confirm a guess by sharing another login's check", async () => {
+test("a rate-limited address is rejected even while another client's login checks the same password", async () => {
   const credential = makeCredential("chosen");
   const { check, flood } = makeChecker(credential);
   const guesses = flood(QUEUED_PER_ADDRESS_MAX);

@@ -24,13 +24,13 @@ export const QUEUED_PER_ADDRESS_MAX = 32;
 const JOINED_MAX = 2048;
 /** An attempt that has waited this long is rejected without a check. */
 const QUEUED_MS_MAX = 4000;
-/** After a failed login, pause this many times its duration: failures get 1/8 of a core. */
+/** Logins pause for this multiple of a failed check's duration, so failures get 1/8 of a core. */
 const PAUSE_FACTOR = 8;
-/** Pauses are skipped up to this total, so that occasional failures are reported at once. */
+/** Failed logins cause no delay until their penalty pauses add up to this many milliseconds. */
 const BURST_MS = 8000;
 /** The delay for a password that is known to be wrong. Clients retry without a pause. */
 const REPEATED_FAILURE_MS = 100;
-/** The size of the password caches. The policies file can't have this many passwords. */
+/** Maximum entries in each password cache. It exceeds the passwords that a policies file holds. */
 const CACHED_MAX = 4096;
 
 const NO_DEADLINE = Number.POSITIVE_INFINITY;
@@ -112,7 +112,7 @@ export class PasswordChecker {
       return await pending;
     }
     if (credentials.some((one) => hasTag(password, one))) return await pending;
-    // Joining another client's login would confirm a guess that the queue doesn't count.
+    // Apply the rate limit even when sharing a running check, or guesses could bypass it.
     if (this.#isFull(address) || this.#joined >= JOINED_MAX) return "limited";
     this.#joined += 1;
     return await pending.finally(() => {

@@ -10,7 +10,7 @@ import { RENEWALS_MAX, type Renewals } from "./renewals.ts";
 
 /** Delay before saving, so that changes in quick succession share one write. */
 const SAVE_DELAY_MS = 250;
-/** Encoding a large table blocks the event loop, so the next write waits this many times longer. */
+/** The next save is delayed by this multiple of the time that encoding the last one took. */
 const PAUSE_FACTOR = 200;
 
 /** Saves any unsaved renewals, and then stops saving. */

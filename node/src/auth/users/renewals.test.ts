@@ -62,7 +62,7 @@ test("renewals propagate through intermediate nodes, and then copying stops", ()
   assert.equal(c.since(a.since("").cursor).renewals[0]?.id, "0", "another node's cursor");
 });
 
-test("merging renewals never shortens a token, nor extends it more than a new renewal", () => {
+test("a renewal copied from another node never shortens a token's life, nor extends it more than a local one", () => {
   const node = makeNode();
   node.renew(login("a"), 2000);
   node.merge([{ ...login("a"), untilMs: 10_000 }], 2000);

@@ -44,7 +44,7 @@ export class Renewals {
   readonly #extraMs: number;
   /** The renewals by token ID, in the order of their sequence numbers. */
   readonly #entries = new Map<string, Entry>();
-  /** The latest evicted expiry by password, so that nodes don't copy evicted entries forever. */
+  /** Per password, the latest expiry that was evicted. Renewals up to it aren't added back. */
   readonly #evictedUntilMs = new Map<string, number>();
   /** A random ID that distinguishes this process's cursors from those of other processes. */
   readonly #run = randomUUID();

@@ -21,7 +21,7 @@ export interface KeySources {
   readonly unwrapRing: ((text: string, path: string) => Promise<KeyRing>) | null;
 }
 
-/** Keys are kept by shard, because two timelines may have different keys with the same IDs. */
+/** One shard's decryption keys. They aren't shared, since other shards may reuse the key IDs. */
 interface ShardKeys {
   /** The recovered keys, each as a one-key ring, by the name of their archive object. */
   readonly recovered: Map<string, KeyRing>;

@@ -155,7 +155,7 @@ test("an import, a replay and a re-encryption survive a power cut at any write",
   assert.match(importsAfterCut.join(""), /^1110{7,}$/);
 });
 
-test("a standby discards the state of another timeline, or of a clone's history", async () => {
+test("a standby discards its saved state if the archive is from another cluster or from a diverged clone", async () => {
   const follow = async (first: Primary, second: Primary): Promise<string> => {
     const standby = new Standby();
     await standby.follow(first);
@@ -185,7 +185,7 @@ test("a standby state that failed a hash check is still rejected after a restart
   }
 });
 
-test("a saved state isn't reused for an earlier target, or re-encrypted for another restore", async () => {
+test("a standby's saved state is rebuilt if it's past the target, or was re-encrypted for another restore", async () => {
   const [primary, standby] = [startPrimary(), new Standby()];
   const { revision } = primary.machine.summary;
   primary.write([put("a", "1")]);
@@ -233,7 +233,7 @@ async function restore(primary: Primary, resealer: ArchivedStateSetup["resealer"
 
 test("re-encrypting values as they're written doesn't change the state hash", async () => {
   const primary = startPrimary();
-  // Re-encryption makes this value longer, but it must stay attached to its record.
+  // Re-encryption grows the "edge" value past the inline size limit, but it must stay inline.
   primary.write([put("edge", "x".repeat(1024)), put("large", `${LARGE}2`), put("new", LARGE)]);
   primary.write([put("small", "2"), remove("gone")]);
   const state = await restore(primary);
@@ -241,7 +241,7 @@ test("re-encrypting values as they're written doesn't change the state hash", as
   await assertEqual(state, primary, "new:");
 });
 
-test("a restore falls back to the original values if it can't re-encrypt early", async () => {
+test("a restore keeps the original encrypted values if it can't re-encrypt them while it writes them", async () => {
   const copying = startPrimary();
   const [key, value, valueRevision] = [bytes("small"), bytes(""), toRevision(0)];
   const keep = { type: "put", key, value, returnsPrevious: false, keepsValue: true } as const;

@@ -53,11 +53,11 @@ export interface ArchivedStateSetup {
   /** Called for a damaged full backup before an older one is tried. If omitted, damage throws. */
   onDamage?(error: DamageError): void;
   /**
-   * Asks to re-encrypt a shard's values as they're written, which saves a `rekey`. Called after
-   * one of the shard's objects was opened. `built.isResealed` tells whether that was possible.
+   * Returns a function that re-encrypts a shard's values while they're restored, which saves a
+   * second pass over the data. Called after one of the shard's archive objects was decrypted.
    */
   resealer?(directory: string): Promise<Resealer | null>;
-  /** Set to keep the state across restarts. Its values aren't re-encrypted as they're written. */
+  /** Set to keep the state across restarts, which turns off re-encryption during the replay. */
   readonly saved?: {
     /** Reopens the engine that an earlier process left, if there is one. */
     reopenEngine(): Promise<Engine | null>;
@@ -85,7 +85,7 @@ interface Built {
   readonly machine: StateMachine;
   readonly directory: string;
   readonly full: FullBackup;
-  /** Whether all current values use the resealer's key, which the settings don't record yet. */
+  /** Whether all current values were re-encrypted with the new key while they were restored. */
   readonly isResealed: boolean;
 }
 
@@ -144,8 +144,8 @@ export class ArchivedState {
   }
 
   /**
-   * Commits the state to one restore, with one target and one new encryption key. A saved state
-   * that `rekey` has changed is reused only for the same purpose.
+   * Names the restore (its target and new encryption key) that this state is for. Once its values
+   * are re-encrypted, a saved state can be reused only by a restore with the same name.
    */
   dedicate(purpose: string): void {
     this.#purpose = purpose;
@@ -186,7 +186,7 @@ export class ArchivedState {
     } catch (error) {
       if (!(error instanceof ArchiveError && BROKEN_LOG.includes(error.code))) throw error;
       const { appliedIndex, revision, settings } = this.built.machine.summary;
-      // Only a shard's ranges, or an import, can still change at the same revision.
+      // Ignore a broken log after the target revision, unless sharding or an import may extend it.
       const isFinal = settings.sharding === undefined && !settings.import?.isActive;
       if (revision === this.#revisionMax && isFinal) return;
       if (!continues || fulls.every(({ index }) => index <= appliedIndex)) {
@@ -315,7 +315,7 @@ export class ArchivedState {
   async #resealerFor({ directory, samples }: Catalog, full: FullBackup): Promise<Resealer | null> {
     const { archive, resealer } = this.#setup;
     if (resealer === undefined || !this.#mayReseal) return null;
-    // Don't re-encrypt early if ranges have moved since the backup: move steps read values.
+    // Don't re-encrypt during replay if it includes shard moves, which depend on stored values.
     if (samples.some(({ index }) => index > full.index)) return null;
     await readObject(archive, fullPath(directory, full), full);
     return await resealer(directory);
@@ -377,14 +377,14 @@ export class ArchivedState {
     try {
       this.built.machine.apply(entries, NO_ORIGIN, ({ actual, expected }) => {
         hasDiverged ||= actual !== expected;
-        // Remove the bookmark before writing the entry: a restart wouldn't repeat the hash check.
+        // On a hash mismatch, remove the resume point first, so no restart reuses the bad state.
         if (hasDiverged && this.#bookmark !== null) removeBookmark(this.built.engine);
       });
       return hasDiverged;
     } catch (error) {
       if (!(error instanceof TargetPassed)) throw error;
       if (hasDiverged) return true;
-      // Reopen the state as after a crash, because the engine has only some of the entries.
+      // The batch was aborted midway, so reopen the state and apply the entries up to the target.
       const machine = this.#open(this.built.engine);
       this.#built = { ...this.built, machine };
       const { appliedIndex } = machine.summary;

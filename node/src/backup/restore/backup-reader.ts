@@ -90,7 +90,7 @@ function describeRange({ start, end }: Interval): string {
   return `${quote(start)} to ${end === LAST ? "the end" : quote(end)}`;
 }
 
-/** Reports whether a key is restored, unlike a copy left by a move. No `state`: unsharded. */
+/** Whether a restore keeps a key: true if the store is unsharded or this shard owns the key. */
 export function isRestored(state: ShardState | undefined, key: Uint8Array): boolean {
   return state === undefined || findInterval(state.owned, toBound(key)) !== undefined;
 }

@@ -27,7 +27,7 @@ export interface Bookmark {
   readonly full: FullBackup;
   /** The latest log segment. The state ends at or before `last`, whose leader hash is `hash`. */
   readonly segment?: { readonly path: string; readonly last: number; readonly hash: number | null };
-  /** Set once values up to the key `after` (base64) are re-encrypted. No entries may follow. */
+  /** Set once values up to the key `after` (base64) are re-encrypted, which ends log replay. */
   readonly rekeyed?: { readonly purpose: string; readonly after: string };
 }
 

@@ -48,7 +48,7 @@ async function probe({ store, warn }: Checker, directory: string): Promise<Store
   return { putMs, ...reads.value, deleteMs: null };
 }
 
-/** Returns a shard's directories where retention leaves delete markers, and its newest hour. */
+/** Returns the directories to test for a shard: full backups, markers, states, newest log hour. */
 async function directoriesOf(store: ObjectStore, shard: string): Promise<readonly string[]> {
   const hours = (await store.list(`${shard}/log`)).directories.toSorted().slice(-1);
   const names = ["full", "markers", "states", ...hours.map((hour) => `log/${hour}`)];
@@ -60,9 +60,9 @@ type Checker = Pick<Reader, "store" | "warn">;
 /** Checks that the object store supports what an archive needs. @throws ArchiveError */
 export async function checkStore(checker: Checker): Promise<StoreCheck> {
   const result = await probe(checker, CHECKS);
-  // Deletes are denied, so more test objects would stay in the archive forever.
+  // Stop if deletes are denied, because further test objects could never be removed.
   if (result.deleteMs === null) return result;
-  // Whether a listing is complete can depend on what has been deleted from its directory.
+  // Test the real directories too: some servers cut a listing short where objects were deleted.
   const { directories } = await checker.store.list("");
   const shards = directories.filter((name) => /^[\da-f]{8}$/.test(name));
   if (directories.includes(TIMELINES) && (await probe(checker, TIMELINES)).deleteMs === null)

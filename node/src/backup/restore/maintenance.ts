@@ -17,7 +17,7 @@ import {
 import { createPrivateFile } from "../../crypto/index.ts";
 import type { Reader } from "./reader.ts";
 
-/** A timeline counts as active for this long. A running cluster archives every minute. */
+/** A cluster's backups count as in use for this long after its last upload (one per minute). */
 const ACTIVE_MS = 600_000;
 /** Deletes run concurrently, because two weeks of log are about 250,000 segments. */
 const CONCURRENT_DELETES = 16;
@@ -65,7 +65,7 @@ export async function pruneTimeline(
       `timeline ${pruned.id} ${why}: add --force to delete it`,
     );
   }
-  // Skip shards that another timeline shares, as can happen after shard 0 was recovered.
+  // Don't delete the backups of a shard that also belongs to another backup history.
   const directories = [...pruned.catalogs.keys()]
     .filter((one) => !others.some(({ catalogs }) => catalogs.has(one)))
     .reverse();

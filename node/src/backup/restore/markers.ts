@@ -1,4 +1,4 @@
-/** Marker objects, with which archive readers report findings to leaders, if they may write. */
+/** Small objects in the archive with which restores and tests report findings to the leader. */
 import {
   ArchiveError,
   type Catalog,

@@ -34,7 +34,7 @@ export async function isEmpty({ store }: Reader): Promise<boolean> {
 }
 
 /**
- * Plans a restore. @param resuming the store that has lost its data, in an automatic restore
+ * Plans a restore. @param resuming the name of a store that restores itself after losing its data
  * @throws ArchiveError
  */
 export async function planRestore(

@@ -19,7 +19,7 @@ function sourceOf(store: MemoryStore, target: RestoreTarget) {
   return { store, target, timeline: null, warn: () => undefined };
 }
 
-test("a cluster reads its own timeline or an ancestor, never that of a restore drill", async () => {
+test("a cluster restores from its own backup history or an ancestor's, never from that of a test restore", async () => {
   const store = new MemoryStore();
   begin(store, "a");
   begin(store, "b", { index: 20, parent: "a" });

@@ -5,7 +5,7 @@ import { ArchiveError, compareTo, type StoreCatalog, Timelines } from "../../arc
 import type { Reader } from "./reader.ts";
 
 const LATEST = { type: "latest" } as const;
-/** An idle leader archives an entry once a minute, and uploads within 5 s by default. */
+/** An archive without a new entry for this long has stopped: even idle leaders add one a minute. */
 const SILENCE_MS_MAX = 70_000;
 const POLL_MS = 1000;
 
@@ -54,8 +54,8 @@ export async function findOwnTimeline(
 }
 
 /**
- * Waits until the archive covers the target time, while the cluster may still be running. An idle
- * store's archive lags by up to a minute, and only a later entry proves that nothing has changed.
+ * Waits until the archive has an entry at or after the restore's target time, or stops growing. A
+ * running cluster may not have uploaded that far yet: an idle one lags by up to a minute.
  */
 export async function awaitTime(
   { store, timeline, target, warn }: Source,

@@ -117,7 +117,7 @@ export class NewestData implements SalvageSource {
     const mayExtend = this.#mayExtend;
     const result = await this.#member.salvage(target, async (engine, found) => {
       const end = summaryOf(engine);
-      // A restored state names the earlier cluster's timeline until it has begun its own.
+      // Ignore the recorded backup history if it's that of the cluster this one was restored from.
       const { archive } = end.settings;
       this.#timeline = archive?.clusterId === this.#clusterId ? archive.timeline.id : null;
       this.#own = { found, end };
@@ -146,7 +146,7 @@ export class NewestData implements SalvageSource {
     });
   }
 
-  /** Restores the newest usable full backup and its log. @returns null unless past `reached` */
+  /** Restores the newest full backup and its log. @returns null if that ends by `reached` */
   async #fromFullBackup<T>(
     target: string,
     reached: LogEnd,
@@ -196,7 +196,7 @@ export class NewestData implements SalvageSource {
       ? `. The archive goes on to ${describeEnd(last)}, but that can't be restored: ${cause}`
       : "";
     const reason = `${this.#explain(reached, isCut)}${loss}`;
-    // Stay read-only if the lost part had a demotion, which a standby may have read.
+    // Stay read-only if the lost entries demoted the store: a standby may have taken over.
     const isReadOnly = isCut && (tail?.demotedAt ?? 0) > 0;
     return { ...found, source, reason, firstRevision, isReadOnly };
   }

@@ -97,7 +97,7 @@ async function restoreState(
   const { engine, sharding: chosen, ...lineage } = await source.build(path);
   try {
     const { summary } = StateMachine.open(engine);
-    // In a restore to one revision, a lease may have keys outside its span recorded on shard 0.
+    // Reset `shardedAt`, since shard 0's record of where each lease has keys may be incomplete.
     const sharding = chosen
       ? { ...chosen, shardedAt: summary.appliedIndex }
       : restoreOnlyShard(summary.settings.sharding, request);
@@ -143,8 +143,8 @@ function recoveryOf({ firstRevision = 0, isReadOnly = false }: Salvaged): Lineag
 }
 
 /**
- * Salvages one of several shards. It keeps the map with its former ID, so it serves no keys until
- * the store readmits it (shards/recovery.ts). A lease may have keys outside its recorded span.
+ * Returns the sharding state for a salvaged shard. Its shard map keeps the old cluster ID, so it
+ * serves no keys until the store readmits it. Its leases are assumed to have keys on any shard.
  */
 function salvageShard(
   { settings: { sharding }, appliedIndex }: StateSummary,
@@ -199,7 +199,7 @@ async function importState(
     return { state: found(engine, request, { ...summary, sharding, lineage }) };
   }
   const configuration = { members: [onlyMember(request, summary.appliedIndex)] };
-  // After a salvage, a lease may have keys outside its span recorded on shard 0.
+  // If the shards were saved at different times, assume that leases have keys on any shard.
   const sharding = shards?.isPointInTime ? chosen : { ...chosen, shardedAt: summary.appliedIndex };
   return {
     state: forceNewCluster(engine, { configuration, revision, sharding, ...lineage }),

@@ -61,7 +61,7 @@ export function chooseShard(
 }
 
 /**
- * Restores the shard state of a store that is back to one shard. Its last guest leases need it.
+ * Restores the sharding state of a store that has shrunk to one shard, as its leases may need it.
  * @throws BackupError if the state is that of one shard among several
  */
 export function restoreOnlyShard(

@@ -54,7 +54,7 @@ export async function restoreArchive(reader: Reader, request: ArchiveRestore): P
     let ring = await loadRing();
     let [restoredRevision, firstRevision] = [0, 0];
     const saved = join(directory.path, STANDBY_DIRECTORY);
-    // On Kubernetes, an ordinary restore finishes the work of a standby whose pod was replaced.
+    // Reuse a standby's saved state if it exists, as after Kubernetes replaced the standby's pod.
     const isSaved = request.standby !== null || existsSync(saved);
     const build = async (path: string): Promise<BuiltState> => {
       const state = isSaved
@@ -107,7 +107,7 @@ function createSavedState(reader: Reader, path: string): ArchivedState {
   return createState(reader, path, { saved });
 }
 
-/** Closes a saved state, and opens a copy. */
+/** Closes a standby's saved state, copies its database to `path`, and opens the copy. */
 async function fork(state: ArchivedState, path: string): Promise<BuiltState["engine"]> {
   const from = state.built.engine.path;
   await state.close();
@@ -162,7 +162,7 @@ async function buildPlanned(
     { shard, firstMembers, timeMs: plan.plannedAtMs },
     plan.latest.revision,
   );
-  // The same plan gives the same IDs, and two clusters with one ID would fork its archive.
+  // Reject a plan that was already used: two clusters would get one ID and share an archive.
   const [home = "", id = ""] = [0, shard].map((at) => chosen?.map.shards[at]?.clusterId);
   const directory = directoryOf(shard === 0 ? home : inheritedIdOf(home, id));
   if ((await reader.store.list(directory)).directories.length === 0) return chosen;
@@ -178,7 +178,7 @@ async function createResealer(reader: Reader, directory: string, ring: KeyRing):
   };
 }
 
-/** Returns a re-encrypter, or null if the new ring has the full backup's key and needs none yet. */
+/** Returns a value re-encrypter, or null if the new key ring already has the backup's key. */
 async function earlyResealer(reader: Reader, directory: string, ring: KeyRing) {
   if (reader.cipher.isLastKeyIn(directory, ring)) return null;
   return await createResealer(reader, directory, ring);

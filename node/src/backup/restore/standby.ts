@@ -75,7 +75,7 @@ export async function follow(
   }
 }
 
-/** Reselects the timeline. If a copy of the store has begun a second one, keeps the current. */
+/** Selects the backup history to follow. If there are several candidates, keeps the current. */
 async function selectAgain(
   reader: Reader,
   timelines: Timelines,

@@ -9,7 +9,7 @@ import { hasVersioning, listVersions } from "./s3-listing.ts";
 import { download } from "./s3-store.ts";
 import { changesIn, groupChanges, objectsBefore, type StoredVersion } from "./versions.ts";
 
-/** A restore reads one directory of segments or parts at a time, for each of 16 shards. */
+/** Number of cached directory listings: enough for a restore of 16 shards at once. */
 const DIRECTORIES_CACHED = 64;
 /** Maximum depth of the archive's directories, as in CLUSTER/log/HOUR. */
 const DEPTH_MAX = 3;

@@ -70,7 +70,7 @@ export function groupChanges(changes: readonly BucketChange[]): readonly BucketC
   const groups: BucketChange[] = [];
   const open = new Map<string, number>();
   for (const change of changes.toSorted((one, other) => one.fromMs - other.fromMs)) {
-    // Group by marker kind, so that a forged marker can't hide among the cluster's own.
+    // Group changes by type and kind of object, so that an unusual one stands out in the list.
     const key = change.type === "deleted" ? change.type : `${change.type} ${change.kinds}`;
     const at = open.get(key) ?? -1;
     const last = groups[at];

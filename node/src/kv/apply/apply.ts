@@ -45,7 +45,7 @@ export function applyCommand(view: StateView, sink: EffectSink, command: Command
   return dispatch(view, sink, command);
 }
 
-/** Whether a write was already applied. Its retry must succeed even after a demotion. */
+/** Whether a command retries an already applied write. It succeeds even in a read-only store. */
 function isRetry(view: StateView, command: Command): boolean {
   return command.type === "idempotent" && view.recordOf(command.mark) !== null;
 }

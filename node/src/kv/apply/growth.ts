@@ -1,6 +1,6 @@
 /**
- * Checks a command's `growthMax`. A proposer that admits a write because it replaces or deletes
- * stored keys can't know whether these are still there when the write is applied. Pure.
+ * Checks at apply time that a write grows a quota's usage by no more than its `growthMax`. The keys
+ * that it was expected to replace or delete may be gone since it was proposed. Pure.
  */
 import { valueBytes } from "../codec/record.ts";
 import type { DeleteOperation, Growth, KeySpan, LimitedGrowth, PutOperation } from "../types.ts";

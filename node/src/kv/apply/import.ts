@@ -23,7 +23,7 @@ import { type EffectSink, failed, type StateView } from "./state.ts";
 
 /** The longest TTL that etcd grants. */
 const TTL_MS_MAX = 9e12;
-/** The TTL of a lease known only from its keys. It applies if the import is abandoned. */
+/** Placeholder TTL for a lease that imported keys refer to, until its real TTL is imported. */
 const UNKNOWN_TTL_MS = 3_600_000;
 const NO_REVISION = toRevision(0);
 
@@ -161,7 +161,7 @@ function applyStep(
 ): Partial<ImportState> {
   switch (step.type) {
     case "begin":
-      // A remaining TTL is stored as a past time of the lease clock, which can't be negative.
+      // Advance the lease clock by the longest TTL, so imported leases can be backdated on it.
       sink.advanceLeaseClock(TTL_MS_MAX);
       return { source: step.source, isActive: true };
     case "rebase": {
@@ -208,7 +208,7 @@ function addBaseEvent(view: StateView, sink: EffectSink, change: ImportedChange)
   const { key, version, modRevision } = change;
   // Skip a superseded put, because a watch reads a put's value from the current record.
   if (version > 0 && view.get(key)?.modRevision !== modRevision) return;
-  // The previous version is compacted. Readers only need to know whether there was one.
+  // The previous revision is unknown, so store 1 if the key existed before, and 0 if not.
   const previousRevision = toRevision(version === 1 ? 0 : 1);
   sink.addEvent({ type: version === 0 ? "delete" : "put", key, previousRevision });
 }

@@ -87,11 +87,11 @@ export function applyCheckpoint(
 type Grant = Extract<Command, { readonly type: "grantLease" }>;
 
 /**
- * How many leases a client may have for each free lease slot. A single client can get 4/5 of all
- * leases, and two get 4/9 each (dynamic thresholds, Choudhury and Hahne 1998).
+ * A client may hold this many times as many leases as are still available. So one client can get
+ * 4/5 of all leases, and two get 4/9 each (dynamic thresholds, Choudhury and Hahne 1998).
  */
 const LEASES_PER_FREE_LEASE = 4;
-/** Marks a lease's owner string as naming a creator. Other owners start with Latin-1 text. */
+/** The first character of a lease's owner string if a hash of the creating client follows. */
 const CREATOR_MARK = "\u2401";
 const CREATOR_CHARS = 12;
 
@@ -100,7 +100,7 @@ export function withCreator(creator: string, description: string): string {
   return `${CREATOR_MARK}${creator.slice(0, CREATOR_CHARS)}${description}`;
 }
 
-/** Splits a lease's owner into creator and description. Imports and guests have no creator. */
+/** Splits a lease's owner string into the creating client's hash, if any, and a description. */
 export function creatorOf(owner: string): {
   readonly creator: string | null;
   readonly description: string;
@@ -154,7 +154,10 @@ export function applyLeaseEnd(
   return endLease(view, sink, { lease, why });
 }
 
-/** Ends a lease. If a move or pause blocks some deletes, it becomes a guest and is retried. */
+/**
+ * Ends a lease and deletes its keys. If a shard move or a backup blocks some of the deletes, the
+ * lease's row is kept so that they're retried later.
+ */
 function endLease(
   view: StateView,
   sink: EffectSink,
@@ -190,8 +193,8 @@ function grantGuest(view: StateView, sink: EffectSink, lease: bigint): void {
 }
 
 /**
- * Prepares a lease for a new key. A guest gets a new `grantedAt`, because the key may belong to a
- * later lease with the same ID, which an `endGuest` in flight must not end.
+ * Creates or refreshes this shard's local copy of a lease before a key is attached. A new
+ * `grantedAt` stops an in-flight cleanup of an older lease with this ID from deleting the key.
  */
 export function hostGuest(view: StateView, sink: EffectSink, lease: bigint): void {
   if (lease === NO_LEASE) return;

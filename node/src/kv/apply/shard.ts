@@ -41,7 +41,7 @@ export function applyShardStep(view: StateView, sink: EffectSink, step: ShardSte
   if (state === null) return failed(view, "CONFLICT");
   if (step.type === "widenLease") return applyWidening(view, sink, step);
   if (step.type === "endGuest") return applyGuestEnd(view, sink, step);
-  // A new shard wouldn't be demoted, so it would accept writes to the ranges that it gets.
+  // A read-only (demoted) store can't add a shard, because the new shard would accept writes.
   const addsShard = step.type === "configure" && step.map.shards.length > state.map.shards.length;
   if (addsShard && state.shard === 0 && view.settings.demotedAt !== undefined)
     return failed(view, "DEMOTED");
@@ -118,7 +118,7 @@ function advance({ view, sink }: Context, revision: number): void {
   if (revision > view.revision) sink.skipTo(toRevision(revision), { keepsHistory: true });
 }
 
-/** Advances to a revision that is above `revision` and has no event on any shard. */
+/** Advances this shard past `revision`, to a revision at which no shard has an event. */
 function advancePast(context: Context, revision: number): number {
   const { view } = context;
   advance(context, revisionAfter(view.settings, Math.max(view.revision, revision)));
@@ -129,14 +129,14 @@ function advancePast(context: Context, revision: number): number {
 function configure({ view, state }: Context, { shard, map }: Step<"configure">): Changed {
   const { version, shards } = state.map;
   const isNext = shard === 0 ? map.version === version + 1 : map.version > version;
-  // A recovery changes shard 0's ID, so detect a foreign store by a map that lacks this shard.
+  // Reject another store's map: one that omits this shard and has a different ID for shard 0.
   const isSameStore =
     shard < map.shards.length || map.shards[0]?.clusterId === shards[0]?.clusterId;
   if (shard !== state.shard || !isNext || !isSameStore) return null;
   return { map, shardedAt: isSharded(state) ? state.shardedAt : view.index };
 }
 
-/** Returns the tenures left once history before `floor` is gone. Adjacent ones are merged. */
+/** Returns a shard's range ownerships after compacting to `floor`, with adjacent ones merged. */
 export function tenuresFrom(
   state: ShardState,
   floor: number,
@@ -202,7 +202,7 @@ function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
       (version === 0 || isSealedForNow(view.settings, value)),
   );
   if (!isValid) return null;
-  // Advance past the copied revisions, so no record is newer than the state or its tombstone.
+  // Raise this shard's revision above those of the copied records, so none is in its future.
   if (changes.length > 0)
     advancePast(
       context,
@@ -238,7 +238,7 @@ function release(context: Context, step: Step<"release">): Changed {
   const { frozen } = state;
   if (move.id <= state.decided.move || frozen === null || !encloses(frozen, move)) return null;
   if (copiedRevision < frozen.revision) return null;
-  // End the tenure at a new revision, because this shard has served reads since the freeze.
+  // End the ownership at a new revision, since reads were still served while writes were blocked.
   const until = advancePast(context, targetRevision);
   const ending = { move: move.id, until, target: move.to, purgedAt: null };
   return {

@@ -78,7 +78,7 @@ export interface EffectSink {
   skipTo(revision: Revision, options: { readonly keepsHistory: boolean }): void;
   /** Continues the latest revision, to which earlier entries have added this many changes. */
   resumeRevision(changes: number): void;
-  /** Sets or removes a record without an event. No reader may need the key's past. */
+  /** Sets or removes a record without a watch event, and without keeping its old version. */
   load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void;
   /** Adds an event to the latest revision, and changes no record. */
   addEvent(event: StoredEvent): void;

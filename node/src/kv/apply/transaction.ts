@@ -114,7 +114,7 @@ class Plan {
       } else if (!holdsFor(comparison, record)) return false;
     }
     if (comparison.target !== "value") return keys > 0 || holdsFor(comparison, undefined);
-    // A recreated key has a newer revision, so the count is enough to detect deleted keys.
+    // The compared keys are all unchanged here, so a different count means that one was deleted.
     return keys === comparison.keys ? comparison.holds : "CONFLICT";
   }
 

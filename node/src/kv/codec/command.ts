@@ -92,7 +92,7 @@ export const commandFormat: Format<Command> = union<Command>({
   archive: { step: archiveStepFormat },
 });
 
-/** Whether the command can have an idempotency mark. */
+/** Whether the command may carry an idempotency key, which makes it safe to retry. */
 export function isRetryableCommand(command: Command): command is RetryableCommand {
   return command.type in retryable;
 }

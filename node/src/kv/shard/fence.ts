@@ -79,8 +79,8 @@ export function isVisibleEvent(
 }
 
 /**
- * Returns the revision after which a historical read must ignore all rows, because they may belong
- * to a later tenure. It's infinite if there can be none.
+ * Returns the revision after which a historical read must ignore all rows, because the range may
+ * have moved away and back to this shard since. It's infinite if there are no such rows.
  *
  * @returns null if this shard can't serve the interval at the revision in one read
  */

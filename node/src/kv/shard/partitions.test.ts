@@ -18,7 +18,7 @@ function nameOf(prefixes: readonly string[], key: string): string | null {
   return prefix === undefined ? null : prefix + /^[^/]*\/?/.exec(key.slice(prefix.length))?.[0];
 }
 
-test("a range is atomic within one partition, and movable if it has only whole ones", () => {
+test("a key range is atomic only within one partition, and can move to another shard only as whole partitions", () => {
   for (const prefixes of DECLARATIONS) {
     const named = KEYS.map((key) => ({ key, name: nameOf(prefixes, key) }));
     for (const [at, start] of BOUNDS.entries()) {

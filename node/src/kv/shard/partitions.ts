@@ -13,7 +13,7 @@ import {
 } from "./intervals.ts";
 import type { Interval } from "./types.ts";
 
-/** For the default partition, the interval is one gap between the declared prefixes. */
+/** A key range that always stays on one shard. The default partition consists of several. */
 export interface Partition extends Interval {
   readonly isDefault: boolean;
 }

@@ -52,7 +52,7 @@ test("a restore gives a moving range one owner, whichever steps the move had tak
   assert.deepEqual(outcomes, OUTCOMES);
 });
 
-test("a restore keeps a removed prefix declared if an outdated shard still owns part of it", () => {
+test("a restore brings back a removed partition prefix if a shard with older data still owns keys under it", () => {
   const home = after(0, SOURCE).state;
   const map = { ...home.map, version: 9, prefixes: ["x/"], wantedPrefixes: ["x/"] };
   const { states } = restoreShards([{ ...home, map }, after(1, TARGET).state]);

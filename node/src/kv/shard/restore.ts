@@ -8,7 +8,7 @@ import { findCut } from "./partitions.ts";
 import type { Interval, ShardMap, ShardState, Tenure } from "./types.ts";
 
 export interface RestoredShards {
-  /** The restored states, with one owner for each key. Their map has the old addresses. */
+  /** Each shard's restored state, with one owner per key. Node addresses are still the old ones. */
   readonly states: readonly ShardState[];
   /** The ranges of which no shard has a complete copy. Only a salvage can have any. */
   readonly incomplete: readonly Interval[];
@@ -54,7 +54,7 @@ export function fingerprintOf(state: ShardState): string {
 }
 
 /**
- * Returns the tenures and the garbage of a running shard that must own exactly `ranges`.
+ * Returns what a running shard owns, and what it must delete, so that it owns exactly `ranges`.
  * @param since the revision at which its ownership of newly gained ranges begins
  */
 export function reassign(
@@ -90,7 +90,7 @@ function storedRanges({ owned, incoming, garbage }: ShardState): ShardState["gar
 function restoreMap(states: readonly ShardState[], tenures: readonly Tenure[]): ShardMap {
   const maps = states.map(({ map }) => map);
   const map = newestMap(maps);
-  // An outdated shard may own part of a removed prefix, which must then move to shard 0 again.
+  // Bring back removed prefixes if a shard with older data owns keys that must move to shard 0.
   const isCut = tenures.some((one) => one.source > 0 && findCut(map.prefixes, one) !== null);
   const prefixes = isCut ? [...new Set(maps.flatMap((one) => one.prefixes))].sort() : map.prefixes;
   return { ...map, prefixes, goal: null, move: null, cancelReason: "", last: null };

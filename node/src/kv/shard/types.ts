@@ -8,7 +8,7 @@ export interface Interval {
 
 /** A shard's ownership of a range. */
 export interface Tenure extends Interval {
-  /** The revision since which the shard owns the range. It has that state and later events. */
+  /** The revision from which this shard owns the range and can serve its history. */
   readonly since: number;
   /** The previous owner, which has the range's history before `since`. */
   readonly source: number;
@@ -46,7 +46,7 @@ export interface Move extends Interval {
 
 /** How far a move has read its source. */
 export interface CopyCursor {
-  /** The next key to copy. Earlier keys are done, except for events from `revision`/`sub` on. */
+  /** The next key to copy. Earlier keys were copied, but their later changes may be pending. */
   readonly key: string;
   /** The revision of the next event to copy, or 0 before the first step. */
   readonly revision: number;
@@ -113,21 +113,21 @@ export interface ShardState {
   readonly owned: readonly Tenure[];
   /** The ranges that the shard used to own, oldest first. */
   readonly past: readonly PastTenure[];
-  /** Events before this revision can't be read, since tenures that ended by then may be gone. */
+  /** The oldest revision whose events can be read. Earlier range ownership may be forgotten. */
   readonly floor: number;
   /** The range whose writes are rejected during a move, and the revision at which that began. */
   readonly frozen: (Interval & { readonly revision: number }) | null;
-  /** The last move that this shard released or canceled as its source. Canceled: no `until`. */
+  /** The last move away from this shard that ended. `until` is null if it was canceled. */
   readonly decided: { readonly move: number; readonly until: number | null; readonly atMs: number };
   readonly incoming: Incoming | null;
-  /** The IDs of the latest moves that this shard has begun and adopted as their target. */
+  /** The IDs of the latest moves to this shard that it has started to copy and has completed. */
   readonly begun: number;
   readonly adopted: number;
   readonly garbage: readonly Garbage[];
-  /** The history starts a new segment after this revision, to keep tenures apart. */
+  /** A new history segment starts after this revision, to separate periods of range ownership. */
   readonly splitAt: number;
-  /** The index of the entry that added a second shard. Older leases may have keys anywhere. */
+  /** The log index at which sharding began. Leases from before may have keys on any shard. */
   readonly shardedAt: number;
-  /** The revision at which a backup paused all changes of keys and tenures. 0: not paused. */
+  /** The revision at which a backup paused all writes and range moves, or 0 if not paused. */
   readonly pausedAt: number;
 }

@@ -206,7 +206,7 @@ test("a batch's events share one row, in order, and a large batch uses several r
   );
 });
 
-test("a compaction that races with writes leaves little, and the next one removes that", () => {
+test("a compaction behind a concurrent write leaves only a little history, which the next compaction deletes", () => {
   for (let puts = 2000; puts < 2500; puts += 100) {
     const engine = new MemoryEngine();
     const state = StateMachine.open(engine, { ...UNPACKED, historySegmentBytes: 1_000 });

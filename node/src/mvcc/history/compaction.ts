@@ -46,7 +46,7 @@ export function removeCompacted(
   const { removedRevision } = stats;
   const target = removableUpTo(stats, keepFrom);
   if (target > stats.retainedRevision) {
-    // Store the retained revision first, so that a reader that misses a row can find out why.
+    // Store the oldest kept revision before deleting, so readers can tell compaction from damage.
     stats.retainedRevision = target;
     effects.write({ sync: false });
   }
@@ -62,7 +62,7 @@ export function removeCompacted(
       keyOf({ revision: target, sub: 0 }),
     );
   }
-  // Store the removed revision last, so that it never claims too much after a crash.
+  // Record the compaction as done only after the deletes, so that a crash makes it run again.
   stats.removedRevision = target;
   effects.write({ sync: false });
 }

@@ -1,7 +1,7 @@
 /**
- * Iterates over the superseded records of a key range in one history segment, except packed ones.
+ * Iterates over the old versions of a key range that have their own rows in one history segment.
  * For each key that existed at a revision, it returns the version at that revision or a newer one,
- * from which `PastVersions` goes back. A key with a long history costs one seek.
+ * from which the caller steps back. A key with a long history costs one seek.
  */
 import {
   decodeHistoryKey,
@@ -53,8 +53,8 @@ export class HistoryCursor implements RowSource {
   }
 
   /**
-   * Returns the next key that existed at the revision, with the version in this segment from which
-   * the search for its record starts.
+   * Returns the next key that existed at the requested revision, with its version at that revision
+   * or a newer version from which the caller steps back.
    */
   next(): Step {
     if (this.#at >= this.#batch.length && !this.#fill()) return null;
@@ -100,7 +100,7 @@ export class HistoryCursor implements RowSource {
     return !this.#isEnded;
   }
 
-  /** Seeks over the versions of the last row's key that no longer matter. */
+  /** Seeks past those versions of the last row's key that this historical read doesn't need. */
   #skipFrom(last: EngineRow): void {
     const location = decodeRow({ path: this.#path, key: last.key }, last.key, decodeHistoryKey);
     if (this.#isDone(location.key)) this.#rows.seek(historyEnd(location));

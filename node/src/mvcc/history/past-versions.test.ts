@@ -58,7 +58,7 @@ test("a historical read takes few steps, however often the key was changed", asy
 test("a historical scan yields to the event loop as often as a current one", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
-  // Write too few versions for any to get its own row, so reads go back from the current record.
+  // Write each key only 7 times, so that a historical read must step back through every version.
   const keys = Array.from({ length: 500 }, (_, at) => `key ${at}`);
   for (let round = 0; round < 7; round += 1) applyAll(state, ...keys.map((key) => put(key, "v")));
   const steps = countSteps(engine);

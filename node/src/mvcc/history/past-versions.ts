@@ -46,7 +46,7 @@ export type Change = StoredEvent & Pick<EventPosition, "revision">;
 /** The point in the history that a historical read sees. */
 export interface PastPoint {
   readonly revision: Revision;
-  /** If it's finite, the read ignores later segments and the current records (`readCeiling`). */
+  /** The read ignores rows written after this revision. Infinity means that it ignores none. */
   readonly ceiling: number;
 }
 
@@ -56,7 +56,7 @@ export class PastVersions {
   readonly #rows: EngineIterator;
   readonly #revision: Revision;
   readonly #ceiling: number;
-  /** A reverse iterator, opened lazily. Its view may be newer, and lack compacted rows. */
+  /** A reverse iterator over the history. It's opened on first use, so may miss compacted rows. */
   #reversed: EngineIterator | null = null;
   #listed: readonly Revision[] | null = null;
 
@@ -77,8 +77,8 @@ export class PastVersions {
   }
 
   /**
-   * Returns the key's record at the revision, or null if there was none. Unless `latest` was
-   * created by that revision, the caller must check afterwards that it isn't compacted.
+   * Returns the key's record at the revision, or null if there was none. If `latest` is absent or
+   * was created later, the caller must check afterwards that the revision wasn't compacted.
    * @param latest the key's current record, or one that was deleted after the revision
    */
   find(key: Uint8Array, latest: StoredRecord | undefined): StoredRecord | null {
@@ -91,7 +91,7 @@ export class PastVersions {
     return this.#back(key, isNearer ? found : near, Number.POSITIVE_INFINITY);
   }
 
-  /** Returns a row as of the revision. @param row that version of the record, or a newer one */
+  /** Steps back from `row` to the version that its key had at the revision being read. */
   resolve(row: StoredRow): StoredRow {
     const { key, record } = row;
     if (record.modRevision <= this.#revision) return row;

@@ -140,7 +140,7 @@ export const HISTORY_SEGMENT_DEFAULTS: HistorySegmentLimits = {
  * compacted has dozens of segments rather than thousands.
  */
 const PART_OF_REVISIONS = 4;
-/** A segment may grow to only 1/16 of the bytes, since a compaction can't free part of one. */
+/** A history segment may grow to 1/16 of the history's size: compaction frees only whole ones. */
 const PART_OF_BYTES = 16;
 
 /** The segment that receives newly superseded records. */
@@ -149,9 +149,9 @@ export class CurrentSegment {
   readonly #limits: HistorySegmentLimits;
   /** The segment's first revision, or null if there is no history. */
   #first: Revision | null;
-  /** A forced segment boundary: every segment that began by this revision ended there. */
+  /** The revision at which the last re-encryption finished. No history segment spans it. */
   #boundary = toRevision(0);
-  /** Another forced segment boundary, but one that compactions don't rely on. */
+  /** The revision at which an import or a shard move loaded records. No segment spans it. */
   #split = 0;
   #bytes = 0;
   #revisionsMax = 0;
@@ -183,7 +183,7 @@ export class CurrentSegment {
     this.#size(kept);
   }
 
-  /** Continues a revision. A compaction or a restart may have dropped its segment meanwhile. */
+  /** Prepares to add changes to the latest revision, and starts a history segment if needed. */
   resume(kept: HistorySegmentWindow): void {
     const first = this.#first;
     const hasEndedAt = (end: number): boolean => (first ?? 0) <= end && end < kept.revision;
@@ -202,7 +202,7 @@ export class CurrentSegment {
     this.#split = Math.max(settings.import?.base ?? 0, settings.sharding?.splitAt ?? 0);
   }
 
-  /** Returns the history segments that a compaction may remove; see `deadSegments`. */
+  /** Returns the storage range of the history segments that a compaction may delete, or null. */
   dead(engine: Engine, window: HistorySegmentWindow): KeyRange | null {
     return deadSegments(engine, window, this.#boundary);
   }
@@ -219,7 +219,7 @@ export class CurrentSegment {
     this.sizes.add(this.first, bytes);
   }
 
-  /** Records that a compaction has removed the segments that `dead` returned. */
+  /** Updates the segment sizes and limits after a compaction has deleted history segments. */
   forgetCompacted(window: HistorySegmentWindow): void {
     this.sizes.removeCompacted(window, this.#boundary);
     if (window.revision === window.compactRevision) this.#first = null;

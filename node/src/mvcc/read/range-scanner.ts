@@ -78,7 +78,7 @@ export class RangeScanner {
   readonly #assertOpen: () => void;
   readonly #ceiling: number;
 
-  /** Creates a scanner. It calls `assertOpen` after each time slice. `ceiling`: see `PastPoint`. */
+  /** Creates a scanner that ignores rows after the revision `ceiling`, and stops once closed. */
   constructor(
     views: StateViews,
     options: ReaderOptions,

@@ -1,9 +1,9 @@
 /**
- * Applies a shard's fence (kv/shard/fence.ts) to reads of the past. Outside its tenures, a shard's
- * history is incomplete, and a read there could look like corruption.
+ * Limits historical reads to revisions at which this shard owned the keys (kv/shard/fence.ts). At
+ * other revisions its history is incomplete, and a read there could look like corruption.
  *
- * The writer thread can change the fence during a read. So a read assumes the last known fence, and
- * its result or error counts only if the fence still agrees afterwards.
+ * The writer thread can change the ownership during a read. So a read assumes the last known
+ * ownership, and its result or error counts only if that is unchanged afterwards.
  */
 import {
   type EventPosition,
@@ -28,7 +28,7 @@ import { decodeSettings, SETTINGS_KEY, STATS_KEY } from "../meta.ts";
 import type { StateViews } from "./state-views.ts";
 
 export interface FencedRead extends KeySpan {
-  /** The revision to read, or null for the latest. Then the caller must check `position` after. */
+  /** The revision to read. With null (the latest), the caller must recheck key ownership after. */
   readonly revision: Revision | null;
 }
 

@@ -45,7 +45,7 @@ test("reads are correct whatever is applied and compacted between their steps", 
   for (let seed = 1; seed <= (isLong ? 60 : 10); seed += 1) {
     const draw = drawFrom(seededRandom(seed));
     const engine = new MemoryEngine();
-    // In every other run, few or no records share a row.
+    // For even seeds, store almost every old version in its own row instead of a shared one.
     const packedChangesMax = seed % 2 === 0 ? draw(2) : STATE_MACHINE_DEFAULTS.packedChangesMax;
     const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, packedChangesMax });
     // The model keeps its whole history, because the contents of a revision never change.

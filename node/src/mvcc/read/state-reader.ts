@@ -60,7 +60,7 @@ import { type FencedRead, ReadFence } from "./read-fence.ts";
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 
-/** One unit of a lease's weight: the `StoredLease.keyBytes` of about 16 keys. */
+/** Expiring leases are throttled by size. This many bytes (about 16 keys) count as one lease. */
 const KEY_BYTES_PER_WEIGHT = 4096;
 
 /** Maximum size of the values that one `getMany` returns. */

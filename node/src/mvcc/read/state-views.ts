@@ -67,7 +67,7 @@ export class StateViews {
     return corrupt(this.engine.path, `a value that can be read at revision ${revision} is missing`);
   }
 
-  /** Decodes the stats, with the start of this view's window as the compact revision. */
+  /** Decodes the stats. If compacted history may be read, lowers the compact revision to match. */
   statsOf(row: Uint8Array | undefined): StateStats {
     if (row === undefined) return blankStats();
     const stats = decodeRow({ path: this.engine.path, key: STATS_KEY }, row, decodeStats);

@@ -124,7 +124,7 @@ function isEqual(one: Uint8Array, other: Uint8Array): boolean {
   return Buffer.compare(one, other) === 0;
 }
 
-/** `StateMachine.open` requires that the last event block has the state's revision. */
+/** Returns an empty block of events, since a state only opens if it has one at its revision. */
 function emptyEventBlock(revision: Revision): EngineRow {
   return {
     key: eventKey({ revision, sub: 0 }),
@@ -137,7 +137,7 @@ const BATCHES_PER_CHUNK_MAX = 32;
 const LENGTHS_BYTES = 8;
 const lengths = Buffer.alloc(LENGTHS_BYTES);
 
-/** Joins rows into a byte stream, and cuts it into chunk payloads. A value can span 256. */
+/** Joins rows into a byte stream, and cuts it into chunk payloads. A row may span many chunks. */
 class Payloads {
   readonly #source: ExportedRows;
   /** The payload buffer. It's reused to spare the garbage collector. */

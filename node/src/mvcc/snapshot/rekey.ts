@@ -88,7 +88,8 @@ export interface Rekeying {
 }
 
 /**
- * Encrypts all current values with another key, outside the log. `adoptKey` must follow.
+ * Re-encrypts all current values of an offline state with another key, without using the Raft log.
+ * The caller must then record the new key with `adoptKey`.
  */
 export async function rekey(engine: Engine, { reseal, after, onBatch }: Rekeying): Promise<void> {
   const start = after === null ? NO_KEY : Buffer.concat([after, Uint8Array.of(0)]);
@@ -108,8 +109,8 @@ export async function rekey(engine: Engine, { reseal, after, onBatch }: Rekeying
 }
 
 /**
- * Records that all current values are encrypted with this key. The history keeps its old values,
- * so `forceNewCluster` must follow.
+ * Records in the settings that all current values use this encryption key. Old versions still use
+ * the previous key, so the caller must then discard the history (`forceNewCluster`).
  */
 export function adoptKey(engine: Engine, sealingKey: SealingKey): void {
   const { appliedIndex: index, revision, settings } = StateMachine.open(engine).summary;

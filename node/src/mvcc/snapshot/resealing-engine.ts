@@ -1,8 +1,8 @@
 /**
- * Encrypts values with another key as they are written to an engine, so that a restore into a new
- * key ring writes each value only once. The state hash covers the values in the commands, not the
- * stored ones, so a replay passes the same hash checks. A command that reads a stored value
- * (`readsValue`) must not be applied, though. The history keeps values of both keys.
+ * Re-encrypts values as they are written to an engine, so that a restore into a new key ring writes
+ * each value only once. A log replay still passes its hash checks, which cover the values in the
+ * commands, not the stored ones. A command that reads a stored value (`readsValue`) must not be
+ * replayed through this wrapper. The history ends up with values under both encryption keys.
  */
 import {
   decodeRecordIn,
@@ -24,11 +24,11 @@ import type {
 export interface Resealer {
   /** Decrypts a value and encrypts it with the new key. The result is valid until the next call. */
   reseal(key: Uint8Array, sealed: Uint8Array): Uint8Array;
-  /** How much longer a value becomes if it has the source's current key. May be negative. */
+  /** Bytes that re-encryption adds to a value under the source's current key. Can be negative. */
   readonly addedBytes: number;
 }
 
-/** Thrown if the state must be rebuilt with its original values, and re-encrypted by `rekey`. */
+/** Thrown if values can't be re-encrypted while restoring. That must then be a separate pass. */
 export class ResealingFailed extends Error {}
 
 /** Upper bound on the size of a record that has its value inline. */
@@ -77,18 +77,18 @@ export class ResealingEngine implements Engine {
       if (key[0] === TAG_KEY) return this.#convertRecord(key.subarray(1), row);
       return key[0] === TAG_VALUE ? this.#convertDetached(valueOwner(key), row) : row;
     } catch (cause) {
-      // Fall back to `rekey`, which reports the error unless the value is overwritten by then.
+      // The restore falls back to re-encrypting at its end, when this value may be overwritten.
       throw new ResealingFailed("a value can't be re-encrypted", { cause });
     }
   }
 
-  /** Re-encrypts a record. Its value stays inline or detached, which range delete costs rely on. */
+  /** Re-encrypts a record. Inline values stay inline, so that range deletes cost the same. */
   #convertRecord(key: Uint8Array, row: Uint8Array): Uint8Array {
     this.#bytes.set(row);
     const record = decodeRecordIn(this.#scratch, row.length);
     if (record.value === null) {
       this.#unmatched += 1;
-      // In a snapshot, the value follows much later. `#convertDetached` confirms this length.
+      // The value's own row arrives much later, so predict its new length now and check it then.
       return encodeRecord({ ...record, valueBytes: record.valueBytes + this.#resealer.addedBytes });
     }
     const value = this.#resealer.reseal(key, record.value);

@@ -72,7 +72,7 @@ export interface NewCluster {
   readonly revision: Revision;
   /** If set, replaces the stored sharding state. */
   readonly sharding?: ShardState | undefined;
-  /** How the new cluster came about; default `snapshot`. Only a `recovery` stays read-only. */
+  /** The cluster's origin (default "snapshot"). Only "recovery" inherits read-only mode. */
   readonly origin?: TimelineOrigin;
   /** Whether the new cluster starts read-only. */
   readonly isReadOnly?: boolean;

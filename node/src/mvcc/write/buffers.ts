@@ -11,8 +11,8 @@ import type { EngineBatch } from "../engine.ts";
 const BYTES_MIN = 4096;
 
 /**
- * Packs the events or superseded records of one batch into a shared row. A row for each would cost
- * every put another insertion into RocksDB's memtable, and every file merge another row.
+ * Packs the events or old key versions of one write batch into a shared row. Separate rows would
+ * add a RocksDB memtable insertion to every put, and more rows to every file merge.
  */
 export class BatchRow {
   readonly #keyOf: (last: EventPosition) => Uint8Array;
@@ -101,8 +101,8 @@ export class ScratchBuffer implements Scratch {
   }
 
   /**
-   * A temporary view from `start` to `end`. `use` identifies the call site: its records often have
-   * equal lengths, and then the previous view is reused.
+   * Returns a temporary view of the buffer from `start` to `end`. To avoid an allocation, it reuses
+   * the last view of the call site `use` if that has the same bounds.
    */
   slice(use: number, start: number, end: number): Uint8Array {
     const last = this.#slices[use];

@@ -89,7 +89,7 @@ export class IdempotencyIndex {
     let link = latest[this.#hash(id)] ?? 0;
     while (link > 0) {
       if (this.#isAt(link - 1, id)) {
-        // Convert the slot to a record number. Records from `first` on fill the slots as a ring.
+        // Convert the table slot to the record's sequence number. The slots form a ring.
         return this.#first + ((link - 1 - (this.#first % capacity) + capacity) % capacity);
       }
       link = earlier[link - 1] ?? 0;

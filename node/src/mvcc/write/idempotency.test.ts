@@ -108,7 +108,7 @@ test("an idempotency record is stored for a rejection, but not for a conflict", 
   assert.deepEqual(applyAt(state, first, second, second), [conflict, changed, repeated(3, 1)]);
 });
 
-test("after a request was rejected early, no later copy of it takes effect", () => {
+test("once a rejection is recorded under an idempotency key, a later write with that key takes no effect", () => {
   const state = StateMachine.open(new MemoryEngine(), options);
   const reject: Command = { type: "reject", code: "LEASE_NOT_FOUND" };
   const rejected = { type: "failed", code: "LEASE_NOT_FOUND", revision: 0, current: 0 };

@@ -26,14 +26,14 @@ for (const isCompacted of [false, true]) {
     for (let kept = 0; kept < KEYS.length; kept += 1) {
       const before = new MemoryEngine();
       const options = { ...STATE_MACHINE_DEFAULTS, historyAheadBytes: 1 };
-      // The delete starts a new segment before the crash, but wouldn't after it.
+      // With this segment size, the delete starts a history segment. Its replay won't.
       const first = StateMachine.open(before, { ...options, historySegmentRevisions: 1 });
       applyAll(first, ...putAll(KEYS), ...putAll(VALUES));
       const { revision } = first.summary;
       if (isCompacted) applyAll(first, { type: "compact", revision });
       first.sync();
       applyAll(first, deleteAll);
-      // The first key's history fills the main batch. Each other key gets a batch ahead of it.
+      // Expect one batch per key: the delete's own, and an earlier one for each further key.
       assert.equal(before.unsyncedBatches, KEYS.length);
 
       const engine = before.crash(kept);
@@ -53,7 +53,7 @@ for (const isCompacted of [false, true]) {
   });
 }
 
-test("a range tombstone triggers one flush, so that many scans don't step over its rows", (t) => {
+test("many scans after a range tombstone start one memtable flush, and later wait for it", (t) => {
   const engine = new MemoryEngine();
   const flushes = t.mock.method(engine, "suggestFlush").mock;
   const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, pointTombstonesMax: 2 });

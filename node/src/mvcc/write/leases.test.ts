@@ -111,7 +111,7 @@ test("each replica learns which leases begin and end", () => {
   assert.deepEqual(state.apply([next(state, put("a", "1"))], ORIGIN).leases, []);
 });
 
-test("a grant carries the limit on the number of leases, so that all replicas decide alike", () => {
+test("the maximum number of leases is part of each grant command, so all replicas reject the same grants", () => {
   const { engine, state } = open();
   const grantOf = (lease: bigint, leasesMax: number): Command => ({ ...grant, lease, leasesMax });
   const rejection = { type: "failed", code: "TOO_MANY_LEASES", revision: 0, current: 0 };

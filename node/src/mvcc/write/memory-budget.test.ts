@@ -17,7 +17,7 @@ function deleteAll(keysMax: number): Command {
   return { type: "deleteRange", ...EVERYTHING, keysMax, bytesMax: DELETION_BYTES_MAX };
 }
 
-/** Remembers the largest read and the largest write since `forget`. */
+/** An in-memory engine that records the size of its largest read and its largest write. */
 class MeasuredEngine extends MemoryEngine {
   largestRead = 0;
   largestWrite = 0;

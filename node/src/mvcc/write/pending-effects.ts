@@ -78,7 +78,7 @@ import { PendingLeases } from "./pending-leases.ts";
 import { RecordOverlay } from "./record-overlay.ts";
 import { SupersededRecords } from "./superseded-records.ts";
 
-/** The first hashed byte of each effect that isn't an event. An event starts with its tag. */
+/** The byte that identifies each kind of change, other than a key event, in the state hash. */
 const HASH_MARKS = {
   compaction: 0x43,
   settings: 0x46,
@@ -97,22 +97,22 @@ export interface EffectsOptions extends HistorySegmentLimits {
   readonly hashSecret: HashSecret;
   /** Size at which a row of events is closed, which bounds what a reader must load. */
   readonly eventBlockBytes: number;
-  /** Size at which a row of superseded records is closed. Each step back in history reads one. */
+  /** Size at which a shared row of old key versions is closed. Historical reads load it whole. */
   readonly packedHistoryBytes: number;
-  /** Maximum number of old records that one revision packs. A reader searches them linearly. */
+  /** Maximum old key versions per revision in shared rows, which readers search linearly. */
   readonly packedChangesMax: number;
   /** The number of rows that a range delete reads at a time. */
   readonly rangeRowsMax: number;
   /** A range delete of more keys than this writes one range tombstone for all of them. */
   readonly pointTombstonesMax: number;
-  /** Size at which a large delete writes its history in separate batches, and of each batch. */
+  /** Size of the separate batches in which a large delete writes the deleted keys' history. */
   readonly historyAheadBytes: number;
-  /** For replays: called before each revision's first change. If it throws, reopen the state. */
+  /** Called before each revision's first change. If it throws, the state must be reopened. */
   readonly onRevision?: (revision: number, entry: Pick<StateView, "index" | "timestampMs">) => void;
   readonly idempotency: IdempotencyLimits;
 }
 
-/** The number of scans after a range tombstone at which a flush starts, and is awaited. */
+/** How many scans after a range tombstone start a memtable flush, and how many wait for it. */
 const SCANS_UNTIL_FLUSH = { started: 8, done: 24 } as const;
 
 const NO_REVISION = toRevision(0);
@@ -137,14 +137,14 @@ export class PendingEffects implements StateView, EffectSink {
   #settings = FIRST_SETTINGS;
   readonly #engine: Engine;
   readonly #batch: EngineBatch;
-  /** The history rows of a large delete (see `#historyBatch`). */
+  /** The separate batch in which a large delete writes the deleted keys' history early. */
   readonly #ahead: EngineBatch;
   readonly #aheadBytes: number;
   readonly #onRevision: EffectsOptions["onRevision"];
   /** The stats as they were last written to the engine. */
   #written: StateStats;
   readonly #scratch = new ScratchBuffer();
-  /** Records that were read or changed since `forget`, as the last command left them. */
+  /** An in-memory view of recently read or changed records, including unwritten changes. */
   readonly #overlay: RecordOverlay;
   readonly #segment: CurrentSegment;
   readonly #events: BatchRow;
@@ -312,9 +312,9 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * Deletes a key of a range. Until files are merged, a scan steps over every point tombstone, but
-   * seeks past a range tombstone. Small deletes don't get one, because RocksDB steps over the
-   * covered rows of the same memtable without a pause, and with all their versions.
+   * Deletes one key as part of a range delete. Large deletes write a range tombstone, which scans
+   * can seek past. Small ones write a tombstone per key, because RocksDB can't pause while it steps
+   * over the memtable rows, and all their versions, that a range tombstone covers.
    */
   deleteInRange(key: Uint8Array, of: RangeDelete, previous: StoredRecord): void {
     const row = this.#noteDelete(key, of.revision, previous);
@@ -368,7 +368,7 @@ export class PendingEffects implements StateView, EffectSink {
 
   /** Writes a large delete's history early, without advancing the stored revision or index. */
   #writeAhead(): void {
-    // Store the segment sizes too, so that a restart doesn't resume an older history segment.
+    // Store the history segments' sizes, so that a restart doesn't append to an older segment.
     const sizes = this.#segment.sizes.takeRow();
     if (sizes !== null) this.#ahead.put(HISTORY_SIZES_KEY, sizes);
     this.stats.batches += 1;
@@ -378,8 +378,8 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * Replaces the value in place, attached or detached as before, because readers may expect it
-   * there.
+   * Replaces a key's stored value with its re-encrypted form. The value stays inside its record or
+   * in its separate row, because readers may expect it there.
    */
   replaceValue(key: Uint8Array, value: Uint8Array, previous: StoredRecord): void {
     this.#hashMarked(HASH_MARKS.reencrypted, key);
@@ -453,7 +453,7 @@ export class PendingEffects implements StateView, EffectSink {
   skipTo(revision: Revision, { keepsHistory }: { readonly keepsHistory: boolean }): void {
     if (!keepsHistory) {
       this.compact(revision);
-      // Compact without a grace period, because the skipped revisions never existed here.
+      // The skipped revisions never existed here, so retain no history for readers of them.
       this.stats.retainedRevision = revision;
     }
     this.#advance(revision);
@@ -470,7 +470,7 @@ export class PendingEffects implements StateView, EffectSink {
   load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void {
     this.#hashMarked(HASH_MARKS.loaded, key);
     if (previous !== undefined) {
-      // Readers don't need this history row. It lets a compaction delete the detached value.
+      // Move the replaced record to the history, so that a compaction deletes its value's row.
       this.#reserve(key, previous, previous);
       this.#superseded.add(0, { key, record: previous }, this.#batch);
     }
@@ -490,7 +490,7 @@ export class PendingEffects implements StateView, EffectSink {
     this.#leases.move(key, previous?.lease ?? NO_LEASE, record?.lease ?? NO_LEASE);
   }
 
-  /** Keeps a compaction from deleting a large value that was superseded and is loaded again. */
+  /** Cancels the pending deletion of a large value that an import has stored again. */
   #revive(location: Uint8Array): void {
     if (this.#engine.getMany([location])[0] === undefined) return;
     for (const segment of storedSegments(this.#engine)) {
@@ -582,7 +582,7 @@ export class PendingEffects implements StateView, EffectSink {
     return { scratch: this.#scratch, bytes: this.#scratch.bytes };
   }
 
-  /** Adds an event. It's encoded at the buffer's start, so it's hashed together with its record. */
+  /** Encodes a watch event at the start of the scratch buffer, and adds it to the batch. */
   #putEvent(revision: Revision, event: StoredEvent): number {
     this.#advance(revision);
     const position = { revision, sub: this.#sub };

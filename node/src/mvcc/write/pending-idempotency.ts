@@ -36,9 +36,9 @@ export interface IdempotencyLimits {
   /** Maximum number of records, at 32 bytes of memory each. Above it, the oldest expire early. */
   readonly recordsMax: number;
   /**
-   * Each client's fair share of records. A client within its share loses none to clients above it,
-   * which also leave this many slots free. `recordsMax` must exceed the share by more than a batch
-   * holds. If omitted, all clients are treated alike.
+   * The number of idempotency records that each client is guaranteed. Clients with more can't evict
+   * those, and must leave this many slots free. `recordsMax` must exceed this number by more than
+   * one batch's records. If omitted, the oldest records are evicted, whoever owns them.
    */
   readonly shareRecords?: number;
 }

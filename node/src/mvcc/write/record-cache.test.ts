@@ -78,7 +78,7 @@ test("the cache rejects a size too small for a few of the largest entries", () =
   }
 });
 
-test("client-chosen bytes that overwrite a cache entry can't forge that entry", () => {
+test("a client can't forge a cached record by overwriting its place in the ring buffer with crafted bytes", () => {
   const cache = new RecordCache(RING_BYTES);
   const victim = keyOf("victim");
   cache.set(keyOf("first"), recordOf(1, 100));

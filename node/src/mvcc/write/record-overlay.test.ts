@@ -36,7 +36,7 @@ function collidingKeys(): readonly [Uint8Array, Uint8Array] {
   }
 }
 
-/** XORing a key with a multiple of this polynomial leaves its CRC-32 unchanged. */
+/** The CRC-32 polynomial. XORing a key with a multiple of it leaves the key's CRC-32 unchanged. */
 const CRC_POLYNOMIAL = 0x1_db71_0641n;
 
 /** Returns the n-th of 65,536 keys that have the same CRC-32. */

@@ -14,7 +14,7 @@ import { type HashSecret, keyedHash } from "./keyed-hash.ts";
 
 const HEADER_BYTES = 8;
 const WAYS = 4;
-/** The cache has at most one slot per this many bytes of its ring. Few entries are smaller. */
+/** Bytes of cache memory per hash table slot. Few cache entries are smaller than this. */
 const BYTES_PER_SLOT = 128;
 /** Maximum size of a cached entry. A larger one would evict hundreds of others. */
 export const CACHED_ENTRY_BYTES_MAX: number = 16 * 1024;
@@ -200,8 +200,8 @@ export class RecordOverlay {
   }
 
   /**
-   * Records that a command deleted the key. Keys that no command has looked up aren't tracked: they
-   * come from a range delete, which may be huge and is always followed by `settle`.
+   * Records that a command deleted the key. A key that no command has looked up is only evicted
+   * from the cache: it's part of a range delete, which may be huge and always ends the batch.
    */
   delete(key: Uint8Array): void {
     const hashed = { key, hash: keyedHash(this.#secret, key) };

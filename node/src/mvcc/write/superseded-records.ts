@@ -62,16 +62,16 @@ export class SupersededRecords {
    */
   replace(at: number, old: PackedRecord, sub: number): void {
     const { record } = old;
-    // A record with a separately stored value needs its own row, whose segment frees the value.
+    // Don't share a row if the value is stored separately: freeing it needs a history row.
     const isPacked = sub < this.#packedChangesMax && record.value !== null;
     if (isPacked) this.#pack(at, old, sub);
     if (!isPacked || record.version % VERSIONS_PER_ROW === 0) this.add(at, old, this.#batch);
   }
 
   /**
-   * Writes a superseded record as its own history row.
+   * Writes a replaced version of a key as its own history row.
    * @param at the first free offset in the scratch buffer
-   * @param history the batch for the row. Markers that free detached values use the main batch.
+   * @param history the batch for the row. Notes to delete large values later go in the main batch.
    */
   add(at: number, old: Pick<PackedRecord, "key" | "record">, history: EngineBatch): void {
     const { key, record: previous } = old;

@@ -63,8 +63,8 @@ export class ConfigurationHistory {
   }
 
   /**
-   * Whether the change after `committed`, if there is one, takes the vote from `id`. The
-   * configuration before it is committed, because changes are made one at a time.
+   * Reports whether an uncommitted membership change removes or demotes the voter `id`. There's at
+   * most one such change after the index `committed`, because changes are made one at a time.
    */
   losesVote(id: NodeId, committed: LogIndex): boolean {
     return this.index > committed && !this.isVoter(id) && this.formerVoters.includes(id);

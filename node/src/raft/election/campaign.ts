@@ -108,7 +108,7 @@ export function handleRequestVoteResponse(node: NodeState, message: RequestVoteR
 export function handleTimeoutNow(node: NodeState, message: TimeoutNow): void {
   if (node.role !== "follower" || node.leader !== message.from) return;
   if (mayCampaign(node)) startElection(node, true);
-  // Defer the campaign: a leaving leader's TimeoutNow arrives before its removal is applied here.
+  // This node may not have applied the old leader's removal yet, so campaign once it has.
   else node.deferredTimeoutNow = { term: message.term, atTick: node.ticks };
 }
 

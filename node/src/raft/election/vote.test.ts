@@ -5,7 +5,7 @@ import { at, inTerm } from "../../../testing/raft/test-entries.ts";
 import { loneMember, received } from "../../../testing/raft/test-member.ts";
 import { encodeConfiguration, type RaftRestore, toNodeId } from "../index.ts";
 
-/** Whether node 1, with entries up to 6 of term 2, votes for a log that ends at 4, term 1. */
+/** Reports whether a node votes for a candidate whose log is shorter and has an older term. */
 function votes(restore: Partial<RaftRestore>): boolean {
   const raft = loneMember(
     {},

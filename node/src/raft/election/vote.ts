@@ -54,7 +54,7 @@ export function isUpToDate(
   return candidate.lastLogIndex >= own.lastLogIndex;
 }
 
-/** Truncates a new leader's own uncommitted removal, which its election ignored. */
+/** Truncates a newly elected leader's log at the uncommitted entry that removes or demotes it. */
 export function dropOwnRemoval({ id, commitIndex, configurations, log }: NodeState): void {
   if (!configurations.losesVote(id, commitIndex)) return;
   log.truncateFrom(configurations.index);

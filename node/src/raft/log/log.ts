@@ -16,7 +16,7 @@ import {
 import { EntryCache } from "./entry-cache.ts";
 import { type TermRun, TermRuns } from "./term-runs.ts";
 
-/** A cache up to this size keeps even unneeded entries, which saves a new leader a disk read. */
+/** Up to this size, the cache keeps entries that no one needs yet, in case this node is elected. */
 const UNNEEDED_BYTES_MAX = 64 * 1024;
 
 export class RaftLog {
@@ -187,7 +187,7 @@ export class RaftLog {
     this.#lastSlice = null;
   }
 
-  /** A durable snapshot covers everything up to `index`, which this log holds. */
+  /** Marks the log as durable up to `index`, because a durable snapshot covers those entries. */
   persistedBySnapshot(index: LogIndex): void {
     if (index > this.#persistedIndex) this.#persistedIndex = index;
   }

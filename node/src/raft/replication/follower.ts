@@ -21,7 +21,7 @@ export function handleAppendEntries(node: NodeState, message: AppendEntries): vo
   followLeader(node, message.from);
   const { prevLogIndex, prevLogTerm, entries } = message;
   if (prevLogIndex < node.commitIndex) {
-    // Committed entries are known to match, so the leader can continue from the commit index.
+    // Acknowledge the commit index without a comparison, because committed entries always match.
     acknowledgeAppend(node, message.from, node.commitIndex);
     return;
   }

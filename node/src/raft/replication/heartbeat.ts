@@ -30,8 +30,8 @@ export function broadcastReadRound(node: NodeState, leadership: Leadership): voi
 }
 
 /**
- * Sends a heartbeat early if a follower's reads would otherwise wait for one: when its commit index
- * is held back by batching, or when replication to it is paused.
+ * Sends a follower an early heartbeat, so that its reads needn't wait for the next one. That
+ * happens if it hasn't been sent the latest commit index, or if replication to it is paused.
  */
 export function hurryFollower(node: NodeState, leadership: Leadership, id: NodeId): void {
   const peer = leadership.peers.get(id);

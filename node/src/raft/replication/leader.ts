@@ -189,9 +189,9 @@ function entriesFor(node: NodeState, peer: PeerProgress, endIndex: LogIndex): re
 }
 
 /**
- * Whether enough is in flight that further entries are batched into one message. Batching ends when
- * the first entry is durable locally. That takes about as long as the follower's disk needs for the
- * entries in flight, and doesn't grow with the distance to the follower.
+ * Reports whether to delay new entries for a follower and send them as one batch, because many are
+ * in flight. The delay ends when the first delayed entry is durable on the leader. That's about as
+ * long as the follower's own write takes, and doesn't depend on network latency.
  */
 function isBatching({ log, options }: NodeState, { inflight, nextIndex }: PeerProgress): boolean {
   const isAhead = inflight.count >= options.appendsAheadMax || inflight.bytes >= AHEAD_BYTES;

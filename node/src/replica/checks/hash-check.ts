@@ -14,9 +14,9 @@ import {
 import type { HashComparison, HashReport, PeerMessage, Storage } from "../ports.ts";
 
 /**
- * Finds the correct hash: the one that a majority of all voters reports. A state copied from a
- * snapshot, and not yet checked, may come from a corrupt leader. Its hash only counts if all voters
- * report the same one.
+ * Finds the correct state hash: the one that a majority of all voters reports. A voter whose state
+ * came from a snapshot that no check has confirmed counts only if all voters agree, because it may
+ * have copied a corrupt leader.
  */
 export function compareHashes(
   { members }: Configuration,
@@ -92,7 +92,7 @@ export class HashCheck {
     return this.#undecided;
   }
 
-  /** The last checkpoint that this node proposed a hash for. */
+  /** The log index of the last corruption check for which this node proposed a state hash. */
   get decidedIndex(): LogIndex {
     return this.#decidedIndex;
   }

@@ -54,7 +54,7 @@ export class SettingsAgreement {
   readonly #ports: AgreementPorts;
   readonly #announced = new Map<NodeId, Announcement>();
   #lastMs = Number.NEGATIVE_INFINITY;
-  /** The leader of the last tick, with its term. */
+  /** The leader and term seen at the last tick, to detect a leader change. */
   #leader = "";
   #isProposing = false;
   #pending: readonly PendingChange[] = NOTHING_PENDING;

@@ -87,7 +87,7 @@ test("the feature version never decreases", () => {
   assert.equal(downgraded.next, null);
 });
 
-test("a key is used once every member names it as active, in any order", () => {
+test("the cluster switches to an encryption key once it's the active key of every member, whichever is last", () => {
   const pending = (...awaited: string[]): unknown => [{ change: "sealingKey", to: "k2", awaited }];
   assert.deepEqual(planOf([[1, k2], [1, k1], null]), { next: null, pending: pending("n2", "n3") });
   const leaderIsLast = planOf([

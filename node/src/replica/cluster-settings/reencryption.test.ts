@@ -36,7 +36,7 @@ function typeOf(...words: Parameters<typeof stepWith>): string {
   return step.type === "propose" ? step.command.type : step.type;
 }
 
-test("re-encryption begins once no request can still bring a value with the former key", () => {
+test("re-encryption waits until all requests that were encrypted with the previous key have timed out", () => {
   assert.equal(typeOf(undefined, { sealingMs: 59 }), "wait");
   assert.equal(typeOf(undefined), "beginReencryption");
   assert.equal(typeOf(undefined, { isLeader: false }), "wait");

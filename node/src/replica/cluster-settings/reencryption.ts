@@ -17,7 +17,7 @@ const FAST_MS = 50;
 const REST_FACTOR = 3;
 /** Minimum pause after a failed re-encryption step. */
 const RETRY_MS = 1000;
-/** The share of the log that may wait for the archive. If the log fills, the archive has a gap. */
+/** Re-encryption pauses while this share of the log isn't backed up, to avoid a backup gap. */
 const UNARCHIVED_SHARE_MAX = 0.25;
 
 const NO_END = new Uint8Array(0);
@@ -79,7 +79,7 @@ export class KeyRetirement {
   #unreadable: UnreadableValue | null = null;
   /** The encryption key in use while this node leads, and since when the node has known of it. */
   #sealing = { key: "", sinceMs: 0 };
-  /** This node's commands that aren't archived yet, each with its preceding index and size. */
+  /** Log position and size of this node's re-encryption commands that aren't backed up yet. */
   #unarchived: { readonly after: number; readonly bytes: number }[] = [];
 
   constructor(setup: ReplicaSetup, core: ReencryptionCore) {
@@ -105,7 +105,7 @@ export class KeyRetirement {
     }
   }
 
-  /** Reports whether too much of the log is unarchived, estimating others' entries by count. */
+  /** Reports whether so much of the log awaits its backup that re-encryption must pause. */
   #isAheadOfArchive(): boolean {
     const archivedIndex = this.#core.archivedIndex?.() ?? Number.POSITIVE_INFINITY;
     this.#unarchived = this.#unarchived.filter(({ after }) => after >= archivedIndex);

@@ -17,12 +17,12 @@ import type { Command, LeaseRef } from "../../kv/index.ts";
 const MARKS_MAX = 4096;
 /** A leader first writes the lease clock to the log this long after its election. */
 const FIRST_INTERVAL_MS = 100;
-/** Growth of the interval between lease checkpoints. A term loses at most a third of its time. */
+/** Growth factor of the interval at which a leader logs the time that idle leases have used. */
 const INTERVAL_GROWTH = 1.5;
 
 export interface CheckpointPorts {
   readonly term: number;
-  /** The lease clock when this leader began. */
+  /** The replicated time counter for idle leases when this node became the leader, in ms. */
   readonly clockStartMs: number;
   /** Returns how long this node has been the leader, in ms. */
   elapsedMs(): number;
@@ -32,11 +32,11 @@ export interface CheckpointPorts {
 /** Writes one leader's lease checkpoints, one entry at a time so that they stay in order. */
 export class LeaseCheckpoints {
   readonly #ports: CheckpointPorts;
-  /** Leases that may be marked as idle in the log. */
+  /** Leases that the log may record as idle (not renewed since a leader change). */
   readonly #marked = new Map<bigint, LeaseRef>();
   readonly #toMark = new Map<bigint, LeaseRef>();
   readonly #toUnmark = new Map<bigint, LeaseRef>();
-  /** Settles with the outcome of the log entry that removes the idle marks in `#toUnmark`. */
+  /** Settles with the outcome of the log entry that records renewed leases as no longer idle. */
   #unmarking: { readonly done: Promise<void>; settle(entry: Promise<void>): void } | null = null;
   #isProposing = false;
   #clockDueMs = FIRST_INTERVAL_MS;
@@ -45,7 +45,7 @@ export class LeaseCheckpoints {
     this.#ports = ports;
   }
 
-  /** Takes over a lease of an earlier leader. */
+  /** Tracks a lease from an earlier term, to record in the log that it hasn't been renewed. */
   inherit(ref: LeaseRef, { isMarked }: { readonly isMarked: boolean }): void {
     (isMarked ? this.#marked : this.#toMark).set(ref.lease, ref);
   }
@@ -57,7 +57,7 @@ export class LeaseCheckpoints {
   }
 
   /**
-   * Removes these leases' idle marks. The result is only valid if this node still leads its term.
+   * Records in the log that these leases are no longer idle. Check the leadership afterwards.
    * @throws ReplicaError if the entry may not have been committed
    */
   async unmark(leases: readonly bigint[]): Promise<void> {

@@ -134,7 +134,7 @@ test("a leader that was deposed while paused confirms no renewal and expires no 
   leader.confirm();
   assert.equal(await renewal, null);
   assert.deepEqual(await leader.run(5000), []);
-  // A renewal from an earlier term fails too, even if the node has become the leader again.
+  // A renewal that began in an earlier term fails, even if the node is the leader again.
   leader.role = "leader";
   leader.apply();
   const late = leader.renew(1n);

@@ -14,7 +14,7 @@ import { LeaseTimers } from "./timers.ts";
 
 export interface LessorPorts {
   readonly reader: Pick<StateReader, "lease" | "leases">;
-  /** A longer gap between two ticks means that the process was paused, ms. */
+  /** A gap between two ticks above this many ms means that the process was paused. */
   readonly pauseMs: number;
   monotonicMs(): number;
   status(): Pick<RaftStatus, "role" | "term">;
@@ -30,7 +30,7 @@ export interface LessorPorts {
 const LOADED_PER_TICK = 1000;
 /** Maximum number of lease expiries in flight. Applying that many takes about 20 ms. */
 const ENDING_MAX = 256;
-/** How often, at least, a lease from another shard is checked, in case a revocation was missed. */
+/** Longest interval between checks that a lease granted by shard 0 still exists there. */
 const GUEST_CHECK_MS = 10_000;
 
 interface Tenure {
@@ -66,14 +66,14 @@ export class Lessor {
     for (const { type } of leases) this.#counts[type] += 1;
     const { role, term } = this.#ports.status();
     if (role !== "leader" || summary.appliedTerm !== term) return;
-    // An import sets the remaining times in the state, so the timers start over after each step.
+    // Each command of an etcd import can set remaining TTLs, so it restarts the lease timers.
     const importStep = this.#tenure?.start.settings.import?.sequence;
-    // The timers also start over after the store is demoted, because that rejects expiries.
+    // Restart the lease timers when the store is made read-only, which rejects expiries.
     const isSame =
       importStep === summary.settings.import?.sequence &&
       this.#tenure?.start.settings.demotedAt === summary.settings.demotedAt;
     if (this.#tenure?.term !== term || !isSame) {
-      // These changes may be from earlier terms, so load the leases and idle marks from the state.
+      // Reload all leases from the state. This batch's changes may be from earlier terms.
       this.#tenure = this.#beginTenure(summary);
       return;
     }
@@ -167,7 +167,7 @@ export class Lessor {
     const { id: lease, grantedAt, idleSinceMs } = row;
     if (idleSinceMs === null) timers.begin(lease, row);
     else timers.begin(lease, row, idleSinceMs - start.leaseClockMs);
-    // The reader can be ahead of `applied`, so skip leases that this leader granted itself.
+    // Only leases from earlier terms can be idle, so skip those that this leader granted.
     if (grantedAt > start.appliedIndex) return;
     checkpoints.inherit({ lease, grantedAt }, { isMarked: idleSinceMs !== null });
   }
@@ -205,7 +205,7 @@ export class Lessor {
   async #checkGuest(timers: LeaseTimers, guest: LeaseRef): Promise<void> {
     const { lease, grantedAt } = guest;
     const { otherShards } = this.#ports;
-    // Without a router, this node can't ask shard 0. On shard 0, a guest record's lease has ended.
+    // If shard 0 can't be asked about the lease, check later. On shard 0 itself, it has ended.
     const isHome = this.#tenure?.start.settings.sharding?.shard === 0;
     const remainingMs = (await otherShards?.remainingMs(lease)) ?? (isHome ? 0 : GUEST_CHECK_MS);
     if (remainingMs === 0) {

@@ -34,7 +34,7 @@ export interface LeaseRequestPorts {
   reaches(peer: NodeId): boolean;
 }
 
-/** A longer gap between two ticks means that the process was paused. */
+/** A gap of more than this many ticks between two timer runs means that the process was paused. */
 const PAUSE_TICKS = 10;
 
 export function createLeases(

@@ -8,7 +8,7 @@ import { creatorOf } from "../../kv/index.ts";
 /** The resolution of the lease timers. A lease expires at most this much too late. */
 const SLOT_MS = 100;
 
-/** A lease's bucket: the number of the interval in which it's checked, or its creator once due. */
+/** Groups lease timers: by the time interval of their next check or, once due, by client. */
 type Slot = number | string;
 
 interface Timer {
@@ -47,7 +47,7 @@ export class LeaseTimers {
     return this.#timers.has(lease);
   }
 
-  /** Returns the log index at which a lease that `pass` has just returned was granted. */
+  /** Returns the log index at which a lease was granted. The lease must have a timer. */
   grantedAt(lease: bigint): number {
     const timer = this.#timers.get(lease);
     if (timer === undefined) throw new Error(`lease ${lease} has no timer`);
@@ -59,7 +59,7 @@ export class LeaseTimers {
     return this.#elapsedMs;
   }
 
-  /** Sets the time. Call it before `begin` and `renew`, or a lease would end early. */
+  /** Advances the timers' clock. Call it before starting or renewing one, or that ends early. */
   advance(nowMs: number): void {
     this.#elapsedMs += Math.min(Math.max(0, nowMs - this.#lastMs), this.#pauseMs);
     this.#lastMs = nowMs;
@@ -120,7 +120,7 @@ export class LeaseTimers {
     }
     const expired: bigint[] = [];
     const share = Math.ceil(max / this.#due.size);
-    // Set iteration also visits a slot that is added again, which gives it another turn.
+    // A client with more due leases rejoins the set's end, so this loop visits it again.
     for (const slot of this.#due) {
       if (expired.length >= max) break;
       const end = Math.min(max, expired.length + share);
@@ -136,13 +136,13 @@ export class LeaseTimers {
     return expired;
   }
 
-  /** Makes `pass` return a lease again, because the proposal of its expiry failed. */
+  /** Schedules a lease to expire again, because the proposal of its expiry failed. */
   retry(lease: bigint): void {
     const timer = this.#timers.get(lease);
     if (timer?.slot === null) this.#schedule(lease, timer);
   }
 
-  /** Removes a lease from its slot. A renewed lease moves to a later slot, and yields null. */
+  /** Returns a lease's timer if it's due. If it was renewed, reschedules it and returns null. */
   #takeIfDue(lease: bigint, slot: Slot): Timer | null {
     const timer = this.#timers.get(lease);
     if (timer === undefined) throw new Error(`lease ${lease} is in slot ${slot}, but has no timer`);

@@ -19,7 +19,7 @@ import { requestKind, toRequestId } from "./pending-requests.ts";
 
 interface LocalRequest {
   readonly request: AdminRequest;
-  /** Whether it gives up this node's own leadership. It's then done once another node leads. */
+  /** Whether the request is for this node to give up leadership, to any other node. */
   readonly isOwn: boolean;
   readonly deadlineAtMs: number;
   readonly resolve: (index: LogIndex) => void;
@@ -28,7 +28,7 @@ interface LocalRequest {
   state: { type: "waiting" } | { type: "sent" } | { type: "appended"; index: LogIndex };
 }
 
-/** Who gets the core's response: a request of this node, or another node's. */
+/** The origin of an admin request, which gets the Raft core's response: this node or a peer. */
 type Requester =
   | { readonly type: "local"; readonly requestId: number }
   | { readonly type: "peer"; readonly from: NodeId; readonly requestId: number };
@@ -145,7 +145,7 @@ export class AdminRequests implements PendingRequests {
     this.#resolveApplied(appliedIndex);
   }
 
-  /** Does nothing after a snapshot install, because `applied` reports the entries' outcomes. */
+  /** Ignores a snapshot install. The next applied batch settles the pending admin requests. */
   replaced(): void {}
 
   tick(_status: RaftStatus, nowMs: number): void {

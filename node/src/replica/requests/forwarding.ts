@@ -141,7 +141,7 @@ export class Forwarding implements PendingRequests {
   readonly #ports: ForwardingPorts;
   /** Proposals that the core hasn't accepted or rejected yet, by the counter in their ID. */
   readonly #routed = new NumberedQueue<Routed>();
-  /** Whether sending is paused, because the leader has just rejected proposals and would again. */
+  /** Whether sending proposals is paused until the next tick, because the leader rejected some. */
   #waitForLeaderChange = false;
   readonly #leaderClock = new LeaderClock();
   /** The last term in which this node, as its leader, has sent its time. */
@@ -196,7 +196,7 @@ export class Forwarding implements PendingRequests {
       return [];
     }
     const internal = proposals.filter((one) => isInternal(checkForwarded(from, origin, one)));
-    // Reject leader-only commands as `overloaded`, the one reason that the sender doesn't retry.
+    // Only the leader may propose internal commands. "overloaded" stops the sender's retries.
     this.reject(from, { ...message, proposals: internal }, "overloaded");
     const clients = proposals.filter((one) => !internal.includes(one));
     const nowMs = this.#ports.clock.monotonicMs();

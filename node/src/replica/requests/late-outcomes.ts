@@ -7,7 +7,7 @@ import type { LateOutcome } from "../api.ts";
 
 interface Awaited<Route> {
   readonly resolve: (result: CommandResult | null) => void;
-  /** Where the proposal was sent. null: it may have been applied without this node's notice. */
+  /** Where the proposal was last sent, or null if it may have been applied unnoticed. */
   route: Route | null;
 }
 
@@ -34,19 +34,19 @@ export class LateOutcomes<Route = never> {
     this.#awaited.delete(id);
   }
 
-  /** Settles a proposal as never applied, if the route that rejected it is its latest one. */
+  /** Reports a rejected proposal as never applied, unless it was since sent somewhere else. */
   dismiss(id: number, route: Route): void {
     if (this.#awaited.get(id)?.route === route) this.settle(id, null);
   }
 
-  /** Settles as never applied all proposals that were sent on routes that have ended. */
+  /** Reports proposals as never applied if their destination can no longer commit them. */
   dismissAll(hasEnded: (route: Route) => boolean): void {
     for (const [id, { route }] of this.#awaited) {
       if (route !== null && hasEnded(route)) this.settle(id, null);
     }
   }
 
-  /** Marks all proposals as possibly applied. From now on, only a result settles them. */
+  /** Marks all tracked proposals as possibly applied, so none is reported as never applied. */
   doubt(): void {
     for (const awaited of this.#awaited.values()) awaited.route = null;
   }

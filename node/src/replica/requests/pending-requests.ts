@@ -59,7 +59,7 @@ export interface PendingRequests {
   rejected(rejections: readonly Rejection[]): void;
   /** Called after this node has applied a batch of entries. */
   applied(applied: Applied, survived: Survived): void;
-  /** A snapshot replaced the state. The results of the entries that it covers are unknown. */
+  /** Called after a snapshot install. The results of the entries that it covers are unknown. */
   replaced(summary: StateSummary): void;
   /** Fails requests whose deadline has passed, and allows rejected ones to be resent. */
   tick(status: RaftStatus, nowMs: number): void;

@@ -17,8 +17,8 @@ export interface Confirmation {
 }
 
 /**
- * A lagging node keeps only read confirmations that are at least this fraction of its lag apart:
- * about a thousand in a month. The data age may then be overestimated, but never underestimated.
+ * Bounds the read indexes that a lagging node remembers for its data's age, to about a thousand in
+ * a month: they're at least this fraction of its lag apart. That can only overestimate the age.
  */
 const RESOLUTION = 1 / 64;
 

@@ -63,7 +63,7 @@ test("large entries aren't trimmed while a follower needs them", () => {
   assert.equal(target(200, { catchUp: 195, snapshot: 120 }), 120);
 });
 
-test("the log keeps as many large entries as small ones for a follower that is down", () => {
+test("the log keeps the configured number of entries for a follower that is down, even if they are large", () => {
   assert.equal(target(200, { catchUp: 198, progress: [follower(192, false)] }), 192);
   assert.equal(target(200, { catchUp: 198, progress: [follower(100, false)] }), 190);
   assert.equal(target(200, { catchUp: 198, first: 150, progress: [follower(100, false)] }), 198);

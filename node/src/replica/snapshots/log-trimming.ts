@@ -71,9 +71,9 @@ export interface TrimFacts {
   readonly isSnapshotCostly?: boolean;
   /** The log must be trimmed through this index to meet its size limit. */
   readonly excessIndex: number;
-  /** In a log with many bytes, entries up to here are trimmed once every follower has them. */
+  /** Entries up to here exceed the bytes to keep, and are trimmed once all followers have them. */
   readonly catchUpIndex?: number;
-  /** The last archived index, with continuous backups. Any member may have to archive the rest. */
+  /** The last log index in the continuous backup. Every member keeps the entries after it. */
   readonly archivedIndex?: number | undefined;
 }
 
@@ -87,7 +87,7 @@ export interface TrimFacts {
 export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | null {
   const { status, appliedIndex, snapshotInFlight, catchingUp } = facts;
   const excessIndex = Math.min(facts.excessIndex, appliedIndex);
-  // A match index of 0 counts too: a new leader doesn't know a silent follower's position.
+  // Find the followers that the log can still serve. A match index of 0 means "unknown".
   const servable = status.progress.filter(
     ({ matchIndex }) => matchIndex === 0 || matchIndex >= status.firstIndex - 1,
   );

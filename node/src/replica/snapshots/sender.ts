@@ -61,7 +61,7 @@ export class SnapshotSender {
     }
   }
 
-  /** A snapshot asserts its sender's leadership, so it isn't sent after the node has lost that. */
+  /** Streams a snapshot to a follower, unless this node has lost its leadership meanwhile. */
   #stream(to: NodeId, term: Term, source: SnapshotSource): void {
     const { index } = source.metadata;
     this.#streams.set(to, index);

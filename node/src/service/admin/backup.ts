@@ -23,7 +23,7 @@ type Parts = AsyncGenerator<Uint8Array, null>;
 interface Origin {
   readonly clusterId: string;
   readonly name: string;
-  /** Set in a salvaged backup. A restore continues the same store, and keeps its demotion. */
+  /** Set if the backup was built from a stopped node's files, to recover the same store. */
   readonly salvage?: { readonly firstRevision: number; readonly isReadOnly: boolean };
 }
 
@@ -56,7 +56,7 @@ async function* chunksOf(source: SnapshotSource): AsyncGenerator<Uint8Array, voi
     yield chunk;
 }
 
-/** Yields the shards' chunks in turn, so that no shard closes its snapshot as idle. */
+/** Interleaves the shards' snapshot chunks, so that no shard closes its snapshot as idle. */
 async function* interleave(parts: StoreSnapshot["parts"]): AsyncGenerator<Uint8Array, void> {
   const unfinished = new Map(parts.entries());
   while (unfinished.size > 0) {
@@ -76,7 +76,7 @@ export function encodeBackup(identity: Origin, source: SnapshotSource): Parts {
   return encodeFile(encodeHeader(BACKUP_VERSION, identity, fields), chunksOf(source));
 }
 
-/** Encodes a sharded store's backup file. `origin.isPointInTime` is false for a salvage. */
+/** Encodes the backup file of a sharded store, with the snapshots of all shards. */
 export function encodeShardedBackup(
   origin: Origin & { readonly isPointInTime: boolean },
   { revision, states, parts }: Pick<StoreSnapshot, "revision" | "states" | "parts">,

@@ -42,7 +42,7 @@ function findLiveness(node: AdminPort): Finding {
 
 function findStartup(node: AdminPort): Finding {
   const phase = node.phase();
-  // A node that waits for its keys has nothing to recover, and a restart wouldn't help.
+  // Pass the startup probe while waiting for encryption keys, because a restart wouldn't help.
   const ok = phase !== "starting" || node.dataError() !== null;
   const checks = [check("recovered", ok, `phase ${phase}`)];
   return { ok, body: { ok, node: node.name }, checks };

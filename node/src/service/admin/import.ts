@@ -14,7 +14,7 @@ const STEP_ITEMS_MAX = 4096;
 const NAME_CHARS_MAX = 128;
 const NOTHING = new Uint8Array(0);
 
-/** An import blocks all other writers, and decides when every lease ends. */
+/** An import needs admin and write on all keys: it blocks other writers and controls all leases. */
 const PERMISSIONS: readonly Permission[] = [
   ...ADMIN_PERMISSIONS,
   { verb: "write", ranges: [{ start: NOTHING, end: NOTHING }] },

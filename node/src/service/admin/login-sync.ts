@@ -102,7 +102,7 @@ export class LoginSync {
   #round(): void {
     const { intervalMs } = this.#logins;
     this.#isCatchingUp = this.isCatchingUp;
-    // A removed node, for example, never becomes ready, so don't poll rapidly until it's ready.
+    // Poll peers rapidly only once this node is ready. A removed node, for example, never is.
     const isWaiting = this.#isCatchingUp && !this.#isReady();
     if (!isWaiting || performance.now() - this.#askedAtMs >= intervalMs) this.#askAll();
     const waitMs = this.#isCatchingUp ? CATCH_UP_INTERVAL_MS : intervalMs;

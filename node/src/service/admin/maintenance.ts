@@ -130,7 +130,7 @@ export class Maintenance {
       const { revision: latest, compactRevision } = await replica.summary();
       const revision = toRevision(asked ?? latest);
       if (revision < compactRevision) throw rejectionOf("REVISION_COMPACTED", latest);
-      // Another member may have acknowledged the revision already, so catch up first.
+      // Catch up first if the revision isn't applied here. Another member may already have it.
       if (revision > latest) await replica.readBarrier(caller.deadlineMs);
       const hash = await hashRevision(revision, { ...this.#ports, replica, checkCanceled });
       return { hash, revision, compactRevision };

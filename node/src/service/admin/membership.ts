@@ -8,7 +8,7 @@ import type { AdminPort } from "./port.ts";
 /** Lists all members. On the leader, it includes their replication progress and health. */
 function listMembers(raft: RaftStatus): readonly ClusterMember[] {
   return raft.configuration.members.map((member) => {
-    // Include every field, because a joining node needs them all.
+    // Return the member's whole record, because a joining node builds its configuration from it.
     const info: MemberInfo = member;
     if (raft.role !== "leader") return info;
     if (member.id === raft.id) return { ...info, matchIndex: raft.persistedIndex, healthy: true };

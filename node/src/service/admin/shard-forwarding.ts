@@ -11,7 +11,7 @@ import type { Caller, Gate, ShardAccess } from "../gate.ts";
 export interface ShardRequest {
   readonly shard: number;
   readonly mutates: boolean;
-  /** The forwarded body, in the format of the API that registered itself with `serve`. */
+  /** The body of the forwarded request, in a format that only the receiving API handler reads. */
   readonly body: Uint8Array;
 }
 
@@ -93,7 +93,7 @@ export class ShardForwarding {
     const { name } = this.#gate.nodeForAdmin(caller);
     const known = this.#shards?.current()?.topology;
     const ownLeader = known?.own.leader ?? name;
-    // Check the cluster too: once this shard has left the store, another can reuse its number.
+    // Check that this cluster is still that shard: after its removal, another can get its number.
     const isOwn = shard === this.#ownShard && (known?.shards[shard] ?? known?.own) === known?.own;
     if (isOwn && (mutates || ownLeader === name || !this.#gate.isSharded)) {
       return null;

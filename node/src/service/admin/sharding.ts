@@ -61,7 +61,7 @@ export class Sharding {
     const { topology, dryRun } = router;
     const confirmed = await refresh(topology, [topology.home]);
     if (topology.map.version === 0) return { ...this.#unsharded(caller), confirmed };
-    // The ranges are read after the map, so they include every move that it reports as ended.
+    // Read the shard map before the shards' ranges, so that these reflect all finished moves.
     const { map, shards } = topology;
     await refresh(topology, shards);
     const move = map.move && describeRunning(topology, map.move);
@@ -138,7 +138,7 @@ export class Sharding {
     );
   }
 
-  /** Starts to move a prefix. The move is done, or canceled, when `requested` is null again. */
+  /** Starts to move a key prefix to another shard. The status lists the move until it ends. */
   move(caller: Caller, { prefix, shard }: MoveRequest): Promise<ShardsResponse> {
     return this.#change(caller, { action: "moveRange", about: { prefix, shard } }, ({ admin }) =>
       admin.move(Buffer.from(prefix), shard, caller.deadlineMs),

@@ -37,7 +37,7 @@ export interface Proposed {
 const ID_BYTES = 16;
 /** Maximum attempts of a write while other writes keep changing the quota space that it needs. */
 const ATTEMPTS_MAX = 16;
-/** A client gets a sixth of the write queue per node, so it can't fill it through five nodes. */
+/** A client may fill 1/6 of the leader's write queue per node, or 5/6 through five nodes. */
 const QUEUE_PARTS = 6;
 /** Bytes charged per proposal, to keep one client's proposals below `replica.proposalsMax`. */
 const PROPOSAL_OVERHEAD_BYTES = 2048;
@@ -53,9 +53,9 @@ function scansRange(command: Command): boolean {
   return [...allComparisons(command), ...deletes].some(({ range }) => range.end !== null);
 }
 
-/** Applying an operation takes about as long as writing this many bytes. */
+/** Bytes charged per operation of a large batch, for the time that applying it takes. */
 const OPERATION_BYTES = 512;
-/** A command up to this size has so few operations that it's weighed by its bytes alone. */
+/** Commands up to this size count against write limits by bytes, ignoring their operations. */
 const SHORT_COMMAND_BYTES = 16_384;
 
 /** Returns how much a command counts against its client's limit on writes in flight. */
@@ -157,7 +157,7 @@ export class IdempotentWriter {
       });
       const { result, isRepeated } = proposed;
       release(result.type === "failed" ? "rejected" : "applied");
-      // A conflict means that another write changed the same keys. A transaction must be replanned.
+      // Retry if another write changed the same keys, but leave transactions to the caller.
       const isOutdated = result.type === "failed" && result.code === "CONFLICT" && !isRepeated;
       if (!isOutdated || growthMax === undefined || command.type === "transaction") return proposed;
       if (attempts >= ATTEMPTS_MAX || performance.now() >= endsAtMs) return proposed;
@@ -170,7 +170,7 @@ export class IdempotentWriter {
       const startedMs = performance.now();
       const proposed = await this.#enqueue(replica, { ...caller, deadlineMs }, command);
       const { result } = proposed;
-      // The write hit the scan limit. Delay the error, or its client could repeat that nonstop.
+      // Delay a RANGE_TOO_LARGE error, so that the client can't repeat the costly scan nonstop.
       if (result.type === "failed" && result.code === "RANGE_TOO_LARGE") {
         const tookMs = performance.now() - startedMs;
         await sleep(Math.max(0, Math.min(RANGE_WRITES_MAX * tookMs, (deadlineMs - tookMs) / 2)));
@@ -224,7 +224,7 @@ export class IdempotentWriter {
     return isRepeated ? result : null;
   }
 
-  /** Returns the first attempt's result, or null if its fingerprint's encryption key is deleted. */
+  /** Returns a retry's stored result. Null if the encryption key that verifies it was deleted. */
   #resultOf(
     record: IdempotencyRecord,
     { parameters, body }: IdempotentRequest,

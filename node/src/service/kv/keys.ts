@@ -271,8 +271,8 @@ export class Keys {
   }
 
   /**
-   * Selects keys from a range of any size, like etcd's `Range`. Without a revision, the selection
-   * is at the latest one when it's first read.
+   * Selects keys from a range of any size, like etcd's `Range`. If no revision is given, it uses
+   * the store's latest revision at the time of the first read.
    *
    * @throws ApiError INVALID_KEY, KEY_TOO_LARGE, STALENESS_EXCEEDED
    */

@@ -123,8 +123,8 @@ export class ReadView {
   #window: HistoryWindow;
 
   /**
-   * @param at the view's revision, or null for the latest at the first read. Its history window
-   * applies only to the first read, so a later compaction doesn't interrupt the request.
+   * @param at the revision to read (null: the latest). Only the first read fails if it's compacted.
+   * Later reads use retained history, so that a compaction doesn't interrupt the request.
    */
   constructor(
     ports: ReadPorts,
@@ -137,7 +137,7 @@ export class ReadView {
     this.#window = at.window;
   }
 
-  /** Returns the revision. Before the first read, this picks or checks it. */
+  /** Returns the view's revision. If nothing was read yet, a read first selects or validates it. */
   async revision(): Promise<Revision> {
     // Read the empty key to get the revision, since the replica's summary may lag earlier reads.
     while (this.#revision === null || this.#window === "visible") await this.get(NO_BYTES, true);
@@ -226,7 +226,7 @@ export class ReadView {
     const bytesMax = Math.min(PAGE_BYTES_MAX, this.ports.limits.pageBytesMax);
     const { pages, counts } = this.ports.memory;
     return await (request.countMax > 0 ? counts : pages).run(client, waitMs, async () => {
-      // Hundreds of short ranges must not block the event loop.
+      // Yield before each scan, so that hundreds of short ranges don't block the event loop.
       const defer = (): Promise<void> => nextSlice(this.ports, this.reader);
       await defer();
       const at = { revision: this.#revision, window: this.#window };

@@ -32,7 +32,7 @@ export interface RangeQuery {
   readonly keysOnly: boolean;
   /** The sort order, by default ascending keys. Ties are broken by ascending key. */
   readonly order?: SortOrder;
-  /** Selects keys before the limit applies. It doesn't affect the count. */
+  /** Decides which keys to return, before the limit applies. The count ignores this filter. */
   readonly filter?: (metadata: RecordMetadata) => boolean;
   /** Whether to count the keys beyond the limit. Default false. */
   readonly counts?: boolean;
@@ -46,7 +46,7 @@ export interface SortOrder {
 /** One sort may use 1/n of the memory budget. A larger sort reads its range several times. */
 const SORT_BUDGET_DIVISOR = 8;
 const SORT_PASSES_MAX = 64;
-/** A sort up to this size needs no memory reservation, as the limit on requests bounds it. */
+/** Sorts up to this size reserve no memory, since the number of requests is limited. */
 const SMALL_SORT_BYTES = 8192;
 
 /** The keys that a query selects at one revision. They can be read any number of times. */
@@ -91,7 +91,7 @@ export class Selection {
   async *#inKeyOrder<T>(format: (keys: readonly Row[]) => T): AsyncGenerator<T, void, void> {
     const { range, keysOnly, filter, counts = false } = this.query;
     let left = this.query.limit ?? Number.POSITIVE_INFINITY;
-    // Without a filter or own writes, the scan can stop at the limit and only count the rest.
+    // With no filter and no uncommitted writes to merge, rows past the limit are only counted.
     const isAsStored = filter === undefined && this.#written.length === 0;
     const seen = { start: range.start, last: range.start, keys: 0, isCut: false, continues: false };
     const scan = {

@@ -24,7 +24,7 @@ export function checkRange({ start, end }: KeySpan, limits: LimitsConfig): void 
   if (end !== null) checkKeyLength(end, limits);
 }
 
-/** The limits that this node puts into commands with ranges. */
+/** Returns this node's size limits for range deletes, to be sent along in the Raft command. */
 export function rangeLimitsOf(limits: LimitsConfig): RangeLimits {
   return { keysMax: limits.rangeDeleteKeysMax, bytesMax: limits.rangeDeleteBytesMax };
 }

@@ -63,7 +63,7 @@ export function permissionsForTransaction(transaction: ClientTransaction): reado
 const PARTS_MAX = 10_000;
 /** Nested parts cost more to check, so they count once more for every four levels of depth. */
 const LEVELS_PER_PART = 4;
-/** Limit on a transaction's writes times its range operations, each of which visits the writes. */
+/** Maximum product of a transaction's write count and range operation count, to bound its work. */
 const RANGE_WRITE_PAIRS_MAX = 65_536;
 
 /**

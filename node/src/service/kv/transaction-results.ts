@@ -60,7 +60,7 @@ export function leavesOf({ results }: Path, found: Leaf[] = []): readonly Leaf[]
 /** Evaluates a transaction. Throws DEADLINE_EXCEEDED, VALUE_UNREADABLE, or as `ReadView` does. */
 export class Evaluation {
   readonly view: ReadView;
-  /** The comparisons of values that `compareValues` has made. */
+  /** The results of the transaction's value comparisons that were evaluated so far. */
   readonly compared: Map<ValueComparison, ComparedValues> = new Map();
   readonly #endsAtMs: number;
 
@@ -100,7 +100,7 @@ export class Evaluation {
   }
 
   /**
-   * Returns the results of a path's operations.
+   * Returns the results of the operations in the branches that ran.
    * @param changes the number of keys that the commit changed; null if there was no commit
    */
   async resultsOf(path: Path, changes: number | null): Promise<Outcome<LazyResult>> {
@@ -116,7 +116,7 @@ export class Evaluation {
           const keys = new Selection(this.view, step, written.overlapping(step.range));
           return { type: step.type, keys };
         }
-        // The state machine has checked a committed read's revision, so use retained history.
+        // If the transaction committed, its read may use history that was compacted but is kept.
         const past = await this.#viewAt(step.revision, changes === null ? "visible" : "retained");
         return { type: step.type, keys: new Selection(past, step) };
       }
@@ -130,7 +130,7 @@ export class Evaluation {
         return { type: step.type, previous };
       }
       const parts = written.delete(range) ?? [];
-      // The last delete's count needs no scan: it's the commit's changes minus the other writes.
+      // The last delete's key count needs no scan: subtract the other writes from the total.
       const isKnown = changes !== null && (step === lastDelete || deletedLeft === 0);
       const deleted = isKnown ? deletedLeft : await this.#count(parts);
       deletedLeft -= deleted;
@@ -203,7 +203,7 @@ export class Collector implements Disposable {
     this.#mayOverdraw = mayOverdraw;
   }
 
-  /** @throws ApiError as `hold` and `Selection.read` */
+  /** Reads all results into memory. @throws ApiError such as OVERLOADED or RANGE_TOO_LARGE */
   async collect(outcome: Outcome<LazyResult>): Promise<Outcome<OperationResult>> {
     const results: OperationResult[] = [];
     for (const result of outcome.results) results.push(await this.#collectOne(result));

@@ -417,7 +417,7 @@ test("a committed transaction gets its response even after its deadline", async 
   t.mock.method(performance, "now", () => now() + skippedMs);
   const commit = Promise.withResolvers<void>();
   memory.gate = commit.promise;
-  // The first response waits for a page slot. The others also wait for memory, one at a time.
+  // One response will wait for its turn to read a page, and the other three for memory.
   const running = [1, 2, 3, 4].map((n) =>
     store.run({ success: [put(`q/${n}`, ""), read(one("large")), read(under("q"))] }),
   );
@@ -432,7 +432,7 @@ test("a committed transaction gets its response even after its deadline", async 
   await isListing.promise;
   const waits = t.mock.method(Semaphore.prototype, "run").mock;
   commit.resolve();
-  // Three transactions wait for memory. The first of them also waits for a page slot.
+  // Wait for five semaphore calls: three for memory, and two for a turn to read a page.
   await until(() => waits.callCount() === 5);
   skippedMs = 10 * caller.deadlineMs;
   listed.resolve();
@@ -520,7 +520,7 @@ test("a transaction's ranges share one limit, and a rejected one changes nothing
   assert.deepEqual((await store.run({ success })).results.map(shown), [1, 1, 0, 1]);
 });
 
-test("a transaction that writes can compare many ranges, but few that overlap", async () => {
+test("a transaction that writes can compare many key ranges, but only a few overlapping ones", async () => {
   await using store = await open();
   const isEmpty = (prefix: string): Comparison => ({
     ...version("", "=", 0),

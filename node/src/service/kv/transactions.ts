@@ -136,7 +136,7 @@ interface Call {
 /** A transaction that can write. */
 interface Write extends Call {
   readonly request: ClientTransaction;
-  /** Replaces a put with an unusable lease by an operation that fails only if its branch runs. */
+  /** Returns the put, or an operation that fails when run if the put's lease can't be used. */
   readonly authorize: (put: TransactionPut) => TransactionOperation;
   /** Whether the results could be too large for the response. */
   readonly mayOverflow: boolean;
@@ -145,7 +145,7 @@ interface Write extends Call {
 /** The plan for executing a transaction, given this node's state. */
 type Plan =
   | { readonly type: "propose"; readonly command: Proposal }
-  /** The transaction changes nothing. That's final only if this node's state is current. */
+  /** The transaction writes nothing, judging by this node's state, which may be stale. */
   | { readonly type: "readOnly"; readonly revision: Revision; readonly succeeded: boolean }
   | { readonly type: "tooLarge"; readonly error: ApiError }
   /** The transaction depends on a quota, so this node must catch up before planning it. */
@@ -209,8 +209,8 @@ export class Transactions {
   }
 
   /**
-   * Like `run`, but `format` reads the keys of the results itself, so they can have any size. It
-   * may be called again if it throws OVERLOADED. As in etcd, the transaction may name no key.
+   * Runs a transaction and lets `format` stream the result's keys, so they can have any size.
+   * `format` may be called again if it throws OVERLOADED. As in etcd, no key has to be named.
    */
   runLazily<T>(
     caller: Caller,
@@ -335,7 +335,7 @@ export class Transactions {
       const outcome = await (compared.length === 0
         ? attempt()
         : this.#queues.run(compared, deadlineMs, attempt));
-      // The remaining cases run outside the queue, because nothing can conflict with them.
+      // Outcomes that write no key can't conflict, so they're handled outside the per-key queue.
       if ("result" in outcome) return outcome;
       if (isCurrent && outcome.type === "readOnly")
         return await this.#recordReadOnly(call, outcome);
@@ -348,7 +348,7 @@ export class Transactions {
   /** Proposes until an entry doesn't conflict. Returns the plan if there is nothing to propose. */
   async #attempt(call: Write, wasCurrent: boolean): Promise<Proposed | Plan> {
     for (let conflicts = 0; ; conflicts += 1) {
-      // After a conflict, the state is current: this node has applied the rejected entry.
+      // After a conflict, this node is up to date, because it has just applied its own entry.
       const isCurrent = wasCurrent || conflicts > 0;
       const plan = await this.#evaluate(call, null, (evaluation, collector) =>
         this.#plan(call, { evaluation, collector }, isCurrent),
@@ -410,7 +410,7 @@ export class Transactions {
       return { type: "readOnly", revision, succeeded: path.succeeded };
     }
     if (!isNearQuota) return { type: "propose", command };
-    // Only the puts on this path were checked against the quota, so no other may take effect.
+    // Only the expected branches' puts were checked against the quota, so allow no other put.
     const counted = new Set(leaves);
     const expectedDeletes = await deletesOf(path, evaluation.view);
     return {
@@ -442,7 +442,7 @@ export class Transactions {
     return sealed;
   }
 
-  /** Stores a read-only outcome under the idempotency key, so that a retry can't write instead. */
+  /** Records under the idempotency key that nothing was written, so a retry won't write. */
   async #recordReadOnly(
     call: Call,
     { revision, succeeded }: Pick<Decision, "revision" | "succeeded">,
@@ -533,7 +533,7 @@ function lookUp<K, V>(prepared: ReadonlyMap<K, V>, part: K): V {
   return value;
 }
 
-/** Reports whether a transaction may return several values. One always fits in a response. */
+/** Reports whether a transaction may return several values, which could overflow a response. */
 function returnsSeveralValues(request: ClientTransaction): boolean {
   const returning = allOperations(request).filter(
     (one) => one.type === "range" || ("returnsPrevious" in one && one.returnsPrevious),

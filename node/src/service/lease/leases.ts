@@ -75,7 +75,7 @@ export class Leases {
     name: "renewals",
     windowSize: QUERIES_PER_CLIENT_MAX,
     overheadSize: 0,
-    // The queue needs no limit: requests and streams are limited, and each queues only one task.
+    // Waiting renewals need no limit: each request or stream has one, and those are limited.
     waitingSizeMax: Number.POSITIVE_INFINITY,
   });
   /** Limits a client's revocations in flight to about 4,000 keys, since they block other writes. */
@@ -135,7 +135,7 @@ export class Leases {
   ): Promise<CommandResult> {
     const code = error instanceof ApiError ? error.code : null;
     if (code !== "TOO_MANY_LEASES" && code !== "LIMIT_REACHED") throw error;
-    // Clients retry after LIMIT_REACHED, so propose CONFLICT, which leaves no idempotency record.
+    // Record no LIMIT_REACHED, as a retry may succeed. Proposing CONFLICT only does the lookup.
     const remembered = code === "TOO_MANY_LEASES" ? code : "CONFLICT";
     const earlier = await this.#writer.reject(replica, caller, remembered);
     if (earlier === null) throw error;
@@ -337,7 +337,7 @@ export class Leases {
     const denied = new Map<bigint, ApiError>();
     if (uses.length === 0) return denied;
     const replica = this.#gate.authorizeLeases(caller);
-    // A replica that lags may lack keys, or still have an earlier lease with the same ID.
+    // Catch up first, or the check could miss a lease's keys or see an old lease with its ID.
     await replica.readBarrier(caller.deadlineMs);
     const writable = this.#prefixes(caller, "write");
     const byLease = Map.groupBy(uses, ({ lease }) => lease);
@@ -388,7 +388,7 @@ export class Leases {
   }
 }
 
-/** Returns whose limits a lease query counts against. Clients without permissions share one. */
+/** Returns the client to charge for a lease query. All without permissions count as one. */
 function ownerOf({ identity, call }: Caller): Caller["identity"] {
   return call === undefined ? identity : call.owner;
 }

@@ -77,7 +77,7 @@ const REMOVAL_RETRY_MS = 250;
 const REMOVAL_MS_MAX = 30 * 60_000;
 /** Maximum pending removals of lock keys. Beyond it, keys stay until their leases end. */
 export const REMOVALS_MAX = 10_000;
-/** A client may have this many pending removals per free slot, so one alone gets four fifths. */
+/** A client may have this many lock key removals pending per free slot: at most 4/5 of all. */
 const REMOVALS_PER_FREE_SLOT = 4;
 const TEMPORARY: ReadonlySet<string> = new Set([
   "NO_LEADER",
@@ -133,7 +133,7 @@ export class Locks {
         seen.first = toEntry(row);
     });
     if (seen.first === null) return { holder: null, revision: at };
-    // Read the value last, so that no call holds a value while it waits for the other pages.
+    // Fetch the holder's value only after the key scan, so it isn't in memory during the scan.
     const { key: start } = seen.first;
     const page = { ...PAGE, start, from: start, end: nextKey(start), keysOnly: false };
     const request = { ...page, revision: at, stale: { maxAgeMs: null } };
@@ -173,7 +173,7 @@ export class Locks {
 
   async #acquire(waiter: Waiter, contender: Contender): Promise<QueueEntry & { revision: number }> {
     for (;;) {
-      // Keep the caller for removing the key later, because the token may expire during the wait.
+      // Authenticate now: the lock key must be removable even if the token expires in the wait.
       const caller = waiter.caller();
       const joined = await this.#join(caller, contender);
       try {
@@ -187,7 +187,7 @@ export class Locks {
         await this.#persist(caller, () => this.#remove(caller, joined));
         throw error;
       }
-      // If an earlier call created the key, it may have failed and removed it. Then queue again.
+      // The lock key is gone. If an earlier, failed call of this client owned it, queue again.
       if (!joined.isRepeated) {
         throw new ApiError("LEASE_NOT_FOUND", "the contender's key was deleted while it waited");
       }
@@ -230,7 +230,7 @@ export class Locks {
     for (;;) {
       waiter.signal.throwIfAborted();
       const seen: { exists: boolean; before: QueueEntry | null } = { exists: false, before: null };
-      // A stale read is safe: this node has applied the waiter's key, and no older key can appear.
+      // Scan locally: this node has applied the waiter's key, and so all keys ahead of it.
       const reading = { name, revision: null, stale: { maxAgeMs: null } };
       const revision = await this.#scan(waiter.caller(), reading, (row) => {
         const created = row.metadata.createRevision;
@@ -250,7 +250,7 @@ export class Locks {
     }
   }
 
-  /** Keeps the call that created the key from removing it. Returns false if it already has. */
+  /** Stops an earlier, failed lock call from deleting its key. Returns false if too late. */
   async #claim(caller: Caller, entry: QueueEntry): Promise<boolean> {
     const idempotentCaller = { ...caller, idempotency: removalOf(entry) };
     const replica = this.#ownerOf(caller, entry.key);
@@ -266,7 +266,7 @@ export class Locks {
       await this.#run({ ...caller, idempotency: removalOf(joined) }, removal);
       return;
     }
-    // Keep the key if it's first: an earlier call may have reported that its client holds the lock.
+    // Keep the key if it heads the queue: an earlier call may have granted the client the lock.
     const operand = joined.createRevision - 1;
     await this.#run(caller, {
       comparisons: [

@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import { creatorOf, withCreator } from "../../kv/index.ts";
 import { PrefixSet } from "./prefix-set.ts";
 
-/** Separates the prefixes from the name. Encoded prefixes are Latin-1, so never contain it. */
+/** Separates a lease creator's prefixes from its name. Prefixes are Latin-1, so can't have it. */
 const SEPARATOR = "\u241e";
 const NAME_CHARS_MAX = 200;
 

@@ -58,11 +58,11 @@ export async function findDenial(
   const { writable, attached } = use;
   if (writable.hasAllKeys) return null;
   const creator = decodeOwner(lease.owner).writable;
-  // This check works while the keys' shards are down. Only a sharded store maintains the span.
+  // With shards, first check the lease's recorded key range, which works if shards are down.
   if (use.isSharded && isSpanInside(lease, writable) && writable.covers(creator)) return null;
   const keys = await locateKeys(replica, lease.id, writable);
   if (keys === "outside") return NEEDS_ALL_KEYS;
-  // Allowed, because this client could delete every key of the lease's creator anyway.
+  // A client that may write every key that the lease's creator could write may use the lease.
   if (writable.covers(creator)) return null;
   if (keys === "none" && !writable.overlaps(creator)) {
     return "the lease has no keys, and its creator writes other prefixes";

@@ -27,7 +27,7 @@ async function statesOf(...tasks: readonly { readonly state: string }[]): Promis
   return tasks.map(({ state }) => state).join();
 }
 
-test("a client's tasks wait in order when its window is full, without delaying other clients", async () => {
+test("a client's tasks wait in order when it's at its concurrency limit, without delaying other clients", async () => {
   const start = open();
   const tasks = [start("a", 4), start("a", 99), start("b", 4)] as const;
   assert.equal(await statesOf(...tasks), "running,waiting,running");
@@ -44,7 +44,7 @@ test("one client can't fill the queue of waiting tasks, and waiting tasks time o
   assert.equal(await statesOf(...tasks.slice(1, 2), start("a", 1)), "DEADLINE_EXCEEDED,waiting");
 });
 
-test("a task with an unknown outcome still counts against its client's window for a while", async (t) => {
+test("a task with an unknown outcome still counts against its client's concurrency limit for a while", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const start = open();
   const [first, second] = [start("a", 9), start("a", 9)];

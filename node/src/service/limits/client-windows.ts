@@ -6,9 +6,9 @@ import { ApiError, toApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { clientKey } from "./clients.ts";
 
-/** How much longer a task with an unknown outcome counts, because it may still be queued. */
+/** How long a task still counts against its client's limit after an unknown outcome. */
 export const UNKNOWN_MS = 1000;
-/** Waiting size allowed per client for each free unit. A lone client gets four fifths. */
+/** A client may queue this multiple of the free queue space, so one alone gets four fifths. */
 const WAITING_PER_FREE_UNIT = 4;
 
 /** The size limits of client windows. All sizes use the same unit. */

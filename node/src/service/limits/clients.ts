@@ -41,7 +41,7 @@ export const DELAYED_REJECTIONS_MAX = 1024;
 const LEASES_CHECK_MS = 1000;
 /** Leases checked per event loop turn. Each check reads the store, so this takes a few ms. */
 const LEASES_PER_TURN = 100;
-/** Below this many leases, a client's leases are checked for expiry only at its limit. */
+/** Expiry checks of a client's leases start at this many leases, or at its limit if lower. */
 const LEASES_CHECKED_MIN = 1024;
 const LINES_MAX = 10;
 /** Maximum name length, so that a response to another member stays below its 1 MiB limit. */
@@ -64,14 +64,14 @@ export interface ClientUsage {
   grants: number;
   /** When `leases` was last checked for expired leases. */
   leasesCheckedMs: number;
-  /** The lease count that triggers the next expiry check. The limit may not fit in memory. */
+  /** Ended leases are dropped from tracking at this count, even below the client's limit. */
   leasesCheckedFrom: number;
   readonly requestRate: Rate;
   readonly byteRate: Rate;
   readonly smallMessageRate: Rate;
-  /** The client's lane in the fair queue, where its work waits. */
+  /** This client's own queue in the scheduler that shares the node's time between clients. */
   readonly lane: Lane;
-  /** When the client's rejections so far would all have been sent at the allowed rate. */
+  /** Paces rejections: the time by which all so far would be sent at the allowed rate. */
   rejectionsEndMs: number;
   /** Totals of requests, bytes and rejections since the client was first seen. */
   requestsServed: number;
@@ -278,13 +278,13 @@ export class Clients {
       this.#ports.log.info(about, "a client has reached its limit");
     }
     const detail = `${subject} may use ${client.limits[name]} ${limitWords[name]} on each node`;
-    // Watch and lease requests already hold a slot, so a delay would block the client's others.
+    // Reject watches and leases at once: a delay would tie up one of the client's request slots.
     const delay = name === "watches" || name === "leases" ? {} : this.#delayRejection(client);
     const extras = { ...(waitMs === undefined ? {} : { waitMs }), ...delay };
     return new ApiError("LIMIT_REACHED", detail, extras);
   }
 
-  /** Delays a rejection by at most a second. The client's burst allowance makes up for it. */
+  /** Delays the error response of a client that is rejected too often, by at most a second. */
   #delayRejection(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
     const nowMs = this.#ports.nowMs();
     const endMs = Math.max(client.rejectionsEndMs, nowMs) + 1000 / REJECTIONS_PER_SECOND;
@@ -336,12 +336,12 @@ export class Clients {
       }
       if (this.#known.size <= CLIENTS_MAX / 2) break;
     }
-    // Each remaining client has a request or a watch, so their number is bounded.
+    // Evict next when the count has doubled, because the remaining clients are all active.
     this.#forgetAt = Math.max(CLIENTS_MAX, 2 * this.#known.size);
   }
 }
 
-/** Counts a lease as being created until its proposal has had time to take effect. */
+/** Counts a lease grant of unknown outcome against the limit until it can be looked up. */
 function countLater(client: ClientUsage, lease: bigint): void {
   client.grants += 1;
   setTimeout(() => {

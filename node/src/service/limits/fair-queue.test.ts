@@ -48,7 +48,7 @@ test("a client never waits in the fair queue if no other client is active", (t) 
   assert.equal(flood.started.length, 10_000);
 });
 
-test("a quiet client's request starts at once, while a flooding client gets a small window", async (t) => {
+test("a low-traffic client's request starts at once, while a flooding client may run only a few at a time", async (t) => {
   const { pass, createClient } = setUp(t);
   const [quiet, flood] = [createClient(), createClient()];
   quiet.send(1);
@@ -92,7 +92,7 @@ test("hanging requests don't block the same client's other requests", async (t) 
   assert.equal(busy.started.length, 2 * WINDOW_MIN.besideQuiet);
 });
 
-test("the window grows while the event loop is idle, and shrinks when it's busy", async (t) => {
+test("a busy client may run more concurrent requests while the event loop is idle, and fewer when it's busy", async (t) => {
   const { clock, pass, createClient } = setUp(t);
   const [quiet, busy] = [createClient(), createClient()];
   quiet.send(1);
@@ -111,7 +111,7 @@ test("the window grows while the event loop is idle, and shrinks when it's busy"
   assert.equal(await windowAfter(20), WINDOW_MIN.besideQuiet);
 });
 
-test("two busy clients get equal windows, however many requests each has sent", async (t) => {
+test("two busy clients may run equally many requests at once, however many each has sent", async (t) => {
   const { pass, createClient } = setUp(t);
   const clients = [createClient(), createClient()];
   for (let round = 0; round < 10; round += 1) {
@@ -169,7 +169,7 @@ test("a flooding client stays limited while a quiet client waits for a slow resp
   assert.equal(flood.started.length, WINDOW_MIN.besideQuiet);
 });
 
-test("a client's small messages don't each wait for a time slice of its own scan", async (t) => {
+test("a client's small messages don't each have to wait for a step of that client's long scan", async (t) => {
   const { queue } = setUp(t);
   const lane = queue.createLane();
   for (let count = 0; count < 10; count += 1)
@@ -185,7 +185,7 @@ test("a client's small messages don't each wait for a time slice of its own scan
   assert.equal(sent, 500);
 });
 
-test("a scan doesn't pause for a quiet client that is waiting for that scan", async (t) => {
+test("a scan isn't paused in favor of a low-traffic client that is itself waiting for that scan", async (t) => {
   const { queue, pass, createClient } = setUp(t);
   const [quiet, busy] = [createClient(), createClient()];
   quiet.send(1);

@@ -27,15 +27,15 @@ const BYTES_PER_UNIT = 8192;
 export const LARGE_REQUEST_BYTES = 16_384;
 /** A time slice of a scan takes about as long as this many small messages. */
 const SLICE_UNITS = 8;
-/** The cost of a scan slice or a large request. Each event loop turn serves one lane's. */
+/** Marks a large request or a part of a scan. Each event loop turn starts one client's only. */
 const LONG = Number.POSITIVE_INFINITY;
 /** A client counts as quiet if it uses fewer than this many work units per second. */
 export const QUIET = { unitsPerSecond: 1000, burstMs: 24, memoryMs: 100 } as const;
-/** The minimum window size, which is also the work units served per event loop turn. */
+/** Minimum requests in progress allowed per busy client, and work units per event loop turn. */
 export const WINDOW_MIN = { besideQuiet: 8, amongBusy: 128 } as const;
-/** A request stops counting against the window after this long, as it may be blocked. */
+/** A request stops counting against its client's concurrency limit after this long. */
 export const WINDOW_MS = 20;
-/** The window is adjusted this often. It grows while the event loop's utilization is low. */
+/** How often, and at what event loop load, busy clients are allowed more concurrent requests. */
 const GROWTH = { intervalMs: 50, utilizationMax: 0.6, factor: 1.25 } as const;
 export const PAUSE = { msMax: 10, msPerSecond: 500, burstMs: 50 } as const;
 
@@ -43,9 +43,9 @@ export const PAUSE = { msMax: 10, msPerSecond: 500, burstMs: 50 } as const;
 export interface Lane {
   /** Measures the rate of all of the client's work. */
   readonly rate: Rate;
-  /** The calls in the client's window, with their start times. */
+  /** The calls that count against the client's concurrency limit, with their start times. */
   running: Map<Waits, number> | null;
-  /** The last turn in which the client started a scan slice or a large request. */
+  /** The last event loop turn in which the client started a large request or part of a scan. */
   lastLongTurn: number;
 }
 
@@ -55,10 +55,10 @@ interface Waiter {
   readonly end: () => void;
 }
 
-/** A lane's queues. Messages and slices are separate, as a full window may depend on them. */
+/** One client's waiting work, by kind, so that new requests can't block those in progress. */
 type Queues = Readonly<Record<"requests" | "messages" | "slices", Set<Waiter>>>;
 
-/** A client's lane in the fair queue, and the waiting calls in it that start next. */
+/** A client, its queues, and those of its waiting calls that start next. */
 type Choice = readonly [Lane, Queues, readonly Waiter[]];
 
 export interface FairQueuePorts {
@@ -74,12 +74,12 @@ function unitsOf(bytes: number): number {
 
 /** Schedules clients' work. Methods return a promise to await, or undefined to go ahead. */
 export class FairQueue {
-  /** The lane that all clients without any permission share. */
+  /** The queueing state that all clients without any permission share. */
   readonly anonymous: Lane;
   readonly #ports: FairQueuePorts;
-  /** The lanes with waiting work. The first lane is served next. */
+  /** The clients with waiting work. The first one is served next. */
   readonly #waiting = new Map<Lane, Queues>();
-  /** The quiet clients whose only request is in progress, with that request's start time. */
+  /** Low-traffic clients whose only request is in progress, with that request's start time. */
   readonly #urgent = new Map<Lane, number>();
   readonly #pauses: Rate;
   #pausedAtMs: number | null = null;
@@ -90,10 +90,10 @@ export class FairQueue {
   #last: Lane | null = null;
   #lastAtMs = Number.NEGATIVE_INFINITY;
   #otherAtMs = Number.NEGATIVE_INFINITY;
-  /** The latest request of each quiet client, and until when that client counts as active. */
+  /** The latest request of each low-traffic client, and until when the client counts as active. */
   readonly #quiet = new Map<Lane, { readonly call: Waits; untilMs: number }>();
   #window: number = WINDOW_MIN.besideQuiet;
-  /** Measurements since the window size was last adjusted. */
+  /** Measurements since the per-client concurrency limit was last adjusted. */
   #period = { startMs: 0, busyMs: 0, wasFull: false };
 
   constructor(ports: FairQueuePorts) {
@@ -120,7 +120,7 @@ export class FairQueue {
     this.#lastAtMs = this.#ports.nowMs();
   }
 
-  /** Waits until a request may start. It counts against the window until `endRequest`. */
+  /** Waits until a request may start. It counts against its client's limit until it ends. */
   startRequest(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
     const isLarge = bytes > LARGE_REQUEST_BYTES;
     if (!isLarge && this.#isFree(lane)) return undefined;
@@ -138,7 +138,7 @@ export class FairQueue {
     return undefined;
   }
 
-  /** Removes a call from its client's window. Does nothing if the call isn't in it. */
+  /** Stops counting a call against its client's concurrency limit, if it was counted. */
   endRequest(lane: Lane, call: Waits): void {
     if (this.#urgent.size > 0) this.#urgent.delete(lane);
     const quiet = this.#quiet.get(lane);
@@ -146,7 +146,7 @@ export class FairQueue {
     if (lane.running?.delete(call)) this.#schedule();
   }
 
-  /** Stops pausing for a quiet client, because it needs something a paused lane may hold. */
+  /** Stops pausing busy clients for this client, as it waits for a resource they may hold. */
   noteBlocked(lane: Lane): void {
     if (this.#urgent.delete(lane)) this.#schedule();
   }
@@ -173,7 +173,7 @@ export class FairQueue {
     return nowMs - (lane === this.#last ? this.#otherAtMs : this.#lastAtMs) >= ACTIVE_MS;
   }
 
-  /** Counts work and reports whether a client is quiet. Busy lasts for `QUIET.memoryMs`. */
+  /** Adds work to a client's rate, and reports whether the client still counts as low-traffic. */
   #isQuiet(lane: Lane, units: number): boolean {
     const excessMs = lane.rate.waitMs(units);
     if (lane.rate.waitMs() < QUIET.memoryMs) lane.rate.add(Math.min(units, QUIET.memoryMs));
@@ -227,7 +227,7 @@ export class FairQueue {
       this.#timer = setTimeout(() => this.#serve(), pauseMs || WINDOW_MS / 4);
   }
 
-  /** Returns how long the lanes must wait for a quiet client, and counts the last pause. */
+  /** Returns how long busy clients must pause for a low-traffic one, and counts the last pause. */
   #pauseMs(nowMs: number): number {
     if (this.#pausedAtMs !== null)
       this.#pauses.add(Math.min(nowMs - this.#pausedAtMs, PAUSE.msMax));
@@ -244,12 +244,12 @@ export class FairQueue {
     return 0;
   }
 
-  /** Serves one turn of the event loop. Returns false if all waiters are behind full windows. */
+  /** Starts waiting work for one event loop turn. Returns false if none could start. */
   #serveLanes(nowMs: number): boolean {
     this.#adjustWindow(nowMs);
     const blocked: [Lane, Queues][] = [];
     let [units, hasServed] = [0, this.#serveLong(nowMs)];
-    // The loop visits a re-added lane again, which gives that lane another round.
+    // A client with more work is re-added at the end of the map, so this loop visits it again.
     for (const [lane, queues] of this.#waiting) {
       if (units >= this.#windowMinAt(nowMs)) break;
       this.#waiting.delete(lane);
@@ -265,7 +265,7 @@ export class FairQueue {
     return hasServed;
   }
 
-  /** Starts a scan slice or large request, from the lane that has gone longest without one. */
+  /** Starts a large request or part of a scan, for the client that has gone longest without. */
   #serveLong(nowMs: number): boolean {
     let next: Choice | null = null;
     for (const [lane, queues] of this.#waiting) {
@@ -280,7 +280,7 @@ export class FairQueue {
     return true;
   }
 
-  /** Returns the first waiter in each of a lane's queues, as far as its window allows. */
+  /** Returns the first waiter in each of a client's queues, within its concurrency limit. */
   #nextOf(lane: Lane, { requests, messages, slices }: Queues, nowMs: number): readonly Waiter[] {
     const hasRoom =
       windowOf(lane, nowMs).size < this.#windowAt(nowMs) || this.#isAlone(lane, nowMs);
@@ -307,7 +307,7 @@ function start([lane, { requests }, waiters]: Choice, nowMs: number): void {
   }
 }
 
-/** Returns the calls in a lane's window, without those that have been there for too long. */
+/** Returns a client's calls in progress, dropping those too old to count against its limit. */
 function windowOf(lane: Lane, nowMs: number): Map<Waits, number> {
   lane.running ??= new Map();
   for (const [call, startedMs] of lane.running) {

@@ -58,7 +58,7 @@ class RandomRun {
   readonly #random: () => number;
   readonly #clients: readonly MemoryClient[];
   readonly #requests: Request[] = [];
-  /** The largest request size. A large request that is alone in its kind can exceed the budget. */
+  /** The size of the largest request that the test makes. */
   readonly #bytesMax: number;
 
   constructor(seed: number, bytesMax: number) {
@@ -131,7 +131,7 @@ class RandomRun {
       .reduce((sum, own) => sum + (own <= shareBytes ? own : 0), 0);
     const isLight = this.#bytesOf(kind, client) + bytes <= shareBytes;
     if (isLight && lightBytes + bytes <= guaranteedBytes / 2) return "clientGuarantee";
-    // Any client can use two thirds of the half that isn't set aside for light clients.
+    // Any client is guaranteed a third of the memory that is guaranteed to this kind of use.
     return usedBytes + bytes <= guaranteedBytes / 3 ? "kindGuarantee" : null;
   }
 }

@@ -31,9 +31,9 @@ export interface MemoryUsage {
   readonly bytesMax: number;
 }
 
-/** Shares are given in 64ths of the budget, which are mebibytes on the smallest node. */
+/** The memory budget is divided into this many parts. On the smallest node, a part is 1 MiB. */
 const PARTS = 64;
-/** Each kind's share of the budget. With pages, 46 parts are guaranteed and 18 borrowable. */
+/** The guaranteed and maximum memory for each kind of use, in 64ths of the budget. */
 const SHARES = {
   upload: { guaranteed: 8, max: 20 },
   response: { guaranteed: 8, max: 26 },
@@ -54,10 +54,10 @@ const PAGE_COPIES = 4;
 /** How many low-usage clients can use their whole guaranteed share of a kind at once. */
 export const LIGHT_CLIENTS = 4;
 /**
- * Larger requests are rejected earlier, so that they can't block the small ones of their client.
+ * When memory runs low, requests above this size are rejected first, so that small ones still fit.
  */
 export const SMALL_REQUEST_BYTES = 65_536;
-/** Bytes a client may hold per free byte. A lone client gets 4/5 or 2/3 of the memory. */
+/** A client may hold this multiple of the free memory: alone, 4/5 or 2/3 of the total. */
 const HELD_PER_FREE_BYTE = { small: 4, large: 2 } as const;
 /** With this many accounts in a pool, the empty ones are deleted. */
 export const ACCOUNTS_MAX = 4096;
@@ -76,11 +76,11 @@ class Pool {
   readonly kind: string;
   readonly guaranteedBytes: number;
   readonly bytesMax: number;
-  /** Unauthenticated clients can't be distinguished, so they have no shares of their own. */
+  /** Whether this pool is for unauthenticated clients, which get no per-client limits. */
   readonly #isAnonymous: boolean;
   bytes = 0;
   readonly #spare: Spare;
-  /** Memory set aside for light clients, which hold at most `#clientShareBytes`. */
+  /** Memory set aside for clients that use little, so that heavy users can't starve them. */
   readonly #setAsideBytes: number;
   readonly #clientShareBytes: number;
   #lightBytes = 0;
@@ -104,7 +104,7 @@ class Pool {
     return this.#accountCount;
   }
 
-  /** The bytes that are in use or still set aside for light clients. */
+  /** The bytes in use, plus the unused part of the reserve for clients that use little. */
   get #committedBytes(): number {
     return this.bytes + Math.max(0, this.#setAsideBytes - this.#lightBytes);
   }
@@ -113,7 +113,7 @@ class Pool {
     return Math.max(0, this.#committedBytes - this.guaranteedBytes);
   }
 
-  /** The bytes that this pool could still commit. Negative if it's overcommitted. */
+  /** The bytes that this pool can still hand out. Negative if it has exceeded its limit. */
   get #freeBytes(): number {
     const borrowableBytes = Math.max(0, this.#spare.bytes + this.#borrowedBytes);
     return Math.min(this.bytesMax, this.guaranteedBytes + borrowableBytes) - this.#committedBytes;
@@ -124,7 +124,7 @@ class Pool {
     const isAlone = this.bytes <= heldBytes;
     const ownBytes = account.bytes;
     this.add(account, bytes);
-    // If the committed total didn't grow, the memory came from the light clients' reserve.
+    // Always accept the pool's only request, or one covered by the reserve for light users.
     if (isAlone || this.#committedBytes <= committedBytes) return true;
     const size = heldBytes + bytes <= SMALL_REQUEST_BYTES ? "small" : "large";
     const isExempt = this.#isAnonymous || this.#isLight(account);
@@ -168,7 +168,7 @@ class Pool {
       if (subjects.size === 0) this.#accounts.delete(issuer);
       this.#accountCount += subjects.size;
     }
-    // Each remaining account has a request or a stream, so their number is bounded.
+    // Clean up next when the count has doubled, because the remaining accounts are all in use.
     this.#sweepAt = Math.max(ACCOUNTS_MAX, 2 * this.#accountCount);
   }
 }
@@ -209,7 +209,7 @@ export class MemoryKind {
     return new ApiError("OVERLOADED", `${what}: ${own} (limits.memoryBudgetBytes)`);
   }
 
-  /** Like `reserve`, but returns false instead of throwing. */
+  /** Reserves memory for a client, or returns false if there isn't enough. */
   tryReserve(client: MemoryClient, bytes: number, heldBytes = 0): boolean {
     const pool = this.#poolOf(client);
     return pool.tryAdd(pool.accountOf(client), bytes, heldBytes);
@@ -247,9 +247,9 @@ export class MemoryBudget {
   readonly transactions: MemoryKind;
   /** Lists and range reads take a slot here while they build a page. */
   readonly pages: Semaphore;
-  /** Slots for key counts. A count scans a whole range but keeps no rows, so it has its own. */
+  /** Limits concurrent key counts, separately from page reads because counts keep no rows. */
   readonly counts: Semaphore;
-  /** Sorts that didn't fit in memory take this slot for each further pass over their range. */
+  /** Lets only one sort that doesn't fit in memory rescan its range at a time. */
   readonly sorts: Semaphore = new Semaphore(1);
   readonly #pageBytes: number;
   readonly #pageShareBytes: number;
@@ -262,7 +262,7 @@ export class MemoryBudget {
     const slots = Math.max(1, Math.floor(this.#pageShareBytes / this.#pageBytes));
     const slotsPerClient = Math.max(1, Math.min(slots - 1, PAGES_PER_CLIENT_MAX));
     this.pages = new Semaphore(slots, slotsPerClient);
-    // A count keeps no rows, so even the smallest node has a slot for a second client.
+    // Allow at least two concurrent key counts on any node, because they need little memory.
     this.counts = new Semaphore(Math.max(2, slots), slotsPerClient);
     const spare = { bytes: limits.memoryBudgetBytes - this.#pageShareBytes };
     const createPool = (kind: keyof typeof SHARES): Pool => {

@@ -141,7 +141,7 @@ test("only a write close to a quota waits for what other nodes have written", as
   await assert.rejects(hold(lone("b", "x".repeat(99))), exceeded(/has 950 of 1000 bytes/));
 });
 
-test("a write to another shard counts against the quota once until that shard reports it", async () => {
+test("a write to another shard counts against the quota exactly once, before and after that shard reports it", async () => {
   const { quotas, hold, meter } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
   quotas.follow([{ prefix: "", keys: 200 }]);
   let keys = 0;

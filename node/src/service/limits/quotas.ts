@@ -34,13 +34,13 @@ interface Rule {
   readonly prefix: Uint8Array;
   /** The index of this quota's prefix in the usage list. */
   at: number;
-  /** The sum of all reservations so far, minus those released without a usage refresh. */
+  /** Running total of quota reserved by writes, including what refreshes have since released. */
   reserved: Amount;
-  /** The part of `reserved` whose writes have ended. */
+  /** Running total of reservations whose writes have ended and need a usage refresh to release. */
   ended: Amount;
-  /** The part of `ended` that the measured usage certainly includes. */
+  /** Running total of the reservations that a usage refresh has replaced with measured usage. */
   seen: Amount;
-  /** The number of writes with an unknown outcome, and how many can no longer take effect. */
+  /** How many writes ended with an unknown outcome, and how many of those can't commit anymore. */
   unknown: number;
   flushed: number;
 }
@@ -52,7 +52,7 @@ interface Need extends Amount {
 
 /** The quota that is reserved for one command. */
 export interface Hold {
-  /** Growth limits to propose with the command. Set if it only fits by replacing stored keys. */
+  /** How much the command may add under each quota. Set if it fits only by replacing keys. */
   readonly growthMax: readonly Growth[] | undefined;
   /** Releases the reservation. Call it once, when the proposal has ended. */
   release(outcome: "applied" | "rejected" | "unknown"): void;
@@ -70,7 +70,7 @@ type Operation = PutOperation | DeleteOperation;
 
 /** A write is admitted without refreshing the usage only if it would fit this many times. */
 const STALE_MARGIN = 64;
-/** Writes that end during a refresh may count twice, so one refresh isn't always enough. */
+/** Maximum usage refreshes before a write is rejected. One may count other writes twice. */
 const REFRESHES_MAX = 3;
 
 const none: Amount = { keys: 0, bytes: 0 };
@@ -220,7 +220,7 @@ export class Quotas {
     const flushes = rules.some(({ unknown, flushed }) => unknown > flushed);
     const prefixes = rules.map(({ prefix }) => prefix);
     await this.#store.refresh({ prefixes, flushes, deadlineMs }).catch((error: unknown) => {
-      // Only the flush has an unknown outcome. The client's write hasn't been proposed.
+      // Don't report the refresh's unknown outcome: the client's write was never proposed.
       if (codeOf(error) !== "OUTCOME_UNKNOWN") throw error;
       throw new ApiError("OVERLOADED", "earlier writes under the same quota are still unfinished");
     });
@@ -244,7 +244,7 @@ export class Quotas {
         : [`${used[unit]} of ${max} ${unit}, and this write adds ${need[unit]}`];
     });
     const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
-    // Other writes in flight may be using the rest of the quota.
+    // If stored data doesn't explain the rejection, blame the reservations of writes in flight.
     const usage = described.join("; ") || "no quota left because of writes in flight";
     return new ApiError("QUOTA_EXCEEDED", `${name} has ${usage}`);
   }
@@ -278,7 +278,7 @@ async function growthOf(
   return stored.map(({ rule, ...all }) => {
     const own = changes.filter(({ key }) => hasPrefix(key, rule.prefix));
     const growth = atLeast(own.reduce(plus, none), none);
-    // If keys or bytes have no limit, allow their full growth, so they cause no conflicts.
+    // If the quota doesn't limit keys (or bytes), allow the worst-case growth in that unit.
     const keys = rule.quota.keys === undefined ? all.keys : growth.keys;
     return { rule, keys, bytes: rule.quota.bytes === undefined ? all.bytes : growth.bytes };
   });

@@ -57,7 +57,7 @@ export class Rate {
     this.#nowMs = nowMs;
   }
 
-  /** Whether recent usage still counts, so dropping this limiter would let a client exceed it. */
+  /** Whether recent usage still counts against the rate, so this limiter must be kept. */
   get isInUse(): boolean {
     return this.#endMs > this.#nowMs();
   }

@@ -52,7 +52,7 @@ test("work on many items spans several time slices, with at least one item in ea
   );
 });
 
-test("a read waits for only one step of each large batch", async () => {
+test("a read waits for only one short step of each large batch that is being processed", async () => {
   const { scheduler, clock, work } = setUp();
   const items = Array.from({ length: 2 * QUEUE_MS_MAX }, () => 1);
   const batches = [1, 2, 3].map(() => scheduler.reads.map(items, work));

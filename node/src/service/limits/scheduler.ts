@@ -20,7 +20,7 @@ export function onBehalfOf<T>(owner: TaskOwner, work: () => T): T {
   return owners.run(owner, work);
 }
 
-/** The owner that `onBehalfOf` has set for the running code. */
+/** Returns the client on whose behalf the running code works, or null. */
 export function currentOwner(): TaskOwner {
   return owners.getStore() ?? null;
 }
@@ -31,10 +31,10 @@ export const TIME_SLICE_MS = 20;
 export const QUEUE_MS_MAX = 10;
 /** The time that a queue gets even if other queues have used up the time slice. */
 export const QUEUE_GUARANTEED_MS = 2;
-/** `map` yields after this long, so a read waits for only one step of each large batch. */
+/** Work on a long list yields after this long, so that it delays other tasks only briefly. */
 const STEP_MS = 1;
 
-/** While clients wait for their turns, each queue gets only its guaranteed part of a slice. */
+/** Whether clients compete for the node. If so, each task queue gets only its minimum time. */
 interface Contention {
   readonly isContended: boolean;
 }
@@ -124,7 +124,7 @@ export class TaskQueue {
   charge(ms: number): void {
     this.spentMs += ms;
     this.#slice.spentMs += ms;
-    // A slice with time left spans several loop iterations, which saves a callback in each.
+    // Start a new time slice only when this one is used up, to save a callback per loop turn.
     if (!this.hasTime) this.#slice.requestNext();
   }
 

@@ -21,7 +21,7 @@ export class VerificationQueue {
     this.#spent.perSecond = SHARE.msPerSecond;
   }
 
-  /** Whether a verification has to `wait`. */
+  /** Whether a new token verification has to queue, as others wait or their time is used up. */
   get isBusy(): boolean {
     return this.#isServing || this.#spent.waitMs() > 0;
   }
@@ -42,7 +42,7 @@ export class VerificationQueue {
     return addWait(queue, call, (end) => end);
   }
 
-  /** Starts one verification in each turn of the event loop, as far as the share allows. */
+  /** Starts one token verification per event loop turn, while their time budget lasts. */
   readonly #serve = (): void => {
     const waitMs = this.#spent.waitMs();
     if (waitMs > 0) {

@@ -26,9 +26,9 @@ export async function catchUp(
 }
 
 /**
- * Like `catchUp`, for a backup. Entries that this node hasn't applied may be acknowledged writes,
- * and after the loss of a quorum its log may have their only copy. So a stale backup without an age
- * limit fails rather than omitting them.
+ * Waits until this node's state is current enough for a backup. Unapplied entries may be
+ * acknowledged writes, and after the loss of a quorum this log may have their only copy. So a stale
+ * backup without an age limit fails rather than omitting them.
  * @throws ReplicaError as readBarrier, ApiError STALENESS_EXCEEDED
  */
 export async function catchUpForBackup(

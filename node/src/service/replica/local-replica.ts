@@ -59,7 +59,7 @@ export class LocalReplica implements ReplicaPort {
   }
 
   propose(command: Command, deadlineMs: number): Promise<CommandResult> {
-    // A proposal during a read would bypass both the authorizer and the audit log.
+    // Reject writes from a request that was authorized and audited only as a read.
     if (this.#isReadOnly) return Promise.reject(new Error(`a read proposed a ${command.type}`));
     if (this.guard?.hold.isHolding() && changesData(command))
       return this.guard.hold.after(deadlineMs, (leftMs) => this.propose(command, leftMs));
@@ -94,7 +94,7 @@ export class LocalReplica implements ReplicaPort {
   }
 
   events(from: EventPosition, bytesMax: number): Promise<EventsResult> {
-    // The latest revision of an import may be incomplete, and a watch would skip the rest of it.
+    // Serve no events during an import: a watch could skip part of a half-imported revision.
     if (this.driver.isImporting()) return Promise.reject(rejectionOf("IMPORT_IN_PROGRESS", 0));
     return this.#tasks.run(() => this.driver.reader.events(from, bytesMax, "retained"));
   }
@@ -117,11 +117,11 @@ export class LocalReplica implements ReplicaPort {
   }
 
   timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number> {
-    // The running import would overwrite the lease renewal.
+    // Reject lease renewals during an import, which would overwrite them.
     if (request.renews && this.driver.isImporting()) {
       return Promise.reject(rejectionOf("IMPORT_IN_PROGRESS", 0));
     }
-    // The new primary lets the lease expire, so its holder must not believe that it has a lock.
+    // After a failover, reject renewals here: the lease will expire on the new primary cluster.
     if (request.renews && this.driver.status().state.settings.demotedAt !== undefined) {
       return Promise.reject(rejectionOf("DEMOTED", 0));
     }

@@ -15,7 +15,7 @@ test("gets with nearly equal deadlines share a read barrier, and none times out 
   assert.deepEqual(asked, [4_999.7, 20]);
 });
 
-test("gets wait to be batched only after a burst, and never join an earlier read barrier", async (t) => {
+test("gets are delayed for batching only after a burst, and never use a read barrier from before they arrived", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { memory } = new MemoryNode();
   const barriers = t.mock.method(memory, "readBarrier").mock;

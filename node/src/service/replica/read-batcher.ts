@@ -36,7 +36,7 @@ interface Batch {
 /** Implements `ReplicaPort.getMany` synchronously. */
 export function readCurrent(replica: ReplicaService, keys: readonly Uint8Array[]): CurrentRecords {
   const records = replica.reader.getMany(keys);
-  // Storage may have applied more than the driver knows, and the records then show it.
+  // A record can be newer than the replica's last known revision, so report the higher one.
   let revision: number = replica.status().state.revision;
   for (const record of records) {
     if (record !== undefined && record.modRevision > revision) revision = record.modRevision;
@@ -52,7 +52,7 @@ export class ReadBatcher {
   /** The number of gets in `#pending`, and the number whose read barrier is in progress. */
   #gathered = 0;
   #waiting = 0;
-  /** The recent maximum of `#gathered` plus `#waiting`. */
+  /** The recent peak number of gets in flight. */
   #peak = 0;
   #isDue = false;
   #timer: NodeJS.Timeout | undefined;
@@ -95,7 +95,7 @@ export class ReadBatcher {
   }
 
   #flush(): void {
-    // Lower the peak quickly, so that after a burst the few remaining clients wait only once.
+    // Lower the estimate of concurrent gets quickly, so gets after a burst don't keep waiting.
     this.#peak = Math.min(this.#peak * PEAK_DECAY, 8 * this.#gathered);
     this.#gathered = 0;
     this.#isDue = false;

@@ -25,7 +25,7 @@ export function toOrder(key: Uint8Array): string {
   return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }
 
-/** The inverse of `toOrder`. */
+/** Converts a key from its sortable Latin-1 string back to bytes. */
 export function fromOrder(order: string): Uint8Array {
   return Buffer.from(order, "latin1");
 }
@@ -47,12 +47,12 @@ export class Change {
   readonly sub: number;
   /** The revision of the key's previous version, or 0 if there was none. */
   readonly previousRevision: Revision;
-  /** The key (see `toOrder`) up to which the records of following deletes can be read ahead. */
+  /** For a run of deletes: the key up to which their previous values can be read in one scan. */
   readAheadTo = "";
   readonly #ports: ChangePorts;
   #hasPrevious: boolean;
 
-  /** The event isn't retained, because its key is a view that keeps a whole block in memory. */
+  /** Copies the event's fields, because its key would keep a whole storage block in memory. */
   constructor(event: EventPosition & StoredEvent, ports: ChangePorts) {
     this.type = event.type;
     this.order = toOrder(event.key);
@@ -78,7 +78,7 @@ export class Change {
     const found = await this.#at(this.revision);
     if (found !== "compacted") return found;
     const rest = await this.#ports.events({ revision: this.revision, sub: 0 }, 0);
-    // Another member of the shard may have served this read, and may retain more history.
+    // If the member that answered still has this revision, report the next one as the oldest.
     throw compacted(rest.type === "compacted" ? rest.revision : this.revision + 1);
   }
 
@@ -91,7 +91,7 @@ export class Change {
     return found === "compacted" ? null : found;
   }
 
-  /** Returns this change without its previous value, for a watch opened after its compaction. */
+  /** Returns a copy without the previous value, for a watch opened after that was compacted. */
   withoutPrevious(): Change {
     const change = new Change(this, this.#ports);
     change.#hasPrevious = false;

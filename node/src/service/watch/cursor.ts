@@ -16,11 +16,11 @@ export interface WatchRequest {
 /** The matching changes since the previous page. */
 export interface WatchPage {
   readonly changes: readonly Change[];
-  /** The revision up to which the watch is complete after this page and its `rest`. */
+  /** The watch is complete up to this revision once this page and its continuations are read. */
   readonly revision: number;
   /**
-   * Reads the next changes of a revision that is too long for one page. It can be called again.
-   * null: the revision is complete.
+   * Reads the next page of a revision that is too large for one page, and may be called repeatedly.
+   * null if this page completes its revision.
    * @throws ApiError REVISION_COMPACTED
    */
   readonly rest: (() => Promise<WatchPage>) | null;
@@ -31,9 +31,9 @@ export interface Match {
   readonly first: number;
   readonly firstSub: number;
   last: number;
-  /** The position of the range's last event in revision `first`, if `isLong` is set. */
+  /** The position of the range's last event within its first revision, if that is very large. */
   lastSub: number;
-  /** Whether revision `first` is too large to read from the history in one step. */
+  /** Whether the revision of the range's first event is too large for one history read. */
   readonly isLong: boolean;
 }
 
@@ -91,9 +91,9 @@ export class Watch {
   listener: ((watch: Watch) => void) | null = null;
   /** No dispatched revision after this one has an event for the watch. */
   lastMatch = 0;
-  /** The position of the watch's events, if its cursor is at a very large revision. */
+  /** Where the watch's events lie within its next revision, if that revision is very large. */
   longMatch: Match | null = null;
-  /** The watch's index in `range.members`. */
+  /** This watch's index in the list of watches on the same key range. */
   slot = 0;
   readonly #hub: WatchHub;
 
@@ -169,7 +169,7 @@ export class Watch {
   }
 }
 
-/** Yields a page, and then the pages that continue it through `rest`. */
+/** Yields a page of watch events, and then any further pages of the same revision. */
 export async function* pagesFrom(first: WatchPage): AsyncGenerator<WatchPage, void> {
   for (let page: WatchPage | undefined = first; page; page = await page.rest?.()) yield page;
 }

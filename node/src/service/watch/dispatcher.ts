@@ -20,7 +20,7 @@ import { SortedChanges } from "./sorted-changes.ts";
 
 /** Watches that a loop updates in one turn of the event loop. Each may start its stream's work. */
 const WATCHES_PER_TURN = 512;
-/** Skipping this many watches takes about as long as waking one. */
+/** For time slicing: checking this many unaffected watches costs as much as waking one. */
 const VISITS_PER_WAKE = 16;
 /** Maximum heap size of the changes that are matched against watches in one batch. */
 const BATCH_BYTES_MAX = 2 * 2 ** 20;
@@ -32,7 +32,7 @@ const READ_AHEAD_CHANGES_MIN = 32;
 const SHARD_RETRY_MS = 100;
 
 type Range = WatchedRange<Watch>;
-/** Whether revisions are read for the first time, or again for watches that are behind. */
+/** Whether a history scan covers new revisions, or old ones for watches that lag. */
 type Age = "new" | "old";
 
 /** Consecutive changes that are matched against the watched ranges together. */
@@ -60,7 +60,7 @@ export class Dispatcher {
   applied = 0;
   /** No synced watch has an unread event up to this revision. */
   dispatched = 0;
-  /** Matching has begun up to this revision, so a new watch must catch up on those events. */
+  /** The last revision whose matching against watches has begun. New watches catch up to it. */
   #scanned = 0;
   readonly #ports: DispatcherPorts;
   /** The watches that are behind, and wait for the next sweep. */
@@ -76,7 +76,7 @@ export class Dispatcher {
   }
 
   add(watch: Watch): void {
-    // A range object belongs to one index, so a watch from another dispatcher needs a copy.
+    // Copy the key range of a watch from another dispatcher: a range is a node of one tree.
     const own =
       watch.dispatcher === null
         ? watch.range
@@ -86,7 +86,7 @@ export class Dispatcher {
     watch.dispatcher = this;
     watch.longMatch = null;
     watch.slot = range.members.length;
-    // Most ranges have one watch, and `push` would allocate room for 17.
+    // Allocate a one-element array for a range's first watch; `push` would make room for 17.
     if (watch.slot === 0) range.members = [watch];
     else range.members.push(watch);
     watch.lastMatch = this.#scanned;
@@ -132,11 +132,11 @@ export class Dispatcher {
           : await this.#readRevisions(range, from);
     } catch (error) {
       if (!isShardDown(error)) throw error;
-      // Let a history sweep wait for the shard, so the stream's other watches aren't blocked.
+      // The shard is down. Retry in the background, so the stream's other watches can go on.
       if (watch.range === range) this.#settle(watch, false);
       return nothing;
     }
-    // The watched keys moved during the read, so the page lacks the new shard's events.
+    // Discard the page if the keys moved during the read: it lacks the new shard's events.
     if (watch.range !== range) return nothing;
     watch.from = Math.max(from, page.revision + 1);
     this.#settle(watch, page.changes.length > 0 || this.#ports.history.isRecent(watch.from));
@@ -174,7 +174,7 @@ export class Dispatcher {
     return { changes, revision, rest: last.sub < match.lastSub ? rest : null };
   }
 
-  /** Updates a watch's state. @param readsOn its next read is cheap or likely to find events */
+  /** Sets a watch to synced, ready or behind. @param readsOn prefer ready: a read will pay off */
   #settle(watch: Watch, readsOn: boolean): void {
     if (watch.isClosed) return;
     if (watch.from > watch.lastMatch) watch.become("synced");
@@ -251,7 +251,7 @@ export class Dispatcher {
         return { matches: new Map(), upTo: from - 1 };
       }
       if (!(error instanceof ApiError && error.code === "REVISION_COMPACTED")) throw error;
-      // Any range may have had compacted events. Each watch gets the error on its next read.
+      // Events were lost to compaction, so wake all watches: their next read reports the error.
       const upTo = (error.extras.revision ?? 0) - 1;
       const lost = { first: from, last: upTo, firstSub: 0, lastSub: 0, isLong: false };
       for (const range of this.ranges.all()) matches.set(range, lost);
@@ -277,7 +277,7 @@ export class Dispatcher {
         longRevisions.set(next.revision, (longRevisions.get(next.revision) ?? []).concat(changes));
       for (const { order } of changes) bytes += CHANGE_BYTES + order.length;
       [list, next] = [list.concat(changes), step.next];
-      // A batch that starts within a revision stops at its end, so that the scan can finish.
+      // If the batch starts in the middle of a revision, read only to the end of that revision.
       const end = from.sub > 0 ? from.revision : age === "new" ? this.applied : this.#scanned;
       const isEnough = list.length >= this.#matchedRanges || bytes >= BATCH_BYTES_MAX;
       if (revision > end || isEnough || changes.length === 0) return { list, longRevisions, next };
@@ -312,7 +312,7 @@ export class Dispatcher {
   }
 }
 
-/** Visits the watches whose cursors aren't past their range's events, and wakes the chosen ones. */
+/** Wakes each watch that has unread events in a history scan, if `choose` accepts it. */
 async function wakeMatching(scan: Scan, choose: (watch: Watch, match: Match) => boolean) {
   let work = 0;
   for (const [range, match] of scan.matches) {

@@ -13,8 +13,8 @@ import { ApiError } from "../api-error.ts";
  */
 const ELECTION_TIMEOUTS = 5;
 /**
- * The limit for a node that has a leader and is still applying committed entries. A large range
- * delete takes seconds on every node at once, so its clients would find no better one.
+ * How stale a node's data may get before its streams end, while it has a leader and is applying
+ * entries. A large range delete takes seconds on every node, so reconnecting wouldn't help.
  */
 const APPLYING_AGE_MS_MAX = 30_000;
 

@@ -19,7 +19,7 @@ export const CHANGE_BYTES = 128;
 /** Consecutive changes: either whole revisions, or a part of one long revision. */
 export interface Step {
   readonly from: EventPosition;
-  /** Where the next step begins. Its `sub` is 0 unless this step ends within a revision. */
+  /** Where the next read of the history begins, which may be in the middle of a revision. */
   readonly next: EventPosition;
   readonly list: readonly Change[];
 }
@@ -54,7 +54,7 @@ export class History {
     }
     this.#recent.push(step);
     this.#recentChanges += step.list.length;
-    // Limit the number of steps too: a revision can advance without any changes.
+    // Evict old cached reads by their number as well as their size, since some are empty.
     const recent = this.#recent;
     while (Math.max(this.#recentChanges, recent.length) > RECENT_MAX && recent.length > 1) {
       this.#recentChanges -= this.#recent.shift()?.list.length ?? 0;
@@ -70,7 +70,7 @@ export class History {
       return step;
     };
     const cached = this.#findRecent(at.revision) ?? this.#findOlder(at);
-    // Other clients' watches wait for the slot, so the read must not wait for this client's turn.
+    // Run the read on behalf of no client, so that one client's throttling can't delay others.
     const loadNow = (): Promise<Step> => onBehalfOf(null, load);
     return cached ?? (await this.#reads.run(null, Number.POSITIVE_INFINITY, loadNow));
   }

@@ -58,7 +58,7 @@ interface WatchPorts {
 export class Watches {
   readonly #ports: WatchPorts;
   readonly #dispatcher: Dispatcher;
-  /** The per-shard feeds, which replace `#dispatcher` on a node that routes requests. */
+  /** The event sources for watches in a sharded store. null if this node doesn't route. */
   #feeds: ShardFeeds | null = null;
   readonly #failureListeners = new Set<(error: unknown) => void>();
   /** The read barriers that begin in the next turn of the event loop, by their deadline. */
@@ -202,7 +202,7 @@ export class Watches {
         const why = `limits.watchesMax is ${limits.watchesMax}, and the rest is for others`;
         throw new ApiError("OVERLOADED", `this client has ${own} of ${this.#open} watches; ${why}`);
       }
-      // Like a large request, a watch is rejected early, so that its client can still make calls.
+      // Reserve as a large request, so watches can't take the memory for the client's small calls.
       memory.streams.reserve(identity, bytesOf(range), SMALL_REQUEST_BYTES);
     } catch (error) {
       clients.closeWatch(identity);

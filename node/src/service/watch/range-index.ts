@@ -21,7 +21,7 @@ export class WatchedRange<Member> {
   readonly end: string | null;
   readonly only: Change["type"] | null;
   members: Member[] = [];
-  // Only `RangeIndex` uses the remaining fields.
+  // The remaining fields make this range a node of the interval tree.
   left: Tree<Member> = null;
   right: Tree<Member> = null;
   height = 1;

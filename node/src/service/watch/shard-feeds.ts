@@ -19,7 +19,7 @@ import { History } from "./history.ts";
 import type { WatchedRange } from "./range-index.ts";
 import { ValueReadAhead } from "./read-ahead.ts";
 
-/** The feed limit. Beyond it, watches on a new set of several shards use the all-shards feed. */
+/** Maximum event feeds. Beyond it, multi-shard watches share the feed of all shards. */
 const FEEDS_MAX = 48;
 const NARROW_MS = 100;
 
@@ -175,7 +175,7 @@ export class ShardFeeds {
   }
 }
 
-/** An empty range has no events, but it still needs a shard for its progress. */
+/** Returns a watch's key interval. An empty range counts as one key, so that it has a shard. */
 function intervalOf({ start, end }: WatchedRange<Watch>): Interval {
   return end === null || end <= start ? keyInterval(start) : { start, end };
 }

@@ -116,7 +116,7 @@ export class WatchStream {
   #isInRevision = false;
   /** The promise of the last task passed to `inOrder`. It never rejects. */
   #sending: Promise<void> = Promise.resolve();
-  /** The highest revision that a message has reported to the client. See `report`. */
+  /** The highest revision that any message on this stream has reported to the client. */
   #reportedRevision = 0;
   /** The number of progress requests that have no response yet. */
   #progressRequests = 0;
@@ -183,7 +183,7 @@ export class WatchStream {
     return Math.max(revision, this.#sharedRevision);
   }
 
-  /** The revision that all watches share. 0 with shards, where sharing could skip events. */
+  /** The minimum revision for new watches and progress. 0 with shards, to not skip events. */
   get #sharedRevision(): number {
     return this.#ports.hub.isSharded() ? 0 : this.#reportedRevision;
   }
@@ -211,7 +211,7 @@ export class WatchStream {
     while (performance.now() < endsAtMs && this.#isOpen) {
       const wanted = Math.max(revision, this.#reportedRevision);
       for (const watch of this.#future) {
-        // Send no progress: on a reconnect, even watches that start later would resume from it.
+        // Report no progress if a watch starts in the future: a reconnect would start it early.
         if ((watch.start ?? 0) > wanted + 1) return;
         this.#future.delete(watch);
       }
@@ -327,7 +327,7 @@ export class WatchStream {
     this.#authorized = caller.identity;
   }
 
-  /** Sends a page, and then the pages that continue it through `rest`. */
+  /** Sends a page of watch events, and then any further pages of the same revision. */
   async #sendPages(watch: Watch, encoder: Encoder, first: WatchPage): Promise<void> {
     const { connection } = this.#client;
     try {
@@ -420,7 +420,7 @@ export class WatchStream {
     });
   }
 
-  /** Sends a page and its `rest` as one message, with one batch in memory at a time. */
+  /** Sends a revision of several pages as one message, with one batch in memory at a time. */
   async #sendLong(watch: Watch, encoder: Encoder, page: WatchPage): Promise<void> {
     if (!this.#continues(watch)) return;
     const read: EventSource<unknown>["read"] = async (purpose, visit) => {

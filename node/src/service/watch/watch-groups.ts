@@ -61,7 +61,7 @@ export function groupWatches<M extends Member>(
   ranges: readonly Watched<M>[],
   lagOf: (member: M) => number,
 ): readonly WatchGroup[] {
-  // The slowest groups are in the slowest ranges, which are much cheaper to find.
+  // Find the ranges with the most lag first, and group only their watches, which is cheaper.
   const lags = ranges.map((range) => ({
     range,
     behind: range.members.reduce((most, member) => Math.max(most, lagOf(member)), 0),

@@ -162,7 +162,7 @@ test("an empty store is split among its shards alphabetically", () => {
   );
 });
 
-test("a size census of many partitions has few chunks, and a large partition gets its own", () => {
+test("a shard's size measurement groups many partitions into few chunks, but keeps a large one separate", () => {
   const { chunks } = new World(1, [
     ...uniform(9000, 0.01, 0),
     [50, 0],

@@ -26,7 +26,7 @@ const TOLERANCE = 1.3;
 /** The size and request rate below which a shard is never considered overloaded. */
 const SIGNIFICANT = { bytes: 64 * 1024 * 1024, requests: 200 };
 export const MOVE_BYTES_MAX: number = 256 * 1024 * 1024;
-/** A shard with this many ranges gets no more, except from a shard that must give them up. */
+/** Balancing moves no further ranges to a shard that already has this many. */
 export const RANGES_MAX = 256;
 /** A new shard is filled up to this fraction of the mean shard size. */
 const FILLED = 0.8;
@@ -132,7 +132,7 @@ export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
     const range = chooseRange(facts, offer, target);
     if (range !== null) return propose(source, range, { to: target.shard, reason: "fill" });
   }
-  // An alphabetical split for the new shards may have left an older shard without a range.
+  // Give a range to any shard that has none, even an old one that lost its own to new shards.
   const older = facts.surveys.filter(({ shard }) => facts.map.shards[shard]?.phase === "active");
   const empty = [target, ...older].find(({ owned }) => owned.length === 0);
   return empty === undefined ? null : presplit(facts, empty);
@@ -218,7 +218,7 @@ function chooseRange(facts: BalanceFacts, offer: Offer, target: Survey): Interva
     if (!hasSpaceFor(target, bytes)) return false;
     return isFill || (bytes <= MOVE_BYTES_MAX && measure(other, source, run) <= headroom);
   };
-  // Among equally good runs, prefer the last: it tends to leave the source's range in one piece.
+  // Among equally good ranges, move the last, which tends to leave the source unfragmented.
   const error = ({ weight }: Run): number => Math.round((20 * Math.abs(weight - wanted)) / wanted);
   const runs = [wanted, wanted / 4].flatMap((weight) =>
     groups.flatMap((one) => runsOf(one, weight)),
@@ -232,7 +232,7 @@ function chooseRange(facts: BalanceFacts, offer: Offer, target: Survey): Interva
   );
 }
 
-/** Returns for each item the longest run that ends with it within `weightMax`, or the item. */
+/** For each partition, returns the longest run of neighbors ending there that fits `weightMax`. */
 function runsOf(items: readonly Run[], weightMax: number): readonly Run[] {
   const runs: Run[] = [];
   const window: Run[] = [];

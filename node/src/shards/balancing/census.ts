@@ -21,7 +21,7 @@ export const BOUND_LENGTH_MAX = 512;
 const KEYS_PER_STEP = 512;
 /** Target number of chunks in a census. At twice this number, small neighbors are merged. */
 const CHUNKS = 512;
-/** Pauses, so that a scan runs 1/4 of the time, and rescans of unchanged ranges take 1/50. */
+/** Pause lengths as multiples of work time: between scan steps, and between complete scans. */
 const REST_FACTOR = { step: 3, walk: 50 };
 /** How long a caller waits for a key scan before it gets the previous result instead. */
 const WAIT_MS = 500;

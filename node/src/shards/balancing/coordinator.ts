@@ -32,7 +32,7 @@ import {
 } from "./balancer.ts";
 import { survey } from "./survey.ts";
 
-/** How often the shards are measured while the shard map calls for moves, and otherwise. */
+/** How often the shards are measured: `busy` while moves are pending, and `idle` if none are. */
 const SURVEY_MS = { busy: 500, idle: 10_000 };
 /** The wait after a load-balancing move, so that the load meters can show its effect. */
 const SETTLE_MS = 30_000;
@@ -61,7 +61,7 @@ function areSameMembers(one: readonly ShardMember[], other: readonly ShardMember
   return one.length === other.length && one.every(isSame);
 }
 
-/** Returns the requested move to keep after a cancellation. An admin's cancel clears its own. */
+/** Returns the move request to keep after a cancellation, dropping that of the canceled move. */
 function laterGoal({ goal, cancelReason }: ShardMap, move: Move): ShardMap["goal"] {
   const isSame = goal?.to === move.to && encloses(goal, move);
   return isSame && cancelReason !== CANCELED_BY_ADMIN ? null : goal;
@@ -218,7 +218,7 @@ export class Coordinator {
     if (this.#setup.runtime.wallMs() < last.decided.atMs + map.retainMs) return null;
     const revision = Math.max(last.floor, ...last.past.map(({ until }) => until));
     await Promise.all(shards.map((shard) => shard.step({ type: "forget", revision })));
-    // Advance shard 0, because clients may have seen the removed shard's latest revision.
+    // Raise shard 0's revision to the highest one, so clients never see the revision go back.
     await this.#topology.home.advanceTo(this.#topology.revision);
     return { shards: map.shards.slice(0, -1) };
   }

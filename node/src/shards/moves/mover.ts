@@ -7,11 +7,11 @@ import { stateOf, type Topology } from "../routing/topology.ts";
 import { BACKGROUND_MS, TICK_MS } from "../tasks.ts";
 import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
 
-/** Initial limit on a move's write freeze if the target is slow, unless elections take longer. */
+/** How long a move may block writes at first. Half an election timeout applies if it's longer. */
 const FREEZE_MS_MAX = 500;
 /** How often a move's write freeze limit may double, so that slow shards can finish the move. */
 const FREEZE_DOUBLINGS_MAX = 3;
-/** After a write freeze times out, the range accepts writes for this multiple of its length. */
+/** A move waits this multiple of its time limit for blocking writes before it blocks them again. */
 const THAWED_FACTOR = 4;
 /** How often an idle shard advances its revision to match the other shards. */
 const CLOCK_MS = 1000;

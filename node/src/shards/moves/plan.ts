@@ -23,9 +23,9 @@ export interface Facts {
 }
 
 export interface TargetFacts extends Facts {
-  /** The target shard's revision at the time of its state `own`. */
+  /** The target shard's revision at the time when its sharding state was read. */
   readonly revision: number;
-  /** False for a while after a write freeze, so that a slow move can't block writes forever. */
+  /** Whether the move may block writes now. False for a while after it last did so. */
   readonly mayFreeze: boolean;
 }
 
@@ -55,7 +55,7 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   }
   const { move, cursor, keys, bytes } = incoming;
   const source = states[move.from];
-  // Only the source decides a move's outcome, and no other until a released range is adopted.
+  // Once the source has decided the move, adopt the range if it was released, or discard it.
   if (source === undefined || source.decided.move >= move.id) {
     const until = source?.decided.move === move.id ? source.decided.until : null;
     return at(

@@ -11,7 +11,7 @@ import { highestRevision, type ShardSet, type Topology } from "./topology.ts";
 export class Feed {
   readonly #topology: Topology;
   readonly #shards: readonly ShardClient[];
-  /** The value of `Topology.floor` when the feed was opened. */
+  /** The revision before which events could be on a removed shard, when the feed was opened. */
   readonly #floor: number;
   readonly #stops: readonly (() => void)[];
   readonly #advancing = new Set<ShardClient>();

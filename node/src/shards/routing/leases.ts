@@ -45,7 +45,7 @@ export class ShardedLeases {
     this.#reads = reads;
   }
 
-  /** Reads leases from shard 0. A guest row there is left from an ended lease, and is skipped. */
+  /** Reads leases from shard 0, skipping rows that only track leftover keys of an ended lease. */
   async get(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {
     const rows = await this.#topology.home.call("getLeases", ids, this.#topology.deadline(READ_MS));
     return rows.map((row) =>
@@ -94,7 +94,7 @@ export class ShardedLeases {
     });
   }
 
-  /** Extends each lease's span, its recorded key ranges, to the keys about to be attached. */
+  /** Extends the key range that shard 0 records for each lease to the keys about to be attached. */
   async prepare(puts: ReturnType<typeof leasedPuts>, deadline: Deadline): Promise<void> {
     const { home, map } = this.#topology;
     const wanted = new Map<bigint, Interval>();
@@ -154,7 +154,7 @@ export class ShardedLeases {
     await this.#endGuests(shards, { lease, deletions: [] }, deadline).catch(tolerate);
   }
 
-  /** Ends a lease's guest records on other shards. @returns whether one still has to be ended */
+  /** Deletes an ended lease's keys on these shards. @returns whether some are still left */
   async #endGuests(
     shards: readonly ShardClient[],
     { lease, deletions }: { readonly lease: bigint; readonly deletions: Deleted[] },
@@ -163,7 +163,7 @@ export class ShardedLeases {
     const left = shards.map(async (shard) => {
       await shard.readBarrier(deadline);
       const [guest] = await shard.call("getLeases", [lease], deadline);
-      // Read the guest before checking the lease: the ID may have been reused, with new keys.
+      // Read the shard's lease row before checking expiry, so a reused ID's new keys survive.
       if (guest === undefined || !isGuest(guest) || (await this.remainingMs(lease)) > 0)
         return false;
       const result = await shard.step(

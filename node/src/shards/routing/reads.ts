@@ -88,7 +88,7 @@ export class Reads {
     });
     await Promise.race([found.promise, Promise.allSettled(barriers)]);
     if (revision > topology.revision) await Promise.all(barriers);
-    // The barriers can reveal further shards, as after a restart with an old state.
+    // If the responses revealed shards that this node didn't know of, ask those too.
     if (topology.shards.some((shard) => !asked.includes(shard))) return await this.exists(revision);
     return revision <= topology.revision;
   }

@@ -67,7 +67,7 @@ export interface Router {
 export interface RoutedRequest {
   /** The request's keys. If empty, it concerns leases or the whole store, and goes to shard 0. */
   readonly ranges: readonly KeySpan[];
-  /** Only `read` and `splitWrite` may span partitions, and only writes may propose. */
+  /** The request's kind. Only "read" and "splitWrite" may span partitions; reads can't propose. */
   readonly access: "read" | "atomicRead" | "write" | "splitWrite";
   /** The client whose disk allowance the request's proposals count against. */
   readonly writer: ClientIdentity | null;
@@ -88,11 +88,11 @@ export class RoutedReplica implements ReplicaPort {
   readonly #intervals: readonly Interval[];
   /** The keys whose owning shards serve the request, or null if shard 0 serves it. */
   #scope: Interval | null = null;
-  /** The shard map that `#scope` was derived from. */
+  /** The shard map that was used to decide which shards serve this request. */
   #map: ShardMap | null = null;
   /** A revision that includes all writes that this request has waited for. */
   #floor = 0;
-  /** Whether reads must use `#floor`, a revision that all of the request's shards have reached. */
+  /** Whether reads must use one fixed revision that all of the request's shards have reached. */
   #isPinned = false;
   /** The shard that applied the last proposal. */
   #applier: ShardClient;
@@ -146,14 +146,14 @@ export class RoutedReplica implements ReplicaPort {
     const deadline = this.#topology.deadline(deadlineMs);
     let floor = 0;
     const catchUp = async (shards: readonly ShardClient[]): Promise<StateAge | null> => {
-      // Reset on each attempt: the keys' new shard may still write below the old shard's revision.
+      // Forget the last attempt's revision: if the keys moved, their new shard may be behind it.
       floor = 0;
       if (stale !== null && shards.length === 1) {
         return (await first(shards).call("boundAge", stale, deadline)) ?? "unknown";
       }
       if (revision === null) floor = await reads.snapshot(shards, deadline);
       else {
-        // A read at a given revision needs the barriers only to learn of compactions.
+        // The revision is given, so run read barriers only to learn whether it was compacted.
         await Promise.all(shards.map((one) => one.readBarrier(deadline)));
         floor = Math.min(...shards.map(({ position }) => position.revision));
       }
@@ -192,7 +192,7 @@ export class RoutedReplica implements ReplicaPort {
     revision: Revision | null,
     window: HistoryWindow,
   ): Promise<GetResult> {
-    // The empty key never exists. It's read to pick or check a revision for the request's keys.
+    // A read of the empty key only checks a revision, so send it to the request's own shard.
     const start = this.#scope?.start ?? "";
     if (key.length === 0 && start !== "") {
       const result = await this.getAt(fromBound(start), revision, window);
@@ -280,7 +280,7 @@ export class RoutedReplica implements ReplicaPort {
       if (client != null) this.#router.dryRun.note(map.prefixes, client, names);
     }
     const [one = keyInterval(head.start)] = intervals;
-    // The default partition isn't contiguous: other partitions lie between its keys.
+    // An atomic request on keys outside all prefixes is routed by its first range alone.
     const isScattered = isSharded && isAtomic && partitionOf(map.prefixes, one.start).isDefault;
     this.#scope = isKey || isScattered ? one : intervals.reduce(hull, one);
     this.#map = map;

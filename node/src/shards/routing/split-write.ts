@@ -118,7 +118,7 @@ export class SplitWrite {
       const done = `the request was partly applied (changed keys: at least ${changes})`;
       throw new ReplicaError("OUTCOME_UNKNOWN", `${done}; another part failed with ${why}`);
     }
-    // One part's late outcome must not be reported as the outcome of the whole request.
+    // Drop the failed part's eventual outcome, which would be mistaken for the whole request's.
     if (error instanceof ReplicaError) error.late = null;
     if (error !== undefined || this.#failed === null) throw error;
     return this.#failed;
@@ -155,7 +155,7 @@ function commandFor(whole: Splittable, part: readonly Item[]): Command {
   if (whole.type === "batch") {
     return { ...whole, operations: part.flatMap(({ operation }) => operation ?? []) };
   }
-  // Use a transaction, because the default partition can have several ranges.
+  // A shard may own several pieces of the range, so delete them all in one transaction.
   const success = part.map(({ start, end }) => {
     const range = { start: fromBound(start), end: fromBound(end) };
     return { type: "delete", range, returnsPrevious: false } as const;

@@ -63,8 +63,8 @@ export class Topology {
   /** A counter that increases whenever a shard gains or loses a range. */
   layout = 0;
   /**
-   * The revision before which events may be on a removed shard. Each shard rejects such reads
-   * itself, but the replica that this node reads can lag behind the one that reported the map.
+   * Events before this revision may have been on a removed shard, so they can't be served. Shards
+   * check that too, but a lagging replica may not know of the removal yet.
    */
   floor = 0;
   /** Notified when any shard's state changes, and at each tick. */
@@ -246,7 +246,7 @@ export class Topology {
     return found;
   }
 
-  /** Returns a key's ownership periods, oldest first, each with its current or next shard. */
+  /** Returns the periods in which shards owned a key, each with its owner or its recipient. */
   #tenuresOf(key: string): readonly (Tenure & { readonly holder: number })[] {
     const tenures = this.shards.flatMap((shard) => {
       const { owned, past } = stateOf(shard);
@@ -275,7 +275,7 @@ export class Topology {
       this.map = now.map;
       this.connect();
     }
-    // An unreachable shard may have released a range and since dropped its record of that.
+    // Recheck all keys' owners if this node may have missed a move that the shard has forgotten.
     if (
       before === null ||
       this.floor > floor ||
@@ -294,7 +294,7 @@ export class Topology {
   }
 }
 
-/** Returns the shards' highest `floor` if any state still lists a removed shard, or else 0. */
+/** Returns the oldest revision with complete events if a shard missed a shard's removal, or 0. */
 export function removalFloor(states: readonly ShardState[]): number {
   const { shards } = states.reduce((a, b) => (b.map.version > a.map.version ? b : a)).map;
   const isLagging = ({ map }: ShardState): boolean =>

@@ -151,9 +151,9 @@ interface Methods {
   readBatch: [{ readonly range: Interval; readonly cursor: CopyCursor }, CopiedBatch | null];
   census: [null, Census];
   load: [null, Load];
-  /** Responds with the current values of these two fields of the member's report. */
+  /** Responds with the shard's current quota usage and its latest committed or canceled move. */
   usage: [null, Pick<Report, "usage" | "decidedMove">];
-  /** The three snapshot calls go to one member, and identify a snapshot by its pause revision. */
+  /** Opens a backup snapshot on one member, identified by the revision at which writes paused. */
   openSnapshot: [number, Readonly<Record<"revision" | "index" | "term", number>>];
   readSnapshot: [{ readonly pause: number; readonly sequence: number }, Uint8Array | null];
   closeSnapshot: [number, null];

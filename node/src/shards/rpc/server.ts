@@ -41,7 +41,7 @@ interface Call<M extends Method> {
   readonly id: number;
   readonly method: M;
   readonly deadlineMs: number;
-  /** The log index at which the router has seen the shard. It must not get an older state. */
+  /** The highest log index that the router has seen. The call must not read an older state. */
   readonly minIndex: number;
   readonly request: RequestOf<M>;
 }

@@ -170,7 +170,7 @@ export class ShardClient {
     return this.#callLocal(local[method], request, deadline);
   }
 
-  /** Like `call`, but always sends to the leader, even for this node's own shard. */
+  /** Makes a call over the network to the shard's leader, even for this node's own shard. */
   async callLeader<M extends Method>(
     method: M,
     request: RequestOf<M>,
@@ -213,12 +213,12 @@ export class ShardClient {
   /** Updates the quota usage in `report`, so that it's at least as recent as `position`. */
   async refreshUsage(deadline: Deadline): Promise<void> {
     const current = await this.call("usage", null, deadline);
-    // Update the link's report too, or `#choose` would restore the older values.
+    // Update the connection's cached report too, or it would later overwrite the new usage.
     if (this.#best?.report) this.#best.report = { ...this.#best.report, ...current };
     this.report &&= { ...this.report, ...current };
   }
 
-  /** @param revision one that a shard has reached; a client's value could exhaust the revisions */
+  /** Raises the shard's revision. @param revision one that a shard has reached, not a client's */
   async advanceTo(revision: number): Promise<void> {
     this.#wantedRevision = Math.max(this.#wantedRevision, revision);
     while (this.position.revision < revision) {

@@ -104,7 +104,7 @@ test("a replica reports its hash at a checkpoint that it has applied", () => {
   assert.deepEqual(reports, [{ hash: actual, isCopy: false }, null, null]);
 });
 
-test("a state from a snapshot is unconfirmed until it passes a hash check at a later entry", () => {
+test("a state installed from a snapshot counts as unverified until its hash matches at a later log entry", () => {
   const { store: sender } = beforeVerdict(1);
   const disk = newDisk(2);
   const receiver = openOn(disk);

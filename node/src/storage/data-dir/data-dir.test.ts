@@ -94,7 +94,7 @@ describe("data directory", () => {
     });
   });
 
-  it("a node joins only under the admitted incarnation, which a restart replaces", async () => {
+  it("a node joins only with the random instance ID that the cluster admitted, and a restart changes that ID", async () => {
     await withPath((path) => {
       const clusterId = toClusterId("ab".repeat(16));
       const directory = open(path);

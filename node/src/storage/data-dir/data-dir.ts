@@ -72,8 +72,8 @@ export class DataDir {
   readonly options: DataDirOptions;
   readonly #lock: DirectoryLock;
   /**
-   * The incarnation of a blank node. It isn't stored until the node joins, so a copy of a blank
-   * directory gets another one, and a join request is valid for one start of one blank node.
+   * A random ID for this start of a blank node. It isn't stored until the node joins, so a copy of
+   * a blank directory gets another one, and a join request is valid for only one start of one node.
    */
   readonly #blankIncarnation: Incarnation = toIncarnation(randomBytes(16).toString("hex"));
   #identity: Identity | null;
@@ -90,7 +90,7 @@ export class DataDir {
     return this.#identity;
   }
 
-  /** The incarnation ID under which a cluster admits, or has admitted, this node. */
+  /** The random ID of this data directory, under which a cluster admits this node. */
   get incarnation(): Incarnation {
     return this.#identity?.incarnation ?? this.#blankIncarnation;
   }
@@ -187,7 +187,7 @@ export class DataDir {
       );
       realFiles.removeTree(`${this.path}/${UNFINISHED_MEMBER_DIRECTORY}`);
     }
-    // A blank node has no data, so a key ring that it once had must not rule out another.
+    // Forget which encryption keys a blank node used, so that it can start with different ones.
     if (!isMember && names.includes(KEY_USE_FILE)) {
       realFiles.unlink(`${this.path}/${KEY_USE_FILE}`);
       realFiles.syncDirectory(this.path);

@@ -12,7 +12,7 @@ export const KEY_USE_FILE = "keys-in-use";
 /** The file that lists the login tokens that are in use. Written by auth/. */
 export const LOGINS_FILE = "logins";
 
-/** The directory of a standby's state, built from an archive. It doesn't make a member. */
+/** The directory where a standby rebuilds the state from backups. It doesn't count as a member. */
 export const STANDBY_DIRECTORY = "standby";
 
 export const FORMAT_FILE = "FORMAT";

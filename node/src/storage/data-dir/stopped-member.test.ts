@@ -1,4 +1,4 @@
-// Tests on a real disk that a salvage applies the whole log and changes no source file.
+// Tests on a real disk that recovering a stopped member applies its log and changes no file.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
@@ -51,7 +51,7 @@ function fingerprintOf(path: string): readonly string[] {
   });
 }
 
-/** Salvages a member, and asserts that its directory is unchanged, even after a failure. */
+/** Recovers a stopped member's data, and asserts that its directory is unchanged in any case. */
 async function salvage(t: TestContext, path: string) {
   const before = fingerprintOf(path);
   let member: StoppedMember | null = null;
@@ -75,7 +75,7 @@ function editSegment(path: string, edit: (bytes: Buffer) => void): void {
   fs.writeFileSync(join(path, "member/log", name), bytes);
 }
 
-test("a salvage applies the whole log, except entries that a later leader replaced", async (t) => {
+test("recovering a stopped member's data applies its whole log, except entries that a later leader replaced", async (t) => {
   const replacing = putEntries(50, 55, { term: 3 });
   const path = await makeMember(t, PUTS, replacing);
   const found = await salvage(t, path);
@@ -102,7 +102,7 @@ test("a torn write at the end of the log is ignored and left in place", async (t
   assert.deepEqual([found.lastIndex, found.revision, found.tornBytes > 0], [59, 59, true]);
 });
 
-test("a salvage reports damage instead of silently returning less data", async (t) => {
+test("recovering a stopped member's data reports damage instead of silently returning less data", async (t) => {
   const intact = await makeMember(t, PUTS.slice(0, 30), PUTS.slice(30, 40), PUTS.slice(40));
   const damages: readonly ((path: string) => void)[] = [
     (path) => editSegment(path, (bytes) => bytes.fill(0, 100_000, 102_000)),
@@ -128,7 +128,7 @@ test("a state that fails a hash check in the log is rejected", async (t) => {
   await assert.rejects(salvage(t, path), { code: "CORRUPT", message: /diverged .* entry 1024/ });
 });
 
-test("a salvage uses an installed snapshot as soon as the CURRENT file names it", async (t) => {
+test("recovering a stopped member's data uses an installed snapshot as soon as the CURRENT file names it", async (t) => {
   const path = await makeMember(t, PUTS);
   const engine = await RocksEngine.open(join(path, "member/state-2"), ROCKS_DEFAULTS);
   const state = StateMachine.open(engine);
@@ -144,7 +144,7 @@ test("a salvage uses an installed snapshot as soon as the CURRENT file names it"
   assert.equal(inspectDataDirectory(path).state, "damaged");
 });
 
-test("a salvage rejects a running member, and no node can start during a salvage", (t) => {
+test("data can't be recovered from a running member, and no node can start on a directory during recovery", (t) => {
   const path = temporary(t);
   const directory = openDataDir(path, { name: "node-1" });
   directory.bootstrap(ADDRESSES);

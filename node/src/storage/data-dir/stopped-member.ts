@@ -56,14 +56,14 @@ export interface SalvagedState extends MemberSummary {
   readonly unconfirmedEntries: number;
 }
 
-/** The data that a recovery starts with. The member's fields are absent if there was none. */
+/** The data that a recovered cluster starts with. Member fields are absent if none survived. */
 export interface Salvaged extends Partial<SalvagedState> {
-  /** Whether the member or the archive had the newest data. `reason` compares the two. */
+  /** Whether the data came from the stopped member or the backup archive, whichever was newer. */
   readonly source?: "member" | "archive";
   readonly reason?: string;
   /** The new cluster begins at this revision or later. */
   readonly firstRevision?: number;
-  /** Whether the new cluster starts demoted (read-only), although its data isn't demoted. */
+  /** Whether the new cluster starts read-only, although the recovered data isn't marked so. */
   readonly isReadOnly?: boolean;
 }
 

@@ -44,7 +44,7 @@ export class RocksLoader implements EngineLoader {
     if (this.#rows.length < rowBytes) this.#replaceRows(Math.max(rowBytes, tableBytes));
     this.#append(key);
     this.#append(value);
-    // Finish now: several copies of such a large row would exceed the write buffer memory.
+    // Flush a row larger than a table file at once, so that its copies don't pile up in memory.
     if (rowBytes > tableBytes) this.finish();
   }
 

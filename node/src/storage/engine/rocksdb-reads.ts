@@ -6,7 +6,7 @@ import type { StorageAddon } from "../../native/index.ts";
 export type DatabaseContext = ReturnType<typeof binding.db_init>;
 type Items = readonly (Uint8Array | undefined)[];
 
-/** Like `EngineIterator`, but unchecked: it must be open, and can't seek before its range. */
+/** A RocksDB iterator without safety checks: never use it closed, or seek before its range. */
 export interface RawIterator {
   /** Returns the next rows as alternating keys and values. */
   next(rowsMax: number): Items;

@@ -20,7 +20,7 @@ function toNumber({ log, bytes }: LogEnd): number {
   return log * 1_000_000 + bytes;
 }
 
-test("a durable-end file without records points to the start of the write-ahead log", () => {
+test("if no durable position was recorded yet, the write-ahead log counts as durable only up to its start", () => {
   const files = filesOf(1);
   assert.deepEqual(WalEndFile.open(files, PATH).read(), { log: 0, bytes: 0 });
 });
@@ -36,7 +36,7 @@ test("the furthest recorded log position is used, whether or not its record was 
   assert.deepEqual(file.read(), { log: 9, bytes: 11 });
 });
 
-test("a torn record in the durable-end file leaves the previous synced record intact", () => {
+test("a torn write of the write-ahead log's durable position leaves the previously synced position intact", () => {
   const files = filesOf(1);
   for (let bytes = 1; bytes <= 6; bytes += 1) {
     const before = bytes === 1 ? new Uint8Array(0) : readWhole(files, PATH);

@@ -121,11 +121,11 @@ function tune(context: DatabaseContext, options: RocksOptions): number {
     // The binding compresses the lower levels even with `compression: false`.
     "compression_per_level=kNoCompression",
     `level0_file_num_compaction_trigger=${2 * scale}`,
-    // Keep the base level small: new files span all key tags, so each compaction rewrites it.
+    // Keep the base level small: new files overlap all of it, so each compaction rewrites it.
     `max_bytes_for_level_base=${Math.floor(memtableBytes / scale)}`,
-    // Split files by key tag. Most tags are append-only, so their files move down unchanged.
+    // Split files by the key's first byte, so append-only key types move down without rewrites.
     "sst_partitioner_factory={id=SstPartitionerFixedPrefixFactory;length=1}",
-    // This shrinks the index blocks. Unless they fit in the cache, every lookup reads one.
+    // Shrink the index blocks so that they fit in the cache, or each lookup reads one from disk.
     "block_based_table_factory={index_block_restart_interval=16}",
     // By default, RocksDB's manifest file grows to 1 GiB, and a restart reads all of it.
     `max_manifest_file_size=${memtableBytes}`,
@@ -189,7 +189,7 @@ export class RocksEngine implements Engine {
         mergeOperator: "uint64add",
       });
       const flushBytes = tune(context, options);
-      // Loaded table files are as large as those that RocksDB's compactions write.
+      // Bulk loads write table files of the same size as RocksDB's compactions do.
       const tableBytes = options.memtableBytes / 8;
       return new RocksEngine(path, context, { log: new RocksWal(path), flushBytes, tableBytes });
     } catch (cause) {
@@ -215,7 +215,7 @@ export class RocksEngine implements Engine {
     if (keys.length === 0) return [];
     try {
       const rows = this.#reads.getMany(keys, msMax);
-      // The first row has no time limit, so that reads make progress on a slow disk.
+      // If time ran out before any row, read one without a limit, so slow disks make progress.
       return rows.length > 0 ? rows : this.getMany(keys.slice(0, 1));
     } catch (cause) {
       throw toStorageError(this.path, `read ${keys.length} keys`, cause);
@@ -329,7 +329,7 @@ export class RocksEngine implements Engine {
   }
 
   #assertOpen(): void {
-    // After the close, the native code would read freed memory.
+    // Reject calls on a closed database, because the native code would read freed memory.
     if (this.#isClosed) throw new StorageError("CLOSED", `${this.path}: the engine is closed`);
   }
 }

@@ -46,7 +46,7 @@ class FrameTable {
     this.#end += 1;
   }
 
-  /** Drops the frames from `index` on. The frame with the preceding entry keeps its count. */
+  /** Drops the frames that start at or after `index`. A frame that spans it stays unchanged. */
   cutFrom(index: number): void {
     while (this.#end > this.#start && (this.#firstIndex[this.#end - 1] ?? 0) >= index) {
       this.#end -= 1;

@@ -115,7 +115,7 @@ export class SegmentedLog {
     return new SegmentedLog({ files, directory, options }, contents);
   }
 
-  /** Like `open`, but ignores what a crash left behind instead of removing it. */
+  /** Opens the log for reading. It ignores what a crash left behind, and changes no file. */
   static openReadOnly(
     files: Files,
     directory: string,
@@ -196,9 +196,9 @@ export class SegmentedLog {
   }
 
   /**
-   * Like `append`, but asynchronous. `done` is called once, with the error if there was one. Until
-   * then, reads don't see the new entries and no other change is allowed, because a frame is
-   * written only after the previous one is durable.
+   * Writes one group commit and syncs it in the background. `done` is called once, with the error
+   * if any. Until then, reads don't see the new entries and no other change is allowed, because a
+   * frame is written only after the previous one is durable.
    */
   appendLater(
     hardState: HardState | null,
@@ -237,7 +237,7 @@ export class SegmentedLog {
     });
   }
 
-  /** Like `read`, for applying entries in order. Most come from the cache, which drops them. */
+  /** Returns the next entries to apply, removing them from the cache or reading them from disk. */
   take(from: number, to: number, bytesMax: number): readonly EntryBlock[] {
     const blocks = this.#unapplied.take(from, to, bytesMax);
     if (blocks.length > 0) return blocks;
@@ -245,7 +245,7 @@ export class SegmentedLog {
     return this.read(from, Math.min(to, last), bytesMax);
   }
 
-  /** The highest index at which `trim` deletes at most `bytesMax`, or a single larger segment. */
+  /** Returns the highest index to trim to that deletes at most `bytesMax`, or one segment. */
   trimLimit(bytesMax: number): number {
     let bytes = 0;
     for (const [at, { fileBytes }] of this.#segments.slice(0, -1).entries()) {

@@ -164,7 +164,7 @@ export class WriterClient implements Storage, UsageMeter {
     metadata: SnapshotMetadata,
     done: (sink: SnapshotSink) => void,
   ): void {
-    // The writer thread tracks only the latest install, so an earlier sink must not touch it.
+    // Ignore calls for a superseded snapshot install, which would affect the newer install.
     const isLatest = (): boolean => number === this.#installations;
     this.#request({ type: "beginInstall", metadata }, "done", () => {
       done({
@@ -258,7 +258,7 @@ export class WriterClient implements Storage, UsageMeter {
     for (let n = 0; n < requests; n += 1) take(this.#appends)();
   }
 
-  /** Completes merged applies. The first gets all results, and the others only the summary. */
+  /** Calls back apply requests that ran as one batch. The first one gets all command results. */
   #applied(response: ResponseOf<"applied">): void {
     const { requests, entries, summary, ms, leases, divergence } = response;
     this.#ports.onTiming({ type: "apply", ms, entries });

@@ -57,7 +57,7 @@ export class Writer {
   #isIdleScheduled = false;
   #isWritingBack = false;
   #gaugesAtMs = Number.NEGATIVE_INFINITY;
-  /** The excess log and history size that was last reported to the main thread. */
+  /** How far the log and the history need trimming, as last reported to the main thread. */
   #excess: StorageExcess = { logIndex: 0, catchUpIndex: 0, historyRevision: 0, removedRevision: 0 };
   /** The last completed usage count that was reported to the main thread. */
   #countedUsage: StateMachine["usage"] = null;
@@ -83,7 +83,7 @@ export class Writer {
     this.#isRunning = true;
     this.#guarded(() => {
       while (!this.#isBusy && !this.#isStopped && this.#stage()) {
-        // Each call of `#stage` does one piece of work, and returns whether there may be more.
+        // The loop's condition does the work, one piece at a time, until none is left.
       }
     });
     this.#isRunning = false;

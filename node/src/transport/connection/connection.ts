@@ -130,7 +130,7 @@ export class Connection {
   #chunksReceived = 0;
   #cancelProbe: (() => void) | null = null;
 
-  /** Replaces the socket's `drain`, whose limit can differ. A failed write ends in `close`. */
+  /** Signals that the connection is writable again, by our own buffer limit, not the socket's. */
   readonly #onWritten = (): void => {
     if (!this.#full || !this.isWritable) return;
     this.#full = false;
@@ -220,7 +220,7 @@ export class Connection {
     this.#cancelProbe = runtime.after(limits.probeMsMax, () => runtime.defer(check));
   }
 
-  /** Sends buffered frames, then closes once the peer has closed. `beat` limits the wait. */
+  /** Sends buffered frames, then closes when the peer does, or after the silence timeout. */
   end(reason: string): void {
     if (this.#closing) return;
     this.#stop(reason);

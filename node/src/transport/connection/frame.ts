@@ -40,7 +40,7 @@ export const FRAME_TYPES = [
   "shardCalls",
 ] as const;
 
-/** What a frame carries: a message of ports.ts, or the transport's own traffic. */
+/** What a frame carries: a message between replicas, or transport traffic such as a ping. */
 export type FrameType = (typeof FRAME_TYPES)[number];
 
 /** The size of a frame's length field, a u32 that counts all bytes after it. */

@@ -170,7 +170,7 @@ test("any flipped bit in the hello message fails the handshake, at once or at th
   }
 });
 
-test("both sides reject an incarnation other than the one that the cluster admitted", async (t) => {
+test("both sides reject a peer whose data directory isn't the one that the cluster admitted", async (t) => {
   const revived = toIncarnation("f".repeat(32));
   const a = await startPeer(t, 1);
   const lost = await startPeer(t, 2, { incarnation: revived });

@@ -97,7 +97,7 @@ export type HandshakeStep =
   | {
       readonly type: "proved";
       readonly peer: NodeId;
-      /** The incarnation that the peer claims. The acceptor must check it against its members. */
+      /** The data directory ID that the peer claims, which the acceptor must verify. */
       readonly incarnation: Incarnation;
       readonly purpose: Purpose;
       /** The final handshake message, which the acceptor still has to send. */
@@ -259,7 +259,7 @@ export class AcceptHandshake implements Handshake {
     const from = readNode(reader);
     const to = readNode(reader);
     if (from.id < 1 || from.group !== RAFT_GROUP) return rejected("badHello");
-    // Skip the node ID checks for a router: it addresses the shard, and its ID is from another.
+    // Skip the node ID checks for calls between shards, as each shard has its own node IDs.
     if (purpose !== "shard") {
       if (to.id !== this.#options.self || to.group !== RAFT_GROUP) return rejected("wrongNode");
       if (from.id === this.#options.self) return rejected("ownId");

@@ -115,7 +115,7 @@ export class SecureSockets {
       socket.on("error", () => undefined);
       const problem = this.#findProblem(socket);
       const entered = this.#entering.get(addressOf(socket));
-      // There's no callback if the peer has reset the connection, as its address is then unknown.
+      // No handshake is found for a connection that the peer has reset, so just destroy it.
       if (entered === undefined) socket.destroy();
       else entered(problem === null ? { socket } : { reason: "badCertificate", detail: problem });
     });
@@ -151,7 +151,7 @@ export class SecureSockets {
       }
       const address = addressOf(raw);
       const leave = (): void => {
-        // Another connection may come from the same address before this one is closed.
+        // Remove only our own entry: a newer connection from this address may have replaced it.
         if (this.#entering.get(address) === entered) this.#entering.delete(address);
       };
       const entered: Entered = (outcome) => {

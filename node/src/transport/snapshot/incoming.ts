@@ -27,7 +27,7 @@ interface Reading {
   readonly onFailed: () => void;
 }
 
-/** `open`: receiving chunks. `ended`: the driver has them all. `over`: responded or failed. */
+/** `open`: receiving. `ended`: the driver got every chunk. `over`: result sent, or failed. */
 type Phase = "open" | "ended" | "over";
 
 function nothing(): void {}
@@ -42,7 +42,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
   #waiting: Uint8Array[] = [];
   #received = 0;
   #consumed = 0;
-  /** Whether a chunk or the snapshot's end is being delivered to the driver, or is held by it. */
+  /** Whether the Raft driver is receiving or still processing a chunk or the snapshot's end. */
   #delivering = false;
   #endSeen = false;
   #broken = false;

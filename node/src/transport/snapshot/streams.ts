@@ -111,7 +111,7 @@ export class SnapshotStreams {
     connection.start(proved.rest);
   }
 
-  /** Closes connections of a peer whose certificates name another member. */
+  /** Closes a peer's snapshot connections whose certificate isn't for the member `name`. */
   expect(peer: NodeId, name: string): void {
     for (const { connection } of this.#incoming) {
       if (connection.peer === peer) connection.expect(name);

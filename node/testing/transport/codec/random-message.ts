@@ -96,7 +96,7 @@ function member(id: number): Member {
     peerAddress: text,
     clientAddress: text,
     role: () => role,
-    // Only a learner can be demoted.
+    // Only a learner can have the `demoted` flag, which marks a former voter.
     demoted: () => (role === "learner" ? pick(true, undefined) : undefined) as true,
   });
 }

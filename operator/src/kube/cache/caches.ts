@@ -72,7 +72,7 @@ export class Caches {
         this.#enqueueParent({ namespace, name });
       },
       isChange: (object, before) => {
-        // A parent reports and waits for the status of its shards.
+        // Reconcile a shard's parent on any change, because the parent tracks the shard's status.
         this.#enqueueParent(object.metadata);
         return isMoreThanStatus(object, before);
       },
@@ -206,7 +206,7 @@ export class Caches {
     if (name === null) return;
     const key = { namespace: object.metadata.namespace, name };
     this.#options.onChange(key);
-    // The shards mount their parent's policies.
+    // A changed ConfigMap also enqueues the cluster's shards, as they mount its access policies.
     if (object.kind === "ConfigMap") this.#enqueueShards(key);
   }
 

@@ -42,7 +42,8 @@ export class MonitoringKinds {
   }
 
   /**
-   * The available kinds. One counts only once synced, or its objects would be reapplied forever.
+   * Which monitoring kinds the API server serves. A kind counts only once its cache has synced,
+   * because its objects would otherwise look missing and be applied over and over.
    */
   get capabilities(): Capabilities {
     return {

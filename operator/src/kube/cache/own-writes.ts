@@ -7,7 +7,7 @@ import type { ObjectKey } from "../client/objects.ts";
 
 interface Written {
   readonly object: LiveObject;
-  /** The resourceVersions known to be older than this write, because each was a precondition. */
+  /** The resourceVersions that the operator's writes replaced. A cache that has one is stale. */
   readonly older: ReadonlySet<string>;
 }
 

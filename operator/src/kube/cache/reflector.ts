@@ -148,7 +148,7 @@ export class Reflector {
       watch: "true",
       allowWatchBookmarks: "true",
       resourceVersion: version,
-      // The server ends the watch in time for the periodic list.
+      // Ask the server to end the watch no later than when the next periodic relist is due.
       timeoutSeconds: `${Math.max(1, Math.min(seconds, Math.floor(leftMs / 1000)))}`,
     };
   }

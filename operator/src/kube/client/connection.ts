@@ -236,8 +236,8 @@ function contextOf(server: string, request: KubeRequest): RequestContext {
   for (const [name, value] of Object.entries(request.query ?? {})) {
     context.setQueryParam(name, value);
   }
-  // The key set of the token issuer is served under its own media type only, and otherwise returns
-  // 406.
+  // Accept the JWKS media type too: without it, the API server responds with 406 to a request for
+  // its token signing keys.
   context.setHeaderParam("Accept", "application/json, application/jwk-set+json");
   context.setHeaderParam("User-Agent", USER_AGENT);
   if (request.body !== undefined) {

@@ -246,7 +246,7 @@ async function findUnmanagedClaims(
   { metadata: { name, namespace }, spec, status }: KVCluster,
   { known, generation }: { readonly known: readonly LiveObject[]; readonly generation: number },
 ): Promise<readonly string[]> {
-  // A move to another storage class adds a member.
+  // Check one extra claim during a move to another storage class, which adds a member.
   const length = spec.replicas + (status?.storageMove === undefined ? 0 : 1);
   const names = Array.from({ length }, (_, ordinal) => claimName(name, ordinal, generation));
   const unknown = names.filter((one) => known.every(({ metadata }) => metadata.name !== one));

@@ -220,7 +220,7 @@ test("a claim is observed with its sizes and its owner", () => {
   assert.equal(claim({ deletionTimestamp: "2026-01-01T01:00:00Z" })?.isDeleting, true);
 });
 
-test("a claim's volume generation is read from its name, and a recovery's commit from its annotations", () => {
+test("a claim's name shows its volume generation, and its annotations show if its recovery was committed", () => {
   const claim = (name: string, annotations = {}): ReturnType<typeof observeClaim> =>
     observeClaim(clusterWith(), live(resources.claim, name, { metadata: { annotations } }));
   assert.deepEqual(

@@ -58,7 +58,7 @@ test("the restore tool's result counts even if an injected sidecar keeps the pod
   assert.deepEqual(outcomeOf({ ...failed, conditions }), { type: "disrupted" });
 });
 
-test("a waiting restore pod reports its problem, and one of an earlier KVCluster counts as leaving", () => {
+test("a waiting restore pod reports its problem, and the result of an earlier KVCluster's pod is ignored", () => {
   const waiting = { reason: "ImagePullBackOff" };
   const status = { phase: "Pending", containerStatuses: [{ state: { waiting } }] };
   assert.deepEqual(outcomeOf(status), { type: "running", problem: "ImagePullBackOff" });
@@ -89,7 +89,7 @@ test("a recovery's pod reports what is on a volume, and an incomplete report is 
   assert.deepEqual(inspect({ ...member, lastIndex: undefined }), [failed]);
 });
 
-test("a plan pod that the kubelet restarts reports its last error, and later its restore plan", () => {
+test("the pod that plans a restore reports its last error while it's restarting, and its plan once it succeeds", () => {
   const planned = (status: object): unknown => {
     const parts = { metadata: { ownerReferences: [owner] }, spec: { restartPolicy: "OnFailure" } };
     const pod = live(resources.pod, "store-plan", { ...parts, status });

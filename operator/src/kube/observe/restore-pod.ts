@@ -68,7 +68,7 @@ function observe<Result>(
   { metadata, spec, status }: LiveObject,
   decode: (message: string) => Result,
 ): Omit<ObservedRestorePod, "outcome"> & { readonly outcome: Result | RestoreOutcome } {
-  // A pod owned by an earlier KVCluster of this name belongs to a different store.
+  // Check the owner, to ignore the result of a pod left by an earlier KVCluster of this name.
   const isOurs = isOwnedBy(metadata, storeOf(cluster).uid);
   const deletingUntil = timeOf(metadata.deletionTimestamp);
   const retry = at(spec, "restartPolicy") === "OnFailure" ? retryOf(status) : null;

@@ -126,7 +126,7 @@ test("a member keeps its private key when its certificate is renewed, unless the
   }
 });
 
-test("the operator identifies pods that started before the Secret with their keys was deleted", async (t) => {
+test("if the peer key Secret was recreated, the operator works out when pods with the old keys were created", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const madeAt = (name: string, seconds: number): void => {
@@ -200,7 +200,7 @@ test("the CA and the certificates have an owner only if whenDeleted is Delete", 
       clusterWith({ storage, tls: { mode: "Operator" } }),
       Date.now(),
     );
-    // Retention also applies to a certificate that is no longer used.
+    // With TLS disabled, the unused certificate's Secret still follows the retention setting.
     const withoutTls = clusterWith({ storage, tls: { mode: "Disabled" } });
     const { certificates } = await readCertificates(secrets.connection, withoutTls);
     const expected = { isOwned: whenDeleted === "Delete", hasDeletedOwner: false, lacks: [] };
@@ -245,7 +245,7 @@ test("the operator's certificate is still renewed while nodes switch to the user
   assert.equal(certificates.caCertsText, String(new X509Certificate(cert)) + ca);
 });
 
-test("a private key beside the user's CAs isn't published", async (t) => {
+test("a private key in the user's ca.crt is stripped before the CA bundle is published", async (t) => {
   const secrets = await Secrets.start(t);
   const { cert, key } = await createCa("mine", validForDays(1));
   const metadata = { name: "mine", namespace: "shop", uid: "1", resourceVersion: "1" };

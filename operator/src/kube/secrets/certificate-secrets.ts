@@ -162,7 +162,7 @@ function observe(
 /** Tolerated clock skew between API servers. The first pods are created right after the Secrets. */
 const SKEW_MS_MAX = 10_000;
 
-/** Returns the period in which pods were created whose keys the Secret no longer has. */
+/** Returns the creation times of pods whose peer keys were lost when the Secret was deleted. */
 function formerKeysOf({ ca, peers }: OwnSecrets): Pick<ObservedCertificates, "formerKeys"> {
   const [from, until] = [ca, peers].map((one) => timeOf(one?.metadata.creationTimestamp));
   if (from == null || until == null) return {};
@@ -219,7 +219,7 @@ export async function readCertificates(
   return { certificates: { ...own, caCertsText, certificates }, unmanaged };
 }
 
-/** The operator's certificate stays when `tls.mode` changes, and retention still applies to it. */
+/** Reads the operator's certificate Secret if it's unused, as its owner is still managed. */
 async function readUnusedCertificate(
   connection: KubeConnection,
   cluster: KVCluster,
@@ -230,7 +230,7 @@ async function readUnusedCertificate(
   return secret === null ? [] : [secret];
 }
 
-/** Reports whether a Secret has our label or owner. Retaining it needs the owner removed. */
+/** Reports whether the operator generated a Secret, judging by its label or owner reference. */
 function isGenerated({ metadata }: KVCluster, secret: LiveObject): boolean {
   return (
     labelOf(secret, CLUSTER_LABEL) === metadata.name || isOwnedBy(secret.metadata, metadata.uid)

@@ -25,7 +25,7 @@ interface KeyRing {
   readonly id: string;
   readonly active: string;
   readonly keys: Readonly<Record<string, string>>;
-  /** The operator doesn't use this field, but must preserve it for the nodes in every change. */
+  /** A key ring field that only nodes use. The operator preserves it in every edit. */
   readonly replacedRecoveryKeys?: unknown;
 }
 

@@ -103,7 +103,7 @@ const issuer = Type.Object(
         message: "give exactly one of publicKey, jwks and jwksUrl",
       },
       {
-        // A node wouldn't start with a console client ID that violates this rule.
+        // Reject a `consoleClientId` configuration that would keep the nodes from starting.
         rule:
           "!has(self.consoleClientId) || self.consoleClientId in self.audiences && " +
           "self.issuer.matches('^https://[A-Za-z0-9.-]+(:[0-9]{1,5})?(/[^ ]*)?$')",

@@ -40,7 +40,7 @@ function withKnownValues(status: JsonObject): JsonObject {
   const { conditions, members } = status;
   const known = (member: Json): Json => {
     if (!isJsonObject(member)) return member;
-    // Count an unknown role as a voter, so that the operator never assumes a false majority.
+    // Count a member with an unknown role as a voter, so that the quorum isn't underestimated.
     const role = isOneOf(memberRoles, member["role"]) ? member["role"] : "voter";
     const health = isOneOf(memberHealths, member["health"]) ? member["health"] : "unknown";
     return { ...member, role, health } as JsonObject;

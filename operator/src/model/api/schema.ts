@@ -57,7 +57,7 @@ const root = Type.Object(
           "shards are named NAME-s15: restore a backup into a KVCluster with a shorter name",
       },
       {
-        // The API server can't bound string()'s length, so concatenation exceeds the CEL budget.
+        // Compare the name in parts, because concatenating it would exceed the CEL cost budget.
         rule:
           "!has(self.spec.shardOf) || (self.metadata.name.startsWith(self.spec.shardOf.name + " +
           "'-s') && self.metadata.name.substring(size(self.spec.shardOf.name) + 2) == " +

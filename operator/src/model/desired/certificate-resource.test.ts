@@ -37,7 +37,7 @@ test("with cert-manager, a Certificate is created and nodes mount its Secret", (
   assert.equal(valueAt(mounted, "secret", "secretName"), secretName);
 });
 
-test("changing the cert-manager issuer changes the Secret's name, so it takes a pausable restart", () => {
+test("changing the cert-manager issuer changes the Secret's name, so nodes switch only when they restart", () => {
   const { cluster } = inputsWith({ tls: { ...tls, issuerRef: { name: "other" } } });
   assert.notEqual(certificateSecretName(cluster), name);
   const { cluster: same } = inputsWith({ tls: { ...tls, certificateLifetime: "2h", hosts: [] } });

@@ -11,11 +11,11 @@ export interface DesiredInputs {
   readonly replicas: number;
   /** The last known number of voters, or 0 before the store is bootstrapped. */
   readonly voters: number;
-  /** The issuer from `knownIssuer`, so that a failed lookup doesn't remove the nodes' keys. */
+  /** The API server's token issuers and keys. The last known ones are kept if discovery fails. */
   readonly issuer: IssuerView;
   /** The CAs that signed the nodes' certificates, as PEM. Omitted or empty if unknown. */
   readonly caCerts?: string;
-  /** The annotation of `kubectl rollout restart`. Without it, the pods would restart again. */
+  /** The time of the last `kubectl rollout restart`, which the pod template has to keep. */
   readonly restartedAt?: string | undefined;
   /** The users that have a password. Default: none. */
   readonly users?: readonly User[];

@@ -81,7 +81,7 @@ export function keptMetadata(cluster: KVCluster, live: KubeObject): KubeObject {
   return { apiVersion, kind, metadata: { name, namespace, ...wanted } };
 }
 
-/** What the operator patches into a claim or Secret: `keptMetadata`, and a claim's saved status. */
+/** Returns the labels and annotations to patch into a volume claim or a Secret. */
 export function patchedMetadata(cluster: KVCluster, live: KubeObject): KubeObject {
   const kept = keptMetadata(cluster, live);
   if (live.kind !== "PersistentVolumeClaim") return kept;
@@ -90,8 +90,8 @@ export function patchedMetadata(cluster: KVCluster, live: KubeObject): KubeObjec
 }
 
 /**
- * A retained claim of an earlier cluster keeps its annotation until a member uses the claim. While
- * its node doesn't respond, the annotation is the only evidence that the data isn't ours to delete.
+ * Returns the annotation that saves the status on a claim. Another cluster's saved status isn't
+ * overwritten until a member uses the claim: it may be the only sign that the data isn't ours.
  */
 function statusToSave(cluster: KVCluster, { metadata }: KubeObject): Texts {
   const saved = readSavedStatus(metadata.annotations);

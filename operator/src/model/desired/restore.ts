@@ -91,7 +91,7 @@ interface SalvageClaim {
   readonly generation: number;
 }
 
-/** The claim that a recovery writes to. Deleting the KVRestore before the commit deletes it. */
+/** Builds the volume claim for recovered data. The KVRestore owns it until it's committed. */
 export function buildSalvageClaim(
   { cluster }: DesiredInputs,
   { request, subject, generation }: SalvageClaim,
@@ -110,7 +110,7 @@ interface FirstClaim {
 
 function buildFirstClaim(cluster: KVCluster, claim: FirstClaim): KubeObject {
   const { name, namespace } = cluster.metadata;
-  // Provisioners read some of the spec's annotations when they create the volume.
+  // Annotate the claim at creation, because provisioners read annotations to create the volume.
   const annotations = newClaimAnnotations(cluster);
   const { labels } = claimMetadata(cluster);
   return {
@@ -149,7 +149,7 @@ export function claimVolume(name: string): JsonObject {
   return { persistentVolumeClaim: { claimName: name } };
 }
 
-/** Returns the value of `--shards`. It lists every possible shard; the backup decides how many. */
+/** Returns the restore tool's `--shards`: the first member's address in each possible shard. */
 export function firstMembers(cluster: KVCluster): string | undefined {
   if (shardNumberOf(cluster) === null) return undefined;
   const { namespace } = cluster.metadata;

@@ -8,7 +8,7 @@ import { childMetadata } from "./metadata.ts";
 
 /** Service NAME: balances clients over the ready nodes of all shards. It doesn't expose metrics. */
 export function buildClientService({ cluster }: DesiredInputs): KubeObject {
-  // The remaining fields match `ServiceSpec`. `allowPlainHttp` matters only to the schema.
+  // Copy `spec.service` into the Service's spec, except for the fields that don't belong there.
   const { labels, annotations, allowPlainHttp: _, nodePort, ...spec } = cluster.spec.service;
   const http = { name: "http", port: ports.http, targetPort: "http", protocol: "TCP" };
   const etcd = { name: "etcd", port: ports.etcd, targetPort: "etcd", protocol: "TCP" };

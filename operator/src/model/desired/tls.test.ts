@@ -106,7 +106,7 @@ test("the operator's certificate is renewed until the last node has stopped usin
     assert.equal(isRenewed(tls, "mine", own), true, tls.mode);
     assert.equal(isRenewed(tls, "mine", "mine"), false, tls.mode);
   }
-  // If the user names the operator's Secret in the spec, its contents become the user's.
+  // The operator stops renewing its own Secret once the user names it in `tls.secretName`.
   assert.equal(isRenewed({ mode: "Secret", secretName: own }, own), false);
   const before = { tls: { mode: "Operator" } };
   const taken = clusterWith({ tls: { mode: "Secret", secretName: own } }, before);

@@ -51,7 +51,7 @@ export function certificateSecretName(cluster: KVCluster): string {
 export function usedModeOf(observed: Pick<Observed, "cluster" | "pods" | "shards">): TlsMode {
   const { cluster } = observed;
   const { certificateSecret: own } = namesOf(cluster);
-  // If the spec names the operator's Secret, the user has taken it over.
+  // The operator's Secret counts as the user's if `spec.tls.secretName` names it.
   const isUsed =
     cluster.spec.tls.secretName !== own &&
     podsOfStore(observed).some(({ certificateSecret }) => certificateSecret === own);

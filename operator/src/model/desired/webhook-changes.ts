@@ -10,7 +10,7 @@ import { canonicalJson } from "./stable-hash.ts";
 
 /** How the API server's response to an apply differed from the applied object. */
 export interface Mutation {
-  /** The hash of the applied object. A new desired state is applied despite earlier mutations. */
+  /** The hash of the object that was applied. The mutation is tolerated only for this hash. */
   readonly intent: string | undefined;
   readonly differences: readonly Difference[];
 }

@@ -10,7 +10,7 @@ export interface ApplyAction {
   readonly object: KubeObject;
   /** A JSON merge patch that is sent first. It removes others' additions, which an apply keeps. */
   readonly overwrite?: Readonly<Record<string, unknown>>;
-  /** Set if the object wasn't observed. If it exists anyway, it isn't ours and is left alone. */
+  /** Whether the object should be new. An unrelated one of that name is then not overwritten. */
   readonly isNew?: boolean;
   /** The reason for the log and the Event: `created`, or what differed. */
   readonly why: string;
@@ -30,13 +30,13 @@ export interface CreateSecretAction {
 export type KubeAction =
   | ApplyAction
   | CreateSecretAction
-  /** Issues the certificates that `planRenewal` finds due when the action runs. */
+  /** Issues the certificates that are missing or due for renewal when the action runs. */
   | { readonly type: "renewCertificates"; readonly why: string }
-  /** Makes the change to a user's Secret that `passwordChange` finds due when the action runs. */
+  /** Creates or updates the Secret with a user's password, so that it matches the spec. */
   | { readonly type: "updatePassword"; readonly user: string }
-  /** Sets a pod's `ACCESS_ANNOTATION`. */
+  /** Changes an annotation on a pod, so that the kubelet refreshes its mounted policies file. */
   | { readonly type: "refreshAccess"; readonly pod: string; readonly mark: string }
-  /** Sets the `PLAN_ANNOTATION` of a standby's pod. */
+  /** Promotes a standby, by annotating its pod with the restore plan that it should finish. */
   | {
       readonly type: "promoteFollower";
       readonly pod: string;
@@ -146,7 +146,7 @@ export type StoreAction =
    */
   | { readonly type: "drainNode"; readonly pod: string; readonly why: string }
   | { readonly type: "configureShards"; readonly request: ShardingRequest; readonly why: string }
-  /** Updates the shard map to the cluster IDs from recoveries. `shards` starts with shard 0. */
+  /** Writes the new cluster IDs of recovered shards to the shard map. Shard 0 comes first. */
   | {
       readonly type: "recoverShards";
       readonly shards: readonly ShardAddress[];

@@ -11,8 +11,8 @@ export const UNSCHEDULED_AFTER_MS = 10_000;
 /** A member that is down for less time counts as restarting, not as degraded. */
 export const DEGRADED_AFTER_MS = 60_000;
 /**
- * A member's missing time is recorded in steps, because each step writes the status. A gap between
- * two passes counts for at most the maximum step.
+ * The status records how long a member has been missing in 10 s increments, to limit status writes.
+ * A gap between two reconciles adds at most 60 s.
  */
 export const MISSING_STEP_MS = 10_000;
 export const MISSING_STEP_MS_MAX = 60_000;
@@ -27,13 +27,13 @@ export const OUT_OF_SERVICE_AFTER_MS = 5_000;
 export const PROVISIONED_WITHIN_MS = 300_000;
 /** How long a cause has to last before the cluster is Stalled. */
 export const stallsAfterMs = {
-  /** For a rejected object or a missing Secret, since the rest of a release may still arrive. */
+  /** The wait before Stalled for a rejected object or a Secret that may still be deployed. */
   rejected: 60_000,
-  /** A container that crashes, or an image that can't be pulled. Covers four retries. */
+  /** The wait before Stalled for a crashing container or a failing image pull: four retries. */
   failing: 120_000,
-  /** For problems that an autoscaler, a reboot or a certificate issuer may still solve. */
+  /** The wait before Stalled if an autoscaler, a reboot or a certificate issuer may help. */
   slow: 300_000,
-  /** For an action that every reconcile plans again. Longer than any step's fallback timeout. */
+  /** The wait before Stalled if every reconcile plans the same action without any effect. */
   repeated: 600_000,
 } as const;
 /**
@@ -46,9 +46,9 @@ export const READY_PODS_WAIT_MS = 300_000;
  * and an earlier request to add it has passed its deadline.
  */
 export const SHARD_REMOVED_AFTER_MS = 20_000;
-/** How long a sharding dry run keeps listing a client: long enough for weekly jobs. */
+/** How long a sharding dry run reports a client after its last request, to catch weekly jobs. */
 export const DRY_RUN_WINDOW_MS: number = 7 * 86_400_000;
-/** Replacements are counted over this window. */
+/** The period over which member replacements count toward the daily limit. */
 export const REPLACEMENTS_WINDOW_MS = 86_400_000;
 
 /** Delay until the next pass, by the outcome of this one. */

@@ -61,7 +61,7 @@ function settle({ world, operator }: Life, plan: Planner): void {
     operator.pass();
     const says = (text: string): boolean =>
       next.status.conditions?.some(({ message }) => message.includes(text)) === true;
-    // The user follows the advice: a single node whose claim was deleted can't be replaced.
+    // Scale up when the status advises it, as a single node with a deleted claim needs others.
     if (says("Set spec.replicas to 3")) world.editSpec({ replicas: 3 });
     world.tick(says("in the last 24 h") ? 4 * 3_600_000 : 10_000);
   }
@@ -125,7 +125,7 @@ test("a move to another storage class breaks no safety rule in random simulation
     try {
       world.editSpec({ image: "kv:1" });
       settle(life, planner);
-      // A move takes many passes, so faults are rarer than in the test above.
+      // Inject faults rarely, because a move to another storage class takes many reconciles.
       for (let step = 0; step < 3 * STEPS; step++) {
         if (world.random.chance(0.08)) strike(world, faultsWithMoves);
         operator.pass({ lateBy: world.random.pick([0, 0, 3, 30]), unreachable: 0.01, death: 0.03 });

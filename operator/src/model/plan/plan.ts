@@ -50,7 +50,7 @@ export function createPlanner(
     const facts = factsOf(observed);
     const image = imageOf(observed, facts, defaults);
     const { replicas, quorum, restore, recovery } = facts;
-    // A store on retained volumes has voters even before any is known, so the budget must apply.
+    // Assume at least one voter on retained volumes, so that the disruption budget protects them.
     const voters = Math.max(quorum.voters, facts.inheritedId === null ? 0 : 1);
     const wants = { replicas, image, voters, restore, recovery };
     const children = planChildren(observed, defaults, wants);
@@ -121,7 +121,7 @@ function imageToKeep(image: string, facts: Facts): string {
   return isProven ? image : (cluster.status?.image ?? image);
 }
 
-/** Until a changed template has been applied and seen, no pod counts as outdated. */
+/** Clears the target revision while the pod template is changing, so that no pod restarts yet. */
 function withoutStaleRevision(facts: Facts, isChanging: boolean): Facts {
   return isChanging ? { ...facts, updateRevision: null } : facts;
 }

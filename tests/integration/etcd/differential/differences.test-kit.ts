@@ -16,7 +16,7 @@ export function rangeForEtcd(request: RangeRequest): RangeRequest {
     ...request,
     // With `keysOnly`, etcd also omits leases. So `rangeFromEtcd` removes the values instead.
     keysOnly: false,
-    // Without an order, etcd sorts only the first limit + 1 keys.
+    // Always request a sort order. Without one, etcd sorts only the first limit + 1 keys.
     sortOrder: request.sortOrder === Order.NONE ? Order.ASCEND : request.sortOrder,
     // In a transaction, etcd treats a negative revision as a compacted one.
     revision: request.revision < 0n ? 0n : request.revision,

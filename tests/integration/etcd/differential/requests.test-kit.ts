@@ -19,7 +19,7 @@ function toBytes(text: string): Uint8Array {
 }
 
 const LONGEST = "b".repeat(4096);
-/** With an election's key, there are 12 keys. With more, etcd's sort is no longer stable. */
+/** The keys that requests use. There are few, because etcd's sort is stable only up to 12 keys. */
 const KEYS = ["\0", "a", "a\0", "a/1", "a/2", "a0", "b", LONGEST, "c", "\xff", "\xff\xff"].map(
   toBytes,
 );
@@ -111,7 +111,7 @@ export class Requests {
     const start = random.chance(0.5) ? this.someRevision() : 0n;
     const value = {
       ...this.#span(0.8),
-      // etcd reports no progress to a stream while one of its watches starts in the future.
+      // Start at most one revision ahead, or etcd stops sending progress on the whole stream.
       startRevision: start > this.revision ? this.revision + 1n : start,
       progressNotify: false,
       filters: random.pick([[], [], [], [0], [1], [0, 1]] as const),

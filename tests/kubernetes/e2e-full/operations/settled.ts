@@ -72,7 +72,7 @@ test(`a settled cluster causes no API writes for ${QUIET_SECONDS} seconds`, {
   stage().measure(t, { "objects changed": changed.length, "writes asked": writes.length });
   assert.deepEqual(changed, []);
   assert.deepEqual(writes, []);
-  // A freshly started operator also counts zero, so show that the metric does count a write.
+  // Provokes one API write, to show that the zero count above came from a working metric.
   const budgets = `/apis/policy/v1/namespaces/${store().namespace}/poddisruptionbudgets`;
   await stage().kube.text(budgets, { method: "DELETE" });
   await becomes(

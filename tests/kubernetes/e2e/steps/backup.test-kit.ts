@@ -33,7 +33,7 @@ export async function backUpAndDelete(setup: BackupSetup, load: Load): Promise<O
   return original;
 }
 
-/** `spec.bootstrap` for a file that `backUpAndDelete` has written. */
+/** Returns the `spec.bootstrap` that restores one of the test's backup files. */
 export function restoreOf(path: "whole.kvsnap" | "cut.kvsnap"): object {
   return { restore: { persistentVolumeClaim: { claimName: "backups", path } } };
 }
@@ -77,7 +77,7 @@ export async function runBackupJob(stage: Stage, store: Store): Promise<void> {
   await stage.kube.kubectl(wait);
 }
 
-/** Writes the load's keys, values and revisions to a file, one key per line. */
+/** Writes the test workload's keys, values and revisions to a file, one key per line. */
 async function list({ store, shell }: BackupSetup, file: string): Promise<void> {
   const { code, stderr } = await shell.type(
     `export KV_ENDPOINTS=${store.url} KV_TOKEN_FILE=${tokenPath}

@@ -80,7 +80,7 @@ class Http1Exchange implements Exchange {
     this.#response.shouldKeepAlive = false;
   }
 
-  /** Always succeeds: a canceled request ends its connection, so handlers can't pile up. */
+  /** Lets the call's handler start. HTTP/1.1 needs no limit, as a cancel ends the connection. */
   claim(): boolean {
     return true;
   }

@@ -15,7 +15,7 @@ import { invalidJson, JsonReader, toProtobuf } from "./json-reader.ts";
 import { JsonWriter } from "./json-writer.ts";
 import { callError, JSON_TYPE, type Reply, streamError } from "./routes.ts";
 
-/** Bytes of a response that are converted at once. A slow client holds the JSON of one step. */
+/** Response bytes converted to JSON at a time, which bounds the memory held for a slow client. */
 const STEP_BYTES = 8 * 1024;
 /** JSON size per protobuf byte. Base64 adds a third, and the rest is for field names. */
 const JSON_BYTES_PER_BYTE = 1.5;
@@ -138,7 +138,7 @@ export class JsonCall extends CallStream {
     return this.#isStream ? ['{"result":', "}\n"] : ["", ""];
   }
 
-  /** etcd checks a token for each watch, not for the stream, and so reports a canceled watch. */
+  /** Builds a failed stream's response. As in etcd, a watch without a valid token is canceled. */
   #streamFailure(status: number, text: string): Reply {
     const lacksToken = status === statusCodes.unauthenticated || text === etcdErrors.noUser[1];
     if (!lacksToken || this.#hasResponded || this.#method.codecs[1] !== WatchResponse) {

@@ -147,7 +147,7 @@ test("long-lived streams raise a connection's stream limit", async () => {
   assert.equal(client.goAway, null);
 });
 
-test("streams raise the stream limit if they wait for their client, but not for the node", async () => {
+test("streams that are blocked by their client raise the stream limit, but those waiting for the node don't", async () => {
   for (const waitsFor of ["request", "reader", "node"]) {
     const client = await RawClient.connect();
     if (waitsFor === "reader") await client.send(frames.setting(settingIds.initialWindowSize, 0));

@@ -58,9 +58,9 @@ export const STREAMS_MAX = 1000;
 export const EXTRA_STREAMS_MAX = 15_000;
 const EXTRA_STREAMS_STEP = 500;
 /**
- * Allowance for pings, settings and unknown frames, and another one for calls that fail without a
- * response. Time and responses restore both. gRPC clients ping after responses to estimate
- * bandwidth, and Go's proxies when they cancel a call, so each request also allows a ping.
+ * Limit on a connection's pings, settings and unknown frames, and separately on its calls that get
+ * no response. Time and responses lower both counts. Each request also allows one ping, since gRPC
+ * clients ping after responses, and Go's proxies when they cancel a call.
  */
 export const WASTED_FRAMES_MAX: number = 2 * STREAMS_MAX;
 const WASTED_FRAMES_PER_SECOND = 100;
@@ -72,7 +72,7 @@ export const NOTICE_MS = 2_000;
 export const STARVED_MS_MAX = 5_000;
 /** Number of frames per socket read that are never queued, so floods don't delay quiet clients. */
 export const PROMPT_FRAMES = 16;
-/** Calls for which an anonymous connection may skip the frame queue: a login and a request. */
+/** How many calls an unauthenticated connection can make unthrottled: a login and a request. */
 export const PROMPT_ANONYMOUS_CALLS = 2;
 /** The connection's receive window, refilled at once. Stream windows and handlers bound memory. */
 const CONNECTION_WINDOW_BYTES = 1024 * 1024;
@@ -103,7 +103,7 @@ export interface ConnectionSetup {
   readonly stalledMs: number;
   /** Handles a stream, and must not throw. Returning null rejects it, so the client can retry. */
   readonly handle: (stream: ServerStream) => StreamListener | null;
-  /** Like `handle`, for a stream whose headers are too large. The connection responds to it. */
+  /** Accounts for a stream whose headers are too large, while the connection sends the error. */
   readonly holdTooLarge: (stream: ServerStream) => StreamListener | null;
   /** Tracks unfinished header blocks across all connections. */
   readonly unfinished: UnfinishedHeaders;
@@ -225,7 +225,7 @@ export class Connection {
     this.#toHeaders([]);
     this.#restoreAllowances((WASTED_FRAMES_PER_SECOND * elapsedMs) / 1000);
     for (const stream of this.#streams.values()) {
-      // A stream without a listener isn't charged to any client, so it can't raise the limit.
+      // A stream that is blocked by its client raises the stream limit, if it has a handler.
       if (stream.waitsForClient && stream.listener !== null) this.#addLongLived(stream.id);
       stream.tick(elapsedMs);
     }
@@ -444,7 +444,7 @@ export class Connection {
 
   #takeReset({ streamId }: Frame): void {
     const stream = this.#find(streamId);
-    // Only a cancel before any response is waste. Clients normally end streams by canceling later.
+    // Count a cancel toward the flood limit only if it comes before any response was sent.
     if (stream?.hasResponded === false) this.#wasteCall();
     stream?.close();
   }
@@ -474,7 +474,7 @@ export class Connection {
     return this.#streams.get(streamId) ?? null;
   }
 
-  /** Resets a stream. It counts as waste, or clients could provoke free resets (CVE-2025-8671). */
+  /** Resets a stream, and counts that toward the connection's flood limit (CVE-2025-8671). */
   #reset(streamId: number, code: number): void {
     this.#wasteCall();
     this.#sendReset(streamId, code);
@@ -490,9 +490,9 @@ export class Connection {
   }
 
   /**
-   * Counts a call that got no response. Any client of a proxy can cause this, so it ends no other
-   * call. The frame queue and the handler limit bound its cost. An authenticated connection isn't
-   * even retired: watches would keep retired connections open until the node accepts no more.
+   * Counts a call that got no response. Too many make an unauthenticated connection drain, which
+   * ends no running call, as they may be other clients' behind a proxy. Authenticated connections
+   * are exempt: their watches would keep drained connections open until the node accepts no more.
    */
   #wasteCall(): void {
     if (this.isAuthenticated) return;

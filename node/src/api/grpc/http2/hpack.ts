@@ -7,7 +7,7 @@ const TABLE_BYTES_MAX = 4_096;
 export const FIELDS_MAX = 128;
 /** Longest encoded string that can fit in the table, as a Huffman code has at most 30 bits. */
 const TABLE_STRING_BYTES_MAX = 4 * TABLE_BYTES_MAX;
-/** Placeholder for a skipped string. It's long enough to empty the table, too (§4.4). */
+/** Stands in for a string too long to keep. Adding it empties the HPACK table, as §4.4 demands. */
 const skipped = " ".repeat(TABLE_BYTES_MAX);
 const noBytes = Buffer.alloc(0);
 /** Bytes that a field counts for in addition to its name and value (§4.1). */

@@ -31,7 +31,7 @@ for (let [bits, code, index] = [1, 0, 0]; bits <= BITS_MAX; bits += 1) {
   [code, index] = [2 * (code + count), index + count];
 }
 
-/** Returns the 30 bits from a position on. Past the end they're ones, like the padding. */
+/** Returns the 30 bits that start at a bit offset. Bits past the end of the input read as ones. */
 function peek(bytes: Uint8Array, bit: number): number {
   const at = bit >>> 3;
   let word = 0;

@@ -207,12 +207,12 @@ export class Sender {
       if (length === 0) break;
       this.#isFull = !this.#writeScratch(length);
     }
-    // Replace the set, as an old one keeps its former responses alive (see `Connection.#forget`).
+    // Replace the empty Set, since V8's old hash tables would keep finished responses alive.
     if (this.#ready.size === 0) this.#ready = new Set();
     this.#isScheduled = false;
   };
 
-  /** Writes the scratch buffer to the socket: as a copy if it's short, or else by lending it. */
+  /** Writes the scratch buffer to the socket. Short output is copied, and long output isn't. */
   #writeScratch(length: number): boolean {
     const filled = scratch;
     if (length < WRITE_BYTES) return this.#ports.write(ownCopy(filled.subarray(0, length)));

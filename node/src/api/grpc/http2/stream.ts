@@ -204,7 +204,7 @@ export class Stream implements ServerStream {
   tick(elapsedMs: number): void {
     this.listener?.tick?.(elapsedMs);
     this.#hasTicked = true;
-    // Check the limit before adding the time, because only a part of the first interval was idle.
+    // Reset an idle stream one tick late rather than early, since it became idle during a tick.
     if (this.#idleMs < this.idleMsMax) this.#idleMs += elapsedMs;
     else this.reset(this.#isSending ? errorCodes.internal : errorCodes.none);
   }

@@ -10,7 +10,7 @@ import type { NodePhase } from "@kvcluster/protocol";
 
 /** Node's default length of the accept queue. */
 const QUEUE_MAX = 511;
-/** Event loop turns without a new connection to wait for. The first may have polled too early. */
+/** Event loop turns without a new connection after which the accept queue counts as empty. */
 const QUIET_TURNS_MIN = 2;
 /** How long no client must have connected before the listener closes. */
 const QUIET_MS = 100;

@@ -52,7 +52,7 @@ for (const maxVersion of ["TLSv1.3", "TLSv1.2"] as const) {
     await using server = await listen();
     const options = { maxVersion, ...(await issue(clients)) };
     const first = await server.connect(options);
-    // TLS 1.3 has a session only once the server has sent a ticket, which comes before a response.
+    // Get a response before reusing the session, as TLS 1.3 sends its ticket after the handshake.
     first.write("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n");
     const [response] = await once(first, "data");
     assert.match(String(response), /^HTTP\/1\.1 200 /);
@@ -151,7 +151,7 @@ interface Undrained extends AsyncDisposable {
 
 const LIVEZ = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n";
 
-/** Opens a connection with blocked output, so that node:http takes it over at the next request. */
+/** Opens a connection with blocked output, so its next request goes to node:http's parser. */
 async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
   const certificate = await issue(ca);
   const source = { current: () => certificate, start: () => undefined };

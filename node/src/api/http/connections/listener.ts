@@ -78,7 +78,7 @@ function createTlsServer(
     rejectUnauthorized: false,
   };
   const server = createSecureServer(options, handler);
-  // This runs after node:http's listener has created the parser. Not every request emits `request`.
+  // Patch each connection's parser once node:http has created it, before any request is parsed.
   server.on("secureConnection", keepParserRunning);
   if (setup.tlsMode === "accepted") acceptPlaintext(server, setup.timeouts.headersMs);
   return server;
@@ -102,7 +102,7 @@ export function readyEvent(server: Server): "connection" | "secureConnection" {
 
 /**
  * Ends a connection whose client certificate is invalid. Returns false if it's valid, or if the
- * connection is plaintext, which only `tls.mode: accepted` allows.
+ * connection is plaintext, which is possible when the setting `tls.mode` is "accepted".
  */
 export function rejectCertificate(server: Server, socket: Socket): boolean {
   // Node sets `authorizationError` only if it has requested a client certificate.

@@ -26,7 +26,7 @@ const rounds = Number(process.env["FUZZ_ROUNDS"] ?? (isLong ? 100 : 20));
 const TOKEN = "\u0001";
 const CLOSE = "Connection: close";
 const last = `GET /livez HTTP/1.1\r\n${HOST}\r\n${CLOSE}\r\n\r\n`;
-/** Maximum number of closing requests: enough to fill any body length that damage can produce. */
+/** Maximum number of final requests sent to close a connection. A damaged body may swallow some. */
 const LAST_MAX = 50;
 
 /**
@@ -195,7 +195,7 @@ async function compare(listenFast: typeof listen): Promise<void> {
     }
     await Promise.all(lines.map(({ wire }) => wire.untilClosed()));
     assert.equal(one.responses, other.responses, what);
-    // Only the codes are compared, as node:http serves waiting requests concurrently.
+    // Compare only the result codes, since node:http may finish pipelined requests in any order.
     assert.deepEqual(codesOf(fast), codesOf(slow), what);
   }
 }

@@ -41,7 +41,8 @@ function readEtag(value: string, clusterId: string | null): Condition {
   }
   const { modRevision } = etag;
   const isOurs = etag.clusterId === null || value === formatEtag(clusterId, modRevision);
-  // Another cluster's ETag never matches. The write is still proposed, to get the key's revision.
+  // For another cluster's ETag, use a condition that always fails. The write is still proposed, so
+  // that the error can report the key's current revision.
   return { type: "modRevision", revision: isOurs ? toRevision(modRevision) : neverRevision };
 }
 

@@ -101,7 +101,7 @@ test("a retried write with a ttl succeeds while its lease is expiring", async ()
   await using api = await makeApi();
   const request = once({ method: "PUT", url: "/v1/kv/a?ttl=5000", payload: "1" });
   const first = await api.send(request);
-  // The lease has expired, but it isn't deleted yet.
+  // Simulate a lease that has expired but hasn't been deleted yet.
   api.node.memory.lease = () => Promise.resolve(0);
   const second = await api.send(request);
   assert.deepEqual([second.statusCode, second.body], [first.statusCode, first.body]);

@@ -19,7 +19,7 @@ const HEADER_STRING_BYTES = 48;
 export const REQUESTS_AHEAD_MAX = 16;
 /** Maximum excess pipelined requests that get a rejection. One read can have thousands. */
 const REJECTED_AHEAD_MAX = 48;
-/** Pipelining rate for all clients without permissions. Each connection could send 64 at once. */
+/** Pipelined requests per second that all clients without permissions may send together. */
 const ANONYMOUS_AHEAD_PER_SECOND = 1000;
 /** Minimum read rate, 64 KiB a second. Otherwise, a trickling client could hold a response. */
 const SLOWEST_BYTES_PER_MS = 64;
@@ -64,10 +64,10 @@ export class ResponseLimits {
   }
 
   /**
-   * Reserves memory for a request's headers. It destroys the connection of a client that ignores
-   * the rejections, and of a pipelined request that doesn't fit, because its rejection would wait.
-   * @throws ApiError OVERLOADED if the connection has too many pipelined requests, or as `hold`;
-   * HEADERS_TOO_LARGE
+   * Reserves memory for a request's headers. It closes the connection if a pipelined request
+   * doesn't fit in memory, or if the client keeps pipelining after being rejected.
+   * @throws ApiError OVERLOADED if there's no memory or the connection has too many pipelined
+   * requests; HEADERS_TOO_LARGE
    */
   admit(requester: Requester, response: ServerResponse): void {
     const { socket } = requester;

@@ -25,7 +25,7 @@ export function writeNow(
   return isTaken || response.destroyed ? undefined : drained(response);
 }
 
-/** Waits for `drain` or `close`. It listens at once, as either can precede any promise. */
+/** Resolves when the response emits `drain` or `close`. It listens at once, to miss neither. */
 function drained(response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {

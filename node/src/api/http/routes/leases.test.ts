@@ -25,7 +25,7 @@ test("a lease is created, used, renewed and ended over HTTP", async () => {
   const url = `/v1/leases/${id}`;
   for (const key of ["b", "a"]) {
     const written = await api.send(put(`${key}?lease=${id}`));
-    // The response names the lease only if the caller doesn't know it yet.
+    // The response has no lease header, because the request itself named the lease.
     assert.equal(written.headers[headers.lease], undefined);
   }
   assert.deepEqual((await api.send({ url })).json(), {
@@ -116,7 +116,7 @@ test("a transaction compares all 64 bits of a lease's ID", async () => {
   assert.equal(response.json().succeeded, true);
 });
 
-test("a client with grants on other prefixes than its creator can't use a lease without keys", async () => {
+test("a client can't use another client's lease that has no keys if their permissions cover different prefixes", async () => {
   await using api = await makeApi();
   await api.send(grant({ id: "18446744073709551615", ttlMs: 5000 }));
   const url = "/v1/leases/18446744073709551615";

@@ -204,7 +204,7 @@ export const transactionRoutes: readonly Route[] = [
     url: "/v1/batch",
     access: "write",
     partsLimit: ({ batchOperationsMax }) => ({
-      // Allow the body's object and its list, plus each operation with up to four fields.
+      // Limit the JSON elements to the outer object, its list, and five for each operation.
       partsMax: 2 + 5 * batchOperationsMax,
       tooMany: () => batchTooLarge(batchOperationsMax),
     }),
@@ -223,7 +223,7 @@ export const transactionRoutes: readonly Route[] = [
     url: "/v1/txn",
     access: "readOrWrite",
     partsLimit: ({ batchOperationsMax }) => ({
-      // Allow four times as many operations as a batch, counted over all levels of nesting.
+      // Limit the JSON elements to four times a batch's operations, including nested ones.
       partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,
       tooMany: () => batchTooLarge(batchOperationsMax),
     }),

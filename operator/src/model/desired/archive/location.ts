@@ -19,7 +19,7 @@ export function archiveUrl(location: ArchiveLocation & { readonly asOf?: string 
     caFile: s3?.caConfigMap && `${paths.archive}/ca.crt`,
     serverSideEncryption: s3?.serverSideEncryption,
     kmsKeyId: s3?.kmsKeyId,
-    // The tool rejects `asOf` for a directory, which is safer than restoring the wrong state.
+    // Always pass `asOf`, so that a directory archive fails rather than restores a wrong state.
     asOf,
   }).flatMap(([name, value]) => (value ? `${name}=${encodeURIComponent(value)}` : []));
   return query.length === 0 ? url : `${url}?${query.join("&")}`;
@@ -78,7 +78,7 @@ export function archiveRestoreOf(cluster: KVCluster): ArchiveRestore | null {
   const { backup } = cluster.spec;
   if (backup === undefined) return restore;
   if (hasLocation(restore)) {
-    // An empty source doesn't prove that the archive that the store will write to is empty.
+    // Fail on an empty source archive unless it's also the one that this store backs up to.
     const isSame = archiveIdentity(restore) === archiveIdentity(backup);
     return isSame ? restore : { ...restore, ifEmpty: "Fail" };
   }
@@ -87,8 +87,8 @@ export function archiveRestoreOf(cluster: KVCluster): ArchiveRestore | null {
 }
 
 /**
- * Whether the spec asks for data that existing volumes may not have. Otherwise it asks for the
- * latest state of the store's own archive, and the volumes are at least as new.
+ * Whether the requested restore rules out using existing volumes. They're acceptable only if the
+ * spec asks for the latest state of the store's own archive, since they're at least as new.
  */
 export function needsNewVolumes(cluster: KVCluster): boolean {
   const restore = archiveRestoreOf(cluster);

@@ -1,4 +1,4 @@
-/** The pods that read an archive: to plan a restore, to restore, to follow, and to test. */
+/** Builds the pods that plan a restore, run it, keep a standby current, or test a backup. */
 import { formatTarget, parseTarget } from "@kvcluster/protocol";
 import { RESTORE_TIMEOUT_SECONDS } from "../../api/bootstrap-schema.ts";
 import type { ArchiveLocation, KVCluster } from "../../api/types.ts";
@@ -55,7 +55,7 @@ function buildPod(inputs: DesiredInputs, location: ArchiveLocation, pod: Archive
     labels: { [ARCHIVE_LABEL]: storeOf(inputs.cluster).name },
     volumes: [...locationVolumes(location), ...(pod.volumes ?? [])],
     mounts: [...locationMounts(location), ...(pod.mounts ?? [])],
-    // The tool may be killed at any point: a standby syncs its state as it goes.
+    // A short grace period is enough, because the backup tool can safely be killed at any time.
     spec: { terminationGracePeriodSeconds: 2, ...pod.spec },
   });
 }
@@ -68,7 +68,7 @@ function buildReader(inputs: DesiredInputs, restore: ArchiveRestore, pod: Archiv
     secretName: named ?? namesOf(inputs.cluster).recoveryKeySecret,
     items: [{ key: RECOVERY_KEY, path: RECOVERY_KEY }],
     defaultMode: 0o400,
-    // Optional, because the tool's error reaches the conditions, but a failed mount doesn't.
+    // Start the pod even without the Secret, so that the tool reports the missing key.
     optional: true,
   };
   const flag = named === undefined ? "--optional-recovery-key" : "--recovery-key";
@@ -93,16 +93,16 @@ function keyArguments({ spec }: KVCluster): readonly string[] {
   ];
 }
 
-/** Hash of the fields that invalidate a plan when they change. */
+/** Hashes the spec's restore settings. A restore is planned again when this hash changes. */
 export function requestOf({ spec }: KVCluster, restore: ArchiveRestore): string {
   const { timeline, toTime, toRevision, asOf, ifEmpty, follow } = restore;
-  // A standby looks for new shards of its primary when it gets more of its own.
+  // Hash a standby's shard count, so that raising it rescans the archive for new shards.
   const shards = follow ? spec.sharding?.shards : undefined;
   const archive = archiveIdentity(restore);
   return stableHash({ archive, timeline, toTime, toRevision, asOf, ifEmpty, follow, shards });
 }
 
-/** Resolves the restore point. An age counts from the KVCluster's creation, so retries agree. */
+/** Returns the time or revision to restore. An age counts back from the cluster's creation. */
 function pointOf(
   { metadata }: KVCluster,
   { toTime, toRevision }: ArchiveRestore,
@@ -114,7 +114,7 @@ function pointOf(
   return target === null ? toTime : formatTarget(target);
 }
 
-/** Builds the pod that picks the timeline and point for all shards. The kubelet retries it. */
+/** Builds the pod that reads the archive and picks one restore point for all shards. */
 export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): KubeObject {
   const { cluster } = inputs;
   const { name, namespace, uid } = cluster.metadata;
@@ -132,7 +132,7 @@ export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): Ku
         : []),
       ...keyArguments(cluster),
     ],
-    // The tool may have to restore a shard to learn the shard map.
+    // Give the pod scratch space, because it may have to restore a shard to read the shard map.
     target: hasSharding(cluster) ? scratchVolume(cluster) : { emptyDir: {} },
     spec: { restartPolicy: "OnFailure" },
   });
@@ -159,7 +159,7 @@ export function buildArchiveRestorePod(
   });
 }
 
-/** A standby's pod. It finishes its restore when it gets a plan as an annotation. */
+/** Builds a standby's pod, which replays the archive until an annotation promotes it. */
 export function buildFollowerPod(inputs: DesiredInputs, restore: ArchiveRestore): KubeObject {
   const name = archiveVolumes.plan;
   const fieldRef = { fieldPath: `metadata.annotations['${PLAN_ANNOTATION}']` };

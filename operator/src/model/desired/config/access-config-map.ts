@@ -45,7 +45,7 @@ export function knownIssuer({ cluster, issuer, children }: Observed): IssuerView
   if (issuer.type === "known") {
     const unseen = issuers.filter((one) => !issuer.issuers.includes(one));
     if (unseen.length === 0) return issuer;
-    // Keys don't name their issuer, so all of them stay until every issuer has been seen.
+    // Discovery missed a trusted issuer. Keep all old keys, since any of them may be that issuer's.
     const keys = new Set([...keysIn(issuer.jwks), ...keysIn(jwks)]);
     return {
       ...issuer,
@@ -68,7 +68,7 @@ function keysIn(jwks: unknown): readonly string[] {
   }
 }
 
-/** Why service-account tokens can't be verified, if that is so. */
+/** Returns an error if service account tokens are enabled but the signing keys are unknown. */
 export function issuerErrors(observed: Observed): readonly string[] {
   const issuer = knownIssuer(observed);
   if (!observed.cluster.spec.auth.serviceAccountTokens || issuer.type === "known") return [];

@@ -31,7 +31,7 @@ interface AuthKey {
   readonly consoleClientId?: string;
   readonly consoleScopes?: readonly string[];
   readonly grants: "trusted" | "policies";
-  /** Whether a node starts without this key, so that its publisher can't stop the store. */
+  /** Whether a node may start without this token key, so that a missing key causes no outage. */
   readonly optional?: boolean;
 }
 
@@ -51,7 +51,7 @@ function kubernetesKeys(cluster: KVCluster, issuer: IssuerView): readonly AuthKe
   if (!spec.auth.serviceAccountTokens || issuer.type === "unknown") return [];
   const { audiences } = spec.auth;
   return issuer.issuers.map((url, i) => ({
-    // The slash prevents a conflict, because issuer names in the spec can't contain one.
+    // These key names can't collide with the spec's issuer names, which can't contain a slash.
     name: i === 0 ? "kubernetes" : `kubernetes/${i + 1}`,
     jwksFile: paths.jwks,
     issuer: url,

@@ -9,7 +9,7 @@ import { joinedSeriesOf, type Series, titleOf } from "./series.ts";
 export function backupAlerts(cluster: KVCluster): readonly Alert[] {
   const { backup } = cluster.spec;
   if (backup === undefined) return [];
-  // The window keeps an alert pending or firing while the leadership moves to another pod.
+  // Use the last value within 2 minutes, so that a leader change doesn't reset an alert.
   const of: Series = (...args) =>
     `max by (shard) (last_over_time(${joinedSeriesOf(cluster)(...args)}[2m]))`;
   const title = titleOf(cluster) + SHARD;
@@ -43,7 +43,7 @@ function uploadAlerts(of: Series, title: string): Alert[] {
     {
       name: "KVClusterBackupAbsent",
       severity: "warning",
-      // Require a leader: a standby has none, and other alerts cover a store that lost its leader.
+      // Alert only if there is a leader. Standbys have none, and a lost leader has its own alert.
       expression: `${of("kvcluster_is_leader")} == 1 unless ${lag}`,
       after: "30m",
       summary: `The leader of ${title} reports no backup metrics.`,
@@ -54,7 +54,7 @@ function uploadAlerts(of: Series, title: string): Alert[] {
 
 function gapAlert(cluster: KVCluster, of: Series): Alert {
   const gaps = joinedSeriesOf(cluster)("kvcluster_backup_gaps_total");
-  // The counter misses lost objects, and a gap that a node finds before its first scrape.
+  // Also detect gaps from the number of restorable periods, because the gap counter misses some.
   const isNew = `time() - ${of("kvcluster_backup_restorable_since_timestamp_seconds")} < 3600`;
   const listed = `${of("kvcluster_backup_periods")} > 1 and ${isNew}`;
   return {
@@ -108,7 +108,7 @@ function overdueTestAlert(cluster: KVCluster, of: Series, schedule: string): Ale
   const days = testAgeDaysMax(schedule);
   const olderThanLimit = (time: string): string => `time() - ${time} > ${days} * 86400`;
   const tested = of("kvcluster_backup_last_test_timestamp_seconds");
-  // The first restore test is due once the archive or Prometheus shows backups that old.
+  // Don't alert on a store that was never tested until its backups are older than the limit.
   const isDue = [
     `${tested} > 0`,
     olderThanLimit(of("kvcluster_backup_restorable_since_timestamp_seconds")),

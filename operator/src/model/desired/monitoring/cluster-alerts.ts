@@ -335,7 +335,7 @@ export function shardAlerts(cluster: KVCluster): readonly Alert[] {
     {
       name: "KVClusterMoveStuck",
       severity: "warning",
-      // Also limit the total age, since a move that never catches up with writes keeps copying.
+      // Alert after 15 minutes without progress, or after 6 hours, as a move may copy forever.
       expression: `(${age} > 900 and ${changes} == 0) or ${age} > 6 * 3600`,
       after: "5m",
       summary: `A move between the shards of ${title} is stuck.`,

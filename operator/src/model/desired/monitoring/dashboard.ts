@@ -77,7 +77,7 @@ function perShard(expression: string): Query {
 }
 
 function health(cluster: KVCluster, of: Series): Row {
-  // Every node of a shard reports the same number.
+  // Take one value per shard before summing, because all nodes of a shard report the same one.
   const total = (series: string): string =>
     `sum(max by (shard) (${withUniformShard(cluster, series)}))`;
   return {
@@ -99,7 +99,7 @@ function health(cluster: KVCluster, of: Series): Row {
   };
 }
 
-/** Returns the shards row. @param all ignores the shard selector, as shards report on each other */
+/** Returns the dashboard's row about shards. @param all selects the series of every shard */
 function shards(of: Series, all: Series): Row {
   const reports = all("kvcluster_shard_available", 'target=~"$shard"');
   const available = `${reports} and on (pod) ${all("kvcluster_ready")} == 1`;
@@ -272,7 +272,7 @@ function dashboardRows(cluster: KVCluster): readonly Row[] {
     health(cluster, of),
     ...(hasSharding(cluster) ? [shards(of, joinedSeriesOf(cluster))] : []),
     requests(of),
-    // Leases live on shard 0. The other shards count their copies.
+    // Show the leases of shard 0 only, because the other shards hold copies of the same leases.
     leases(shardSeriesOf(cluster, "|0")),
     consensus(of),
     storage(of),

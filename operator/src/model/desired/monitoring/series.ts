@@ -29,13 +29,13 @@ export function joinedShards({ status }: KVCluster): readonly number[] {
   return joined?.map(({ number }) => number) ?? [0];
 }
 
-/** The series that alerts use. A shard that is starting or has left serves no client. */
+/** Selects a cluster's series, except those of shards that haven't joined it or have left. */
 export function joinedSeriesOf(cluster: KVCluster): Series {
   if (!hasSharding(cluster)) return seriesOf(cluster);
   return shardSeriesOf(cluster, ["", ...joinedShards(cluster)].join("|"));
 }
 
-/** Makes the `shard` label uniform, as only some nodes have it while sharding is switched. */
+/** Relabels series so that `shard=""` and `shard="0"` match while sharding is toggled. */
 export function withUniformShard(cluster: KVCluster, series: string): string {
   const [from, to] = hasSharding(cluster) ? ["", "0"] : ["0", ""];
   return `label_replace(${series}, "shard", "${to}", "shard", "${from}")`;

@@ -14,7 +14,7 @@ const ownFields: Readonly<Record<string, readonly Path[]>> = {
   Service: [
     ["spec", "ports"],
     ["spec", "selector"],
-    // These fields would send clients to unready nodes, or to other addresses altogether.
+    // If someone set these fields, clients would reach unready nodes or unrelated addresses.
     ["spec", "publishNotReadyAddresses"],
     ["spec", "externalIPs"],
   ],
@@ -58,7 +58,7 @@ function removalOf(intent: unknown, live: unknown): unknown {
   if (!isJsonObject(intent) || !isJsonObject(live)) return undefined;
   const added = Object.keys(live).filter((name) => intent[name] === undefined);
   if (added.length === 0) return undefined;
-  // Include our own entries, or the patched selector could briefly match other clusters.
+  // Patch in our own labels too, or the selector could briefly match other clusters' pods.
   return { ...intent, ...Object.fromEntries(added.map((name) => [name, null])) };
 }
 

@@ -122,7 +122,7 @@ function defaultConstraints(name: string): readonly JsonObject[] {
   }));
 }
 
-/** A user's rules select the parent's pods by name. In a shard, they must select its own. */
+/** Rewrites scheduling rules that select the parent cluster's pods to select a shard's pods. */
 function forOwnPods(cluster: KVCluster, rules: unknown): unknown {
   if (!isShard(cluster)) return rules;
   if (Array.isArray(rules)) return rules.map((rule) => forOwnPods(cluster, rule));

@@ -110,7 +110,7 @@ export function dataVolumeName({ status }: KVCluster): string {
   return claimTemplateName(status?.volumeGeneration);
 }
 
-/** In the spec, the data volume is always called `data`. */
+/** Points a user's mount of `data` at the current data volume, which a recovery renames. */
 function toCurrentVolume(cluster: KVCluster, mount: JsonObject): JsonObject {
   return mount["name"] === CLAIM_TEMPLATE ? { ...mount, name: dataVolumeName(cluster) } : mount;
 }

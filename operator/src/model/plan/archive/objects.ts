@@ -28,7 +28,7 @@ export function planArchiveObjects(
   }
   const { plan } = work;
   const planning = syncPod(planPod, work.isPlanning ? buildPlanPod(inputs, restore) : null, now);
-  // Delete the claim only after the pod is gone, since the pod could still report a store on it.
+  // Delete an outdated claim only once its restore pod is gone and can't report success anymore.
   if (work.isDiscarding && restorePod === null) return [...planning, ...discardClaims(observed)];
   const follower = work.isFollowing ? buildFollowerPod(inputs, restore) : null;
   if (plan !== undefined && restorePod !== null && canFinish(restorePod, follower)) {
@@ -40,7 +40,7 @@ export function planArchiveObjects(
   return [...planning, ...claim, ...syncPod(restorePod, pod, now)];
 }
 
-/** Whether a standby's pod can finish the restore. If not, a restore pod resumes from its claim. */
+/** Whether a standby's pod is running and up to date, so that it can finish the restore. */
 function canFinish(live: ObservedRestorePod, follower: KubeObject | null): boolean {
   return isCurrent(live, follower) && !live.isLeaving && live.outcome.type === "running";
 }

@@ -17,7 +17,7 @@ export function mayArchiveNeed(observed: Observed, key: string): boolean {
   const report = backupReportOf(observed);
   if (report === null) return true;
   const { restore, recoveredFrom } = observed.cluster.status ?? {};
-  // The store reports the keys of earlier timelines only if they're in its own archive.
+  // A restored or recovered store may not know which keys its predecessor's backups need.
   const hasAncestor =
     report.parent !== null || restore?.mode === "Restore" || recoveredFrom !== undefined;
   return report.shards.some(

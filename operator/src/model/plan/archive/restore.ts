@@ -41,7 +41,7 @@ export function mayStartBlank(cluster: KVCluster): boolean {
   return currentPlan(cluster, restore)?.mode === "Blank";
 }
 
-/** Clears the recorded read-only reason once the store is writable, so that it isn't reused. */
+/** Removes `readOnlyReason` from the restore status once all shards are writable again. */
 function withoutPastDemotion(
   observed: Observed,
   recorded: RestoreStatus | undefined,
@@ -77,7 +77,7 @@ export function archiveStateOf(observed: Observed, restore: ArchiveRestore): Res
   if (obstacle !== null) return { type: "blocked", why: obstacle };
   if (mayStartBlank(cluster) || inheritedStatus(observed) !== null) return null;
   if (statefulSet !== null || retained.length > 0) {
-    // Existing volumes take precedence. If they turn out to be blank, check the archive anyway.
+    // Don't restore over existing volumes, unless all of their nodes turn out to have no data.
     const areBlank = nodes.every((node) => node.type === "responded" && node.phase === "blank");
     const isOpen = restore.ifEmpty === "StartBlank" && currentPlan(cluster, restore) === null;
     const mustCheck = nodes.length > 0 && areBlank && isOpen && !isShard(cluster);
@@ -155,7 +155,7 @@ function following(
   const { name } = cluster.metadata;
   const work = { isFollowing: true };
   if (restorePod?.isReady !== true || restorePod.isLeaving) {
-    // A standby's pod retries on errors without exiting, so the operator can only give hints.
+    // A standby's pod never exits with an error, so the message points to its log and a likely fix.
     const key = keyAdvice(cluster, restore, "ARCHIVE_KEY_MISSING");
     const task = `hasn't caught up with the archive (see its log; for ARCHIVE_KEY_MISSING, ${key})`;
     return { ...describePod(cluster, restorePod, { name: restorePodName(name), task }), work };

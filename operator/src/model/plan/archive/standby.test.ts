@@ -38,7 +38,7 @@ test("retained volumes are used instead of restoring the latest state of their o
   for (const scene of leftovers) assert.equal(recreate({}, scene).restore, null);
 });
 
-test("a promoted standby finds its store although the restore's pod is gone", () => {
+test("a promoted standby gets its cluster ID from the nodes if the restore pod is already gone", () => {
   const claims = running.claims.map((one) => ({ ...one, isForRestore: one.ordinal === 0 }));
   const facts = recreate({ follow: true, promote: "Planned" }, { ...running, claims });
   assert.deepEqual([facts.restore, facts.clusterId], [null, CLUSTER_ID]);

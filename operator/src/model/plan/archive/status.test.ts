@@ -63,7 +63,7 @@ test("any shard's problem shows in Archiving and Restorable, and in no other con
   }
 });
 
-test("neither an upload nor a repeated error changes the status", () => {
+test("the status isn't rewritten for every backup upload or for every repeat of an error", () => {
   const after = (ms: number): BackupStatus => {
     const to = { revision: ms, timeMs: NOW + ms };
     const periods = [{ from: { revision: 1, timeMs: NOW - 500 }, to }];
@@ -94,7 +94,7 @@ test("the status stays small after 10,000 backups", () => {
   assert.ok(JSON.stringify(planWith(backupReport(shard)).status).length < 8_000);
 });
 
-test("a demoted store is Degraded, and still Ready", () => {
+test("a store that was demoted to read-only is Degraded, but still Ready", () => {
   const planned = planWith(null, {}, { alarms: [{ code: "DEMOTED", message: "read-only" }] });
   assert.match(shown(planned, "Degraded"), /^True Demoted/);
   assert.match(shown(planned, "Ready"), /^True/);
@@ -203,7 +203,7 @@ function eventsOf({ statusEvents }: Plan): readonly string[] {
   return statusEvents.map(({ reason }) => reason);
 }
 
-test("a timeline branch is reported once as an Event, and for a day in a condition", () => {
+test("a fork in the backup history is reported once as an Event, and for a day in the Archiving condition", () => {
   const parent = { timeline: CLUSTER_ID, origin: "branch", revision: 5, timeMs: NOW } as const;
   const branched = { ...backupReport({}), timeline: "new", parent };
   const first = planWith(branched, planWith(backupReport({})).status);

@@ -69,7 +69,7 @@ export function backupStatusOf(facts: Facts): ArchiveStatus | undefined {
 
 type Period = ArchiveStatus["periods"][number];
 
-/** Converts a restorable period. Its bounds are rounded inward, so that both are restorable. */
+/** Converts a restorable time range for the status, rounding inward to whole seconds. */
 function toPeriod({ from, to }: RestorablePeriod): Period {
   const fromMs = Math.ceil(from.timeMs / 1000) * 1000;
   const times = { from: formatTime(fromMs), to: formatTime(Math.max(fromMs, to.timeMs)) };
@@ -164,7 +164,7 @@ function findArchiving(facts: Facts): Finding<ArchivingReason> {
     const message = "uploads don't keep up with the writes, so the archive may get a gap";
     return { status: "False", reason: "Lagging", message };
   }
-  // Without listing the archive, a leader can't know that its uploads continue it.
+  // A failure to list the archive counts as failing uploads, as they can't be checked for gaps.
   const listing = quote(facts, "Archiving", ["list"]);
   if (listing !== null) return { status: "False", reason: "UploadsFailing", message: listing };
   if (backup.shards.some(({ isListed }) => !isListed)) return notReported(facts);
@@ -234,7 +234,7 @@ export function findStandbyProblems({ restore, restoreStatus }: Facts): readonly
   return [{ reason: "StandbyBehind", message: restore.why, grace }];
 }
 
-/** Explains why a demoted store is read-only, if the nodes' alarms don't already. */
+/** Explains why a store was made read-only, unless the nodes' alarms already explain it. */
 export function findDemotionProblems({
   backup,
   cluster,

@@ -23,7 +23,7 @@ export function parentStatusOf({ parent }: BackupStatus): Pick<ArchiveStatus, "p
   return { parent: { timeline, origin, revision, time: formatTime(timeMs) } };
 }
 
-/** Describes the timeline branch that outdated disks caused, or returns null without one. */
+/** Describes how rolled-back or cloned volumes forked the backup history, or returns null. */
 export function describeBranch({ timeline, parent }: BackupStatus): string | null {
   if (parent?.origin !== "branch") return null;
   return (

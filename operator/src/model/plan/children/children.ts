@@ -73,8 +73,8 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const { capabilities } = observed;
   const cluster = withVolumeSize(observed);
   const conflicts = nameConflicts(observed);
-  // No new node may start with objects that aren't ours. But a store whose StatefulSet was deleted
-  // or is being recreated still gets one, or no pod would come back.
+  // While an unrelated object has one of our names, add no pods, because they could mount it. If
+  // the StatefulSet is missing, recreate it with the recorded number of nodes.
   const live = observed.statefulSet?.replicas ?? rememberedNodes(observed);
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
   const caCerts = caCertsToPublish(observed);
@@ -213,11 +213,11 @@ function planReplacement(
     const why = immutableDifference(object, live);
     const { uid } = live.metadata;
     if (why === null || uid === undefined) return null;
-    // After a recovery, the old StatefulSet's pods are former members, which must not be adopted.
+    // After a recovery, delete the old StatefulSet with its pods, which run the former members.
     if ((observed.statefulSet?.volumeGeneration ?? 1) < currentGeneration(observed)) {
       return [{ type: "deleteChild", object: live, why: "a recovery replaced its volumes" }];
     }
-    // Apply in-place changes first, because a quota or a policy may block the recreation forever.
+    // Update the mutable fields before recreating the StatefulSet, since that may stay blocked.
     const changes = planChild(observed, withIdentityOf(live, object));
     return changes.length > 0 ? changes : [{ type: "orphanStatefulSet", uid, object, why }];
   }

@@ -30,10 +30,10 @@ export function appliedRetention(observed: Observed): Retention {
     : cluster.spec.storage.retention.whenDeleted;
 }
 
-/** Reports whether the parent owns a shard's claims, or might because the shard's spec is stale. */
+/** Reports whether deleting the parent KVCluster might also delete a shard's volume claims. */
 function mayOwnClaims(parent: KVCluster, { cluster, claims }: ObservedShard): boolean {
   const wasRetained = parent.status?.whenDeleted === "Retain";
-  // The claim of an unfinished restore is always owned.
+  // With `Retain`, ignore an unfinished restore's claim, which always has an owner reference.
   if (claims.some(({ isOwned, isForRestore }) => isOwned && !(isForRestore && wasRetained)))
     return true;
   if (cluster?.spec.shardOf?.uid !== parent.metadata.uid) return false;
@@ -92,7 +92,7 @@ function generatedSecrets({
 
 /** Whether a claim is deleted with the KVCluster. An unfinished restore's claim always is. */
 function isClaimOwned(cluster: KVCluster, { isForRestore }: ObservedClaim): boolean {
-  // A restored shard whose KVCluster was recreated also lacks an ID, but its restore is complete.
+  // A shard whose spec requests no restore isn't mid-restore, even if it has no cluster ID yet.
   const isRestored = isShard(cluster) && cluster.spec.bootstrap.restore === undefined;
   return (
     isOwnedByRetention(cluster) ||

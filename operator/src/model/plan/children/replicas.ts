@@ -14,7 +14,7 @@ import type { StoreViews } from "../facts/store-views.ts";
 export function wantedReplicas(observed: Observed, store: StoreViews): number {
   const { cluster, claims, pods } = observed;
   if (cluster.spec.replicas > 0) return cluster.spec.replicas;
-  // A replaced member has to be back before the next one is replaced.
+  // Keep the pods of members that are being replaced too, so each is back before the next leaves.
   const replaced = cluster.status?.replacing ?? [];
   const names = [...namesIn(store), ...rememberedIn(observed), ...replaced];
   const isHeld = claims.some(({ isDeleting, ordinal }) => {
@@ -33,11 +33,11 @@ export function replicasOf(observed: Observed, store: StoreViews, wanted: number
   const names = [...namesIn(store), ...rememberedIn(observed)];
   const floor = Math.max(wanted, firstFree(observed, names));
   const live = statefulSet?.replicas ?? 0;
-  // Bootstrap waits for every pod, so an unschedulable one must be dropped if the spec shrinks.
+  // Before the bootstrap, which waits for every pod, shrink with the spec unless data may exist.
   if (store.clusterId === null)
     return Math.max(floor, firstFreeClaim(observed.claims.filter(mayHoldData)));
-  // Any claim may belong to a member that the status doesn't list: from a deleted KVCluster, or
-  // added just before the operator crashed. If pods are created anyway, each claim gets one.
+  // When scaling up, start a pod for every existing claim, because any of them may belong to a
+  // member that the status doesn't list, for example one added just before the operator crashed.
   return Math.max(floor, live, floor > live ? firstFreeClaim(observed.claims) : 0);
 }
 

@@ -49,11 +49,11 @@ const REJECTS_ALL: ReadonlySet<string> = new Set<Alarm["code"]>(["DISK_FULL", "A
 
 const ALARM_REASONS: Readonly<Partial<Record<Alarm["code"], Problem["reason"]>>> = {
   DISK_FULL: "DiskFull",
-  // A demotion is deliberate, so the cluster stays Available and is still maintained.
+  // A store is demoted to read-only on purpose, so it stays Available and is still maintained.
   DEMOTED: "Demoted",
 };
 
-/** The alarms of all nodes: a demotion first, then full disks. */
+/** Returns the nodes' alarms as problems, with read-only mode first and full disks next. */
 export function findAlarms(facts: Facts): readonly Problem[] {
   const stall = whyWritesAreRejected(facts) === null ? {} : { stallsAfterMs: stallsAfterMs.slow };
   const problems = facts.instances.flatMap((instance) =>

@@ -56,7 +56,7 @@ test("scaling to zero waits until stopping the pods would delete no volume", () 
   assert.equal(condition(life, "Available"), "True QuorumHealthy");
 });
 
-test("a scale-down keeps the members whose data outlives their pods", () => {
+test("a scale-down is blocked if too few of the remaining voters have claims that aren't being deleted", () => {
   const life = begin({ repair: { ...makeSpec().repair, enabled: false } });
   const [first] = life.world.kubernetes.claims;
   assert.ok(first !== undefined);
@@ -92,7 +92,7 @@ test("a single node with a deleted claim is kept running, and the message says w
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
 });
 
-test("after a scale-up, a single node with a deleted claim waits for the new nodes without advice", () => {
+test("a single node with a deleted claim waits for added nodes, and the status stops advising a scale-up", () => {
   const life = begin({ replicas: 1 });
   deleteClaims(life);
   life.world.kubernetes.podsMax = 1;

@@ -59,7 +59,7 @@ export interface Facts {
   readonly hasQueriedNodes: boolean;
   /** The cluster ID from the status or from the nodes. Null if there is no store yet. */
   readonly clusterId: string | null;
-  /** ID of the cluster whose retained claims a recreated KVCluster found, until it has an ID. */
+  /** The cluster ID saved on retained claims. Null once the recreated KVCluster has its own. */
   readonly inheritedId: string | null;
   /** The IDs that nodes report, if they differ and the status has none. */
   readonly conflictingIds: readonly string[];
@@ -68,13 +68,13 @@ export interface Facts {
   /** The members by ordinal, as the leader reports them or else as the status records them. */
   readonly members: readonly MemberFact[];
   readonly quorum: Quorum;
-  /** The instances that have a pod or a claim, by ascending ordinal. */
+  /** The pod, claim and node state of each ordinal that has a pod or a claim, in order. */
   readonly instances: readonly Instance[];
   readonly statefulSet: ObservedStatefulSet | null;
   readonly rejectedPods: readonly RejectedPod[];
   /** The revision that every pod should have. Null until the controller has reported it. */
   readonly updateRevision: string | null;
-  /** Pods created in this period have keys from a deleted Secret. Null: there are none. */
+  /** The period in which pods got private keys from a since-deleted Secret, or null if none. */
   readonly formerKeys: ObservedCertificates["formerKeys"] | null;
   /** Why a pod that starts now would hang or fail. */
   readonly startErrors: readonly string[];
@@ -108,7 +108,7 @@ export function factsOf(observed: Observed): Facts {
   const store = storeViewsOf(observed);
   const instances = instancesOf(observed, store);
   const members = membersOf(cluster, store, instances);
-  // The quorum can return after a KVRestore was accepted, such as while the cluster is paused.
+  // Don't run an accepted KVRestore while the store has a quorum again, which can happen by itself.
   const isServing = (statefulSet?.replicas ?? 0) > 0 && hasRespondingQuorum(members);
   const recovery = isServing ? null : recoveryOf(observed);
   const storageMove = storageMoveOf(observed, members);

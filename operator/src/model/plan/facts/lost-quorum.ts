@@ -17,7 +17,7 @@ function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
   const state = instance?.state;
   if (state === "blank" || state === "corrupt") return `${name} is ${state}`;
   if (state === "foreign") return `${name} has the data of another cluster`;
-  // The member list may predate this node's removal, which has lowered the quorum.
+  // A removed node doesn't count as lost: the member list is stale, and the real quorum smaller.
   if (state === "removed") return null;
   if (instance?.nodeId != null)
     return instance.nodeId === nodeId ? null : `${name} has another node ID`;
@@ -25,9 +25,9 @@ function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
 }
 
 /**
- * Reports whether a member has lost its volume. Its claim was bound once, so an unbound claim is
- * either new or stale in the cache, which gets a grace period. The claim's age can't measure that
- * period, because the claim may have waited long for its pod.
+ * Reports whether a member has lost its volume. A member's claim that is unbound was either
+ * recreated or is stale in the cache. So it counts as lost only after a grace period, which starts
+ * when the operator first sees it unbound.
  */
 function hasNoVolume({ cluster, now, rejectedPods, instances }: Facts, name: string): boolean {
   const isOld = (since: number): boolean => now - since > DEGRADED_AFTER_MS;
@@ -36,7 +36,7 @@ function hasNoVolume({ cluster, now, rejectedPods, instances }: Facts, name: str
     return rejectedPods.some((pod) => pod.name === name && pod.why !== null && isOld(pod.since));
   }
   if (claim.isUnprovisioned !== true) return claim.phase === "Lost";
-  // The status records no symptoms of a claim that is being deleted.
+  // Use the age of a claim that is being deleted: the status doesn't track since when it's unbound.
   if (claim.isDeleting) return isOld(claim.createdAt);
   const grace = { symptom: claimUnbound(claim.name), ms: DEGRADED_AFTER_MS };
   return hasLasted({ live: cluster.status, now }, grace);
@@ -80,7 +80,7 @@ export function whyRecoveryIsRequired(facts: Facts): string | null {
   if (otherVoterSets(facts).some((voters) => mayFormQuorum(facts, voters))) return null;
   const { name, namespace } = cluster.metadata;
   const survivors = members.filter((member) => whyDataIsGone(facts, member) === null);
-  // A node halts on any damage, but its volume may hold the only copy of the latest writes.
+  // Advise keeping corrupt members' volumes, which may hold the only copy of the latest writes.
   const corrupt = members.filter(({ instance }) => instance?.state === "corrupt");
   const keep =
     corrupt.length === 0

@@ -32,7 +32,7 @@ export function withInheritedStatus(observed: Observed): Observed {
     ...observed,
     cluster: { ...cluster, status: one },
   });
-  // These fields describe a store. An earlier pass may have copied them before the nodes responded.
+  // Drop the inherited fields that are valid only if the nodes still hold the same store.
   const { recoveredFrom: _f, replacements: _s, replacing: _r, storageMove: _m, ...rest } = status;
   if (savedId === undefined) return cluster.status === undefined ? observed : withStatus(rest);
   if ((storeViewsOf(observed).clusterId ?? savedId) === savedId) return withStatus(status);

@@ -57,8 +57,8 @@ export function lossOf(facts: Facts, member: MemberFact): Loss | null {
 }
 
 /**
- * Whether a claim gets no volume and asks for more than new claims do. Kubernetes doesn't let an
- * unbound claim be changed, so a corrected `spec.storage.size` needs a new one.
+ * Whether a claim is stuck without a volume and requests more storage than new claims do. It has to
+ * be replaced, because Kubernetes doesn't allow an unbound claim to be resized.
  */
 export function hasOversizedClaim({ statefulSet, now }: Facts, { claim }: Instance): boolean {
   if (claim?.isUnprovisioned !== true || statefulSet === null) return false;
@@ -138,7 +138,7 @@ export function replacementsOf(facts: Facts): readonly string[] {
     const at = parseTime(text);
     return at !== null && now - at < REPLACEMENTS_WINDOW_MS;
   });
-  // A move to another storage class must not use up the replacements that repairs may need.
+  // Members replaced for a storage class change don't count toward the daily replacement limit.
   const moved = cluster.status?.storageMove?.remaining ?? [];
   const repaired = newlyReplaced(facts).filter((name) => !moved.includes(name));
   return [...recent, ...repaired.map(() => formatTime(now))];
@@ -167,8 +167,8 @@ export function othersNeeded(facts: Facts): number {
 function newlyReplaced(facts: Facts): readonly string[] {
   const { cluster, leaderView, members } = facts;
   if (leaderView === null) return [];
-  // The reason Replacing was written before the removal, so it holds even if the spec was scaled
-  // down since. Scaling to 0 removes no member.
+  // A removal counts as a replacement if the Progressing reason is "Replacing", even if the spec
+  // has shrunk since. It also counts at 0 replicas, because scaling to 0 removes no member.
   const isReplacing =
     cluster.spec.replicas === 0 ||
     conditionOf(cluster.status, "Progressing")?.reason === "Replacing";

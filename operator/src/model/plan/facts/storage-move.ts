@@ -20,7 +20,7 @@ function hasWrongClass(cluster: KVCluster, claim: ObservedClaim): boolean {
   return (claim.storageClassName ?? "") !== wanted;
 }
 
-/** Like `hasWrongClass`, but also true if the claim asked for a class and the spec names none. */
+/** Whether a claim's storage class is outdated, as the spec has changed or dropped the class. */
 export function hasFormerClass(cluster: KVCluster, claim: ObservedClaim): boolean {
   if (cluster.spec.storage.storageClassName !== undefined) return hasWrongClass(cluster, claim);
   return claim.requestedClass !== undefined && claim.requestedClass !== requestedClassOf(cluster);
@@ -55,7 +55,7 @@ export function storageMoveOf(
   const isRegular = ({ ordinal }: MemberFact): boolean => ordinal !== null && ordinal < replicas;
   const isStarted = before?.extraMember !== undefined;
   const voters = members.filter((member) => member.isVoter && isRegular(member));
-  // The extra member stays until the last member that moved is a voter again.
+  // The storage move keeps its temporary member until all regular members are voters again.
   const isFinishing = isStarted && voters.length < replicas;
   if (!misplaced.some(isRegular) && !isFinishing) return null;
   const hasExtra = replicas < membersMax && (isStarted || canStart(observed, members));

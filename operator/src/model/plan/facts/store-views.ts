@@ -34,7 +34,7 @@ export function mayUseVolumes({ cluster, claims, statefulSet }: Observed): boole
   if (!needsNewVolumes(cluster)) return true;
   const { follow, promote } = archiveRestoreOf(cluster) ?? {};
   if (follow && promote === undefined) return false;
-  // The cluster's own restore finished, but the ID was lost with the pod or a shard's KVCluster.
+  // Adopt the volumes if this cluster's own restore wrote them, but its cluster ID was lost.
   const own = claims.find((one) => one.isForRestore && !isBeingDeleted(one));
   return own !== undefined && (statefulSet !== null || own.savedStatus !== undefined);
 }

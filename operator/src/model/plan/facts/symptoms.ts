@@ -45,7 +45,7 @@ export function hasLasted(history: History, { symptom, ms }: Grace): boolean {
   return history.now - firstSeen(history, symptom) >= ms;
 }
 
-/** The `symptoms` field of a status in which exactly these symptoms are present. */
+/** Returns `status.symptoms`: each current sign of trouble, and when it was first seen. */
 export function recordSymptoms(
   history: History,
   present: readonly string[],

@@ -34,7 +34,7 @@ interface Verdict {
  * @param restores oldest first
  */
 export function planRequests(facts: Facts, restores: readonly KVRestore[]): readonly KubeAction[] {
-  // Before the nodes are queried, every store looks as if it had no quorum.
+  // Handle no KVRestore until the nodes are queried, because the quorum would appear lost.
   if (!facts.hasQueriedNodes) return [];
   const actions: KubeAction[] = [];
   let running = facts.recovery?.request ?? null;
@@ -154,7 +154,7 @@ function reportStart(facts: Facts, { status }: KVRestore): Verdict {
     ...(clusterId === null ? {} : { clusterId }),
     ...(keys === undefined ? {} : { keys }),
   };
-  // Several members prove that a leader existed, so a missing leader is then a new outage.
+  // Stay in "Starting" until there is a leader, or a second member that proves there was one.
   if (leaderView === null && members.length <= 1) {
     return { phase: "Running", reason: "Starting", ...describeStart(facts), details };
   }

@@ -20,6 +20,6 @@ export interface ArchiveWork {
   readonly isFollowing?: boolean;
   /** The restore plan, which fixes the timeline and the point to restore. */
   readonly plan?: string;
-  /** Whether the claim must be deleted, because it may hold the result of an outdated plan. */
+  /** Whether to delete the restore's volume claim, as it may hold an outdated restore. */
   readonly isDiscarding?: boolean;
 }

@@ -24,7 +24,7 @@ export interface RecoveryJob {
   readonly pod: string;
   readonly member: string;
   readonly claim: ObservedClaim;
-  /** Identifies the request and the data. The result of a pod with another subject is ignored. */
+  /** Identifies the KVRestore and source data, so that results of stale pods are ignored. */
   readonly subject: string;
 }
 
@@ -110,8 +110,8 @@ function inspect(observed: Observed, request: KVRestore): Recovery {
 }
 
 /**
- * Reports whether any volume is a member's. One that a scale-down retained may be arbitrarily old.
- * It's still compared with a member's, because the status may lack a member that just joined.
+ * Reports whether at least one inspected volume belongs to a member in the status. Without one, a
+ * recovery could pick an arbitrarily old volume that a scale-down left behind.
  */
 function hasMember({ cluster }: Observed, volumes: readonly VolumeReport[]): boolean {
   const members = (cluster.status?.members ?? []).map(({ name }) => name);
@@ -154,7 +154,7 @@ function toReport(
     : { ...volume, state: "Foreign", message: `it has data of cluster ${clusterId}` };
 }
 
-/** Returns the state of a salvage. Each source gets its own claim, so that attempts never mix. */
+/** Returns the progress of copying a member's data to a new claim. Each source has its own. */
 function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport): Salvage {
   const { cluster, inactiveClaims = [] } = observed;
   const data = `${source.subject}/${report.lastTerm}/${report.lastIndex}`;
@@ -165,7 +165,7 @@ function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport
       .find((claim) => claim.phase !== "Pending" || !hasFormerClass(cluster, claim)) ?? null;
   const unused = Math.max(currentGeneration(observed), ...inactiveClaims.map(generationOf)) + 1;
   const generation = target === null ? unused : generationOf(target);
-  // A pod's result only counts for the claim that it wrote to.
+  // Tie the pod to the target claim's uid, so that its result doesn't count for another claim.
   const subject = target === null ? data : `${data}/${target.uid}`;
   const job = { ...source, pod: salvagePodName(source.member), subject };
   const outcome = outcomeOf(observed, job);

@@ -12,7 +12,7 @@ export function generationOf({ generation = 1 }: ObservedClaim): number {
   return generation;
 }
 
-/** The lowest generation that can be current, given that this claim exists. */
+/** Returns the lowest volume generation that nodes may be using, judging by this one claim. */
 function lowerBound(claim: ObservedClaim): number {
   if (claim.isSuperseded === true) return generationOf(claim) + 1;
   const isUncommitted = claim.salvage !== undefined && claim.salvage.recovered === null;

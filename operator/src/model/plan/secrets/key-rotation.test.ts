@@ -102,7 +102,7 @@ test("a key rotation completes even if the operator is killed before it writes t
   let status: KVClusterStatus["encryption"];
   const reported: string[] = [];
   for (let hours = 0; hours <= 30; hours += 1) {
-    // The nodes get a new key within an hour, and need the former one for another hour.
+    // Simulate nodes that switch to a new key within an hour, and need the old one an hour longer.
     const needs = ring.keys.map((id) => ({
       id,
       neededBy: id === ring.active || sealingKey !== ring.active ? ["demo-1"] : [],

@@ -57,7 +57,7 @@ export function encryptionStatusOf(observed: Observed): EncryptionStatus | undef
   return { activeKey: ring.active, activeSince: activeSinceOf(observed, ring), olderKeys };
 }
 
-/** Returns when the active key became active. A ring's only key dates from its Secret. */
+/** Returns when the active key became active. For the first key, that's the Secret's creation. */
 function activeSinceOf({ cluster, now }: Observed, ring: ObservedKeyRing): string {
   const before = cluster.status?.encryption;
   if (before?.activeKey === ring.active) return before.activeSince;
@@ -99,7 +99,7 @@ function whyUnmanaged({ cluster }: Observed, ring: ObservedKeyRing): string | nu
     return `${secret} has keys of a key service, which the operator can't rotate: ${remedy}`;
   }
   if (ring.controller === undefined) return null;
-  // If that controller removed a new key, the values encrypted with it would be lost.
+  // Don't rotate a key ring that another controller manages: it could remove a key that is in use.
   return `${secret} is managed by ${ring.controller}, which would remove new keys: ${remedy}`;
 }
 
@@ -129,7 +129,7 @@ export function keyRingErrors(observed: Observed): readonly string[] {
     return [`${secret} has keys of a key service: set spec.encryption.keyServiceSocket`];
   }
   const leader = storeViewsOf(observed).leaderView?.node.name ?? "";
-  // Trust only the leader's own needs. Its view of other members' needs may be stale.
+  // Report a missing key only if the leader itself needs it. Its data on others may be stale.
   const lost = (reportedKeysOf(observed)?.needs ?? [])
     .filter(({ id, neededBy }) => neededBy.includes(leader) && !ring.keys.includes(id))
     .map(({ id }) => id);

@@ -71,7 +71,7 @@ for (const trial of ["24h", "5m"]) {
       reported.push(state);
       const [certificate] = state.certificates;
       assert.ok((certificate?.notAfter ?? 0) - now > trialMs / 5, `expires at step ${step}`);
-      // Simulate a client whose CA bundle is one of the initial, short lifetimes out of date.
+      // Simulate a client whose CA bundle is out of date by the original certificate lifetime.
       const known = reported[Math.max(0, step - stepsPerTrial)]?.caCerts ?? [];
       assert.ok(
         known.some(({ id }) => id === certificate?.issuer),

@@ -109,6 +109,6 @@ function findError(
   if (lacks.length > 0) return `it lacks ${lacks.join(", ")}`;
   if (notBefore > now) return "it isn't valid yet";
   if (isDue(certificate, now)) return "it is due";
-  // The factor 1.5 allows for backdating, which adds less than half of the lifetime.
+  // Reissue if the lifetime exceeds 1.5 times the configured one. The margin covers backdating.
   return notAfter - notBefore > 1.5 * lifetimeMs ? "its lifetime was shortened" : null;
 }

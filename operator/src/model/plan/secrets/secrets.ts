@@ -43,7 +43,7 @@ export function neededSecrets(cluster: KVCluster): readonly NeededSecret[] {
   ];
 }
 
-/** Certificates that the operator doesn't issue. `certificates.ts` handles the others. */
+/** Returns the certificate Secret that pods need, if the user or cert-manager provides it. */
 function foreignCertificates(cluster: KVCluster): readonly NeededSecret[] {
   if (!hasForeignCertificate(cluster)) return [];
   const secret = { name: certificateSecretName(cluster), key: "tls.crt", contents: null };
@@ -59,8 +59,8 @@ function downloadSecrets({ spec, status }: KVCluster): readonly NeededSecret[] {
 }
 
 /**
- * Reports whether nodes may have stored values. The cluster ID appears in the status only later,
- * and a Secret that is deleted right after the start must not be regenerated.
+ * Reports whether nodes may have stored values, so that a deleted Secret must not be regenerated. A
+ * bound claim is evidence enough, because the status gets the cluster ID only later.
  */
 function holdsData({ cluster, claims }: Observed): boolean {
   return (

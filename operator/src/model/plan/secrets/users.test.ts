@@ -49,7 +49,7 @@ test("a policy for users matches only tokens from the built-in user issuer", () 
   );
 });
 
-test("each change of the users annotates a pod twice, even the removal of the last user", () => {
+test("a change of the users updates a pod's annotation twice, so that the kubelet refreshes the policies file", () => {
   let pod = { name: "store-0", deletingUntil: null } as ObservedPod;
   const marksWith = (published: typeof users): readonly boolean[] =>
     [0, 1, SECOND_MARK_MS, 9 * SECOND_MARK_MS].map((now) => {

@@ -32,7 +32,7 @@ export function passwordChange(
   return live.hashes.length > 1 && !user.keepPreviousPassword ? "dropPrevious" : null;
 }
 
-/** Plans password updates. They must precede the policies file, which alone names removed users. */
+/** Plans password updates. They run before removed users vanish from the policies file. */
 export function planPasswords(observed: Observed): readonly KubeAction[] {
   const { users } = observed.cluster.spec.auth;
   const due = users.filter((user) => passwordChange(user, observed.passwords?.get(user.name)));

@@ -32,7 +32,7 @@ export function planShardChildren(parent: Parent): readonly KubeAction[] {
   const actions: KubeAction[] = [];
   let hasTurn = parent.isSettled;
   for (const shard of parent.sharding.shards) {
-    // A hibernated store can't confirm its shard map, so a shard's removal has to wait.
+    // Postpone a shard's removal during hibernation, when no node can confirm the shard map.
     const isStopping = parent.facts.cluster.spec.replicas === 0 && shard.cluster !== null;
     const isRemoved = shard.state === "Removing" && !isStopping;
     const planned = isRemoved ? planRemoval(parent, shard) : planSpec(parent, shard, hasTurn);
@@ -45,7 +45,7 @@ export function planShardChildren(parent: Parent): readonly KubeAction[] {
 function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly KubeAction[] {
   const { cluster: live, name, conflict } = shard;
   if (conflict !== null || live?.metadata.deletionTimestamp !== undefined) return [];
-  // Wait for the shard map. Without it, a shard that looks new may already be in the store.
+  // Create a shard only once the shard map is known, because it may already be in the store.
   const isDue = (hasTurn && parent.sharding.map !== null) || isFollower(parent, shard);
   const mayStart = isDue && isAnnounced(parent, shard);
   if (live === null && !isJoined(shard) && !mayStart) return [];
@@ -65,7 +65,7 @@ function isFollower({ facts, sharding }: Parent, { number }: ShardFact): boolean
   return facts.restore?.work?.isFollowing === true && sharding.unrestored.includes(number);
 }
 
-/** Whether the status lists a shard as Starting. Until then, a new one could be removed again. */
+/** Whether the status lists a shard as "Starting". A shard is created only after that. */
 function isAnnounced({ facts }: Parent, { number }: ShardFact): boolean {
   const { shards = [] } = facts.cluster.status?.sharding ?? {};
   return shards.some((one) => one.number === number && one.state === "Starting");
@@ -75,7 +75,7 @@ function isAnnounced({ facts }: Parent, { number }: ShardFact): boolean {
 function needsCorrection(live: KVCluster | null, given: KVClusterSpec | null): boolean {
   const available = conditionOf(live?.status, "Available");
   if (given?.replicas === 0 || available?.reason === "Recovering") return true;
-  // A missing member doesn't count: one lost machine would give every shard an untested spec.
+  // Don't call a shard stuck for a missing member, or it would get a new spec before it's tested.
   const task = conditionOf(live?.status, "Progressing")?.reason;
   const onlyLacksMember =
     available?.status === "True" && (task === "WaitingForNodes" || task === "Replacing");
@@ -88,7 +88,7 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
   const { number, cluster: live } = shard;
   const restartedAt = restartedAtOf(facts);
   const restore = restoreSpecOf(cluster);
-  // Until shard 0 is restored, a different restore plan may still include this shard.
+  // Keep the shard's restore settings until shard 0 is restored, since the plan may still change.
   const isUndecided =
     cluster.status?.clusterId === undefined && live?.spec.bootstrap.restore?.archive !== undefined;
   const isUnrestored = isUndecided || sharding.unrestored.includes(number);

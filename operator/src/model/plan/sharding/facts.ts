@@ -17,7 +17,7 @@ import { conditionOf } from "../status/condition.ts";
 export interface ShardFact extends ObservedShard {
   readonly name: string;
   readonly state: ShardStatus["state"];
-  /** Why the objects with the shard's name must be left alone. They're then omitted here. */
+  /** Describes a name conflict with objects that this store doesn't own. Null if none. */
   readonly conflict: string | null;
 }
 
@@ -36,7 +36,7 @@ export interface ShardingFacts {
 
 const STATES = { filling: "Filling", active: "Active", draining: "Draining" } as const;
 const NUMBERS = Array.from({ length: SHARDS_MAX - 1 }, (_, at) => at + 1);
-/** Detects a rejoin of shard 0, which skips a million versions (node/src/shards/recovery.ts). */
+/** A jump of the shard map's version by this much means that a recovered shard 0 rejoined. */
 const REJOIN_VERSIONS_MIN = 500_000;
 const NOTHING = { cluster: null, children: [], pods: [], claims: [] } as const;
 
@@ -100,7 +100,7 @@ function unrestoredBefore(observed: Observed): readonly number[] {
 
 interface Maps {
   readonly map: ShardsResponse | null;
-  /** The unconfirmed map of a recovered shard 0, which can't confirm one until it has rejoined. */
+  /** The shard map that shard 0 reports after a recovery, before it can be confirmed. */
   readonly salvaged: ShardsResponse | null;
 }
 
@@ -113,14 +113,14 @@ function factOf(observed: Observed, { map, salvaged }: Maps, number: number): Sh
     metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
   const found = {
     ...seen,
-    // Include ownerless objects, because the shard may be removed before it has adopted them.
+    // Count objects without an owner as the shard's, so that its removal deletes them too.
     children: seen.children.filter((one) => isOwned(one) || !one.metadata.ownerReferences?.length),
     claims: seen.claims.filter(({ isSuperseded }) => isSuperseded !== true),
   };
   const before = parent.status?.sharding?.shards.find((one) => one.number === number);
   const isWanted = number < wantedShards(parent);
   const isOurs = found.cluster?.spec.shardOf?.uid === uid || found.children.some(isOwned);
-  // A recreated parent has to start the shards that shard 0 needs for its rejoin.
+  // After the parent was recreated, adopt shards whose claims remain: shard 0's rejoin needs them.
   const isInherited = !isOurs && found.claims.length > 0 && before?.state !== "Removing";
   const joined =
     joinedState(map, number, before) ?? (isInherited ? joinedState(salvaged, number) : null);

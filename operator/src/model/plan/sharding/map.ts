@@ -32,14 +32,14 @@ function addressOf(cluster: KVCluster | null): ShardAddress | null {
 /** A recovery gives a shard a new cluster ID. It rejoins once all shards have a leader. */
 function planRejoin({ facts, sharding }: Parent): MapAction | null {
   const { reported, map, shards: others } = sharding;
-  // Without the map, the status may have missed a join, so offer all. Unknown ones are ignored.
+  // If the shard map is unknown, send every shard's address. The store ignores unknown shards.
   const candidates = others.filter(
     (shard, at) => shard.number === at + 1 && (map === null || isJoined(shard)),
   );
   const clusters = [facts.cluster, ...candidates.map(({ cluster }) => cluster)];
   const hasForgottenShards = map === null && reported?.confirmed === true;
   const recovered = clusters.flatMap((cluster, number) => {
-    // Use the volume generation, which unlike `recoveredFrom` survives a recreated KVCluster.
+    // Detect a recovery by the volume generation, which survives recreating the KVCluster.
     const { volumeGeneration = 1, clusterId } = cluster?.status ?? {};
     const known = reported?.shards[number]?.clusterId ?? clusterId;
     return volumeGeneration > 1 && (known !== clusterId || hasForgottenShards) ? number : [];
@@ -83,7 +83,7 @@ function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | 
   const added = sharding.shards.filter((shard) => shard.number < wanted && !isJoined(shard));
   // Add new shards together, so that they get even shares and no range moves twice.
   const areComplete = added.every((shard) => isHealthy(shard) || isStuck(shard));
-  // A new shard has the latest spec, so add it only after that spec has worked for shard 0.
+  // Add new shards only once shard 0 runs the latest spec, which proves that the spec works.
   for (const shard of areComplete && isSettled ? added : []) {
     const isNext = shard.number === shards.length + 1 && isHealthy(shard);
     const address = isNext ? addressOf(shard.cluster) : null;

@@ -8,7 +8,7 @@ import { planMap } from "./map.ts";
 
 export interface ShardsPlan {
   readonly actions: readonly KubeAction[];
-  /** At most one request to change the shard map. It runs only if no step of shard 0 acts. */
+  /** At most one request to change the shard map. Sent only if shard 0 has no other action. */
   readonly requests: readonly StoreAction[];
   /** The progress of the other shards, or null if all match their spec. */
   readonly progress: Finding<ProgressingReason> | null;

@@ -93,7 +93,7 @@ const SHARDED_RECOVERY =
   "It is never bootstrapped again. Keep the other shards, and restore a backup into a new " +
   "KVCluster (docs/operations/sharding.md)";
 
-/** Every wanted node responded that it has no data, although there was a store. */
+/** Whether the store once existed, but every node now reports that it has no data. */
 function isDataLost({ clusterId, instances, replicas, spec }: Facts): boolean {
   if (clusterId === null || spec.replicas === 0) return false;
   const blank = instances.filter(({ state }) => state === "blank");
@@ -121,7 +121,7 @@ function findWithoutLeader(facts: Facts): Availability {
   const away = voters.filter(({ takesPart }) => !takesPart).map(describeMember);
   const message =
     voters.length === 0 ? "no node has responded yet" : `${count}; ${away.join("; ")}`;
-  // Nodes that start for the first time, or after a hibernation, have lost nothing.
+  // During a first start or after a hibernation, report "WaitingForNodes", not "QuorumLost".
   const before = conditionOf(facts.cluster.status, "Available")?.reason;
   const isStarting = before !== undefined && STARTS.has(before);
   if (isStarting) return unavailable("WaitingForNodes", message);

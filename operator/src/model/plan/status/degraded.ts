@@ -188,7 +188,7 @@ function findPodProblem(facts: Facts, instance: Instance): Problem | null {
     : null;
 }
 
-/** A pod that the operator will restart or replace doesn't stall the cluster. */
+/** Returns when a failing pod makes the cluster Stalled: never, if the operator will fix it. */
 function stallOf(facts: Facts, instance: Instance, ms: number): Pick<Problem, "stallsAfterMs"> {
   const isCurrent = facts.updateRevision !== null && !isOutdated(facts, instance);
   return isCurrent && whyUnreachable(facts, instance) === null ? { stallsAfterMs: ms } : {};

@@ -105,7 +105,7 @@ function memberEvents(member: MemberStatus, news: MemberContext): readonly Event
     return before.role === "learner" && role !== "learner" ? [promoted] : [];
   }
   if (role === "learner") return [admitted];
-  // Founding members start as voters. Later ones were learners, even if no reconcile saw that.
+  // Founding members start as voters. For a later voter, emit both "added" and "promoted" Events.
   if (news.known.length === 0) return [event("MemberAdmitted", `${who} is a voter`)];
   return [event("MemberAdmitted", `${who} was added as a learner`), promoted];
 }

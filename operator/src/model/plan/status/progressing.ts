@@ -47,7 +47,7 @@ function findProgress(facts: Facts, { available, outcome, children }: DegradedSo
   return findAwaited(facts);
 }
 
-/** Summarizes the pending step results of one type. The first one gives the reason. */
+/** Builds the Progressing condition from the planner steps that are waiting, or are blocked. */
 function findPending(
   status: Progress["status"],
   pending: StepsOutcome["pending"],
@@ -90,5 +90,5 @@ function findAwaited(facts: Facts): Progress {
   return { status: "True", reason, message: `waiting: ${names.join("; ")}` };
 }
 
-/** Progressing reasons that stay in effect until the nodes that they started are ready. */
+/** Reasons of the Progressing condition that are kept until the new pods are ready. */
 const CONTINUING: readonly ProgressingReason[] = ["Rolling", "Replacing", "ScalingUp"];

@@ -161,7 +161,7 @@ test("each reason of the condition Progressing is reported in its scenario", () 
 });
 
 test("each reason of the condition Degraded is reported in its scenario", () => {
-  // Tested elsewhere: the first two reasons need child objects, and the reconciler sets the last.
+  // These reasons are tested elsewhere, because the planner's scenarios here can't cause them.
   const elsewhere = ["Misconfigured", "ObjectFailing", "ActionFailed"];
   const known = [...Object.keys(degraded), ...elsewhere, ...ofFeatures.degraded, RECOVERING];
   assert.deepEqual(known.sort(), [...conditionReasons.Degraded].sort());

@@ -77,7 +77,7 @@ export function statusOf(facts: Facts, sources: StatusSources): KVClusterStatus 
   };
 }
 
-/** Copies the status fields about past recoveries, which `withCurrentGeneration` has updated. */
+/** Copies the status fields about past recoveries from the old status to the new one. */
 function lineageOf({ recoveredFrom, volumeGeneration }: KVClusterStatus): KVClusterStatus {
   return {
     ...(recoveredFrom === undefined ? {} : { recoveredFrom }),
@@ -157,7 +157,7 @@ function toMemberStatus({ cluster }: Facts, member: MemberFact): MemberStatus {
   };
 }
 
-/** Records since when a member is missing. A lost quorum resets that, so nodes can restart. */
+/** Records since when a member is missing. Cleared without a quorum, to give it time to return. */
 function toMissing(
   facts: Facts,
   member: MemberFact,
@@ -177,7 +177,7 @@ function versionOf({ cluster, instances }: Facts): string | null {
   return isOne ? (versions[0] ?? null) : (cluster.status?.currentVersion ?? null);
 }
 
-/** Progressing reasons that count as Ready. Pauses do too, so that a pipeline doesn't wait. */
+/** Progressing reasons that count as Ready. They include pauses, so that deployments don't hang. */
 const settled: ReadonlySet<string> = new Set<ProgressingReason>([
   "AsSpecified",
   "Hibernated",

@@ -59,7 +59,7 @@ export const bootstrap: Step = (facts) => {
   };
 };
 
-/** Advises how to restore. This KVCluster has no store yet, so deleting the claims starts that. */
+/** Returns advice on restoring a backup, for a new KVCluster that can't use its old claims. */
 function restoreClaims({ cluster }: Facts): string {
   if (cluster.spec.backup === undefined) return "restore a backup";
   return (

@@ -49,7 +49,7 @@ export const moveVolumes: Step = (facts) => {
   return discarded === undefined ? moveNext(facts, task) : discard(facts, discarded, task);
 };
 
-/** Whether a pod that should join has a claim of a former class, with no data worth keeping. */
+/** Whether a node that isn't a member yet has an expendable claim of an old storage class. */
 function hasUnusedClaim(facts: Facts, instance: Instance): boolean {
   const { claim, pod, state, ordinal, name } = instance;
   if (claim === null || claim.isDeleting || !hasFormerClass(facts.cluster, claim)) return false;
@@ -99,7 +99,7 @@ function moveNext(facts: Facts, task: string): StepResult {
   const [next] = facts.members
     .filter(({ name, ordinal }) => remaining.includes(name) && isWanted(facts, ordinal ?? Infinity))
     .sort((a, b) => rank(a) - rank(b) || (b.ordinal ?? 0) - (a.ordinal ?? 0));
-  // A learner has no vote and no data of its own, so it doesn't have to wait for the others.
+  // Remove a learner without waiting for the other members, since it has no vote or unique data.
   if (next?.isVoter === false && isSafeWithout(facts, next)) {
     return retireMember(facts, next, { reason: REASON, task, isReplacement: false });
   }
@@ -145,12 +145,12 @@ function moveOrderOf({ members, storageMove }: Facts, member: MemberFact): numbe
   if (!member.isVoter) return 0;
   if (!member.isHealthy && members.some(hasMoved)) return 1;
   if (member.name === storageMove?.extraMember) return 2;
-  // A member whose pod isn't ready is already being drained.
+  // Move a member whose pod isn't ready before the ready ones, since it already gets no clients.
   if (member.instance?.pod?.isReady !== true) return 3;
   return member.isLeader ? 5 : 4;
 }
 
-/** Explains why a joining pod is long overdue. Returns null if it has started, or still may. */
+/** Explains why a new member's pod is overdue to start. Null if it has started or has time left. */
 function whyNotProvisioned(facts: Facts, name: string): string | null {
   const { now, members, instances, rejectedPods } = facts;
   if (members.some((member) => member.name === name)) return null;

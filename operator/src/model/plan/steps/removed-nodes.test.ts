@@ -20,7 +20,7 @@ test("a member keeps its claim, whatever its node reports", () => {
   }
 });
 
-test("no node is wiped without the leader's member list, or above spec.replicas", () => {
+test("no node's volume is deleted if the leader's member list is unknown or its ordinal exceeds spec.replicas", () => {
   const nodes = { 2: "removed" } as const;
   assert.equal(runStep(removedNodes, { voters: [0, 1], nodes, leader: null }), null);
   assert.equal(

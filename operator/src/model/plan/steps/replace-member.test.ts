@@ -160,7 +160,7 @@ test("pods that aren't members yet don't hold up a replacement", () => {
   }
 });
 
-test("a voter whose data may still exist is replaced only if the others are a majority of all", () => {
+test("an unreachable voter is replaced only if the other healthy voters are a majority of the full cluster", () => {
   const known = { ...status, replacing: ["demo-3", "demo-4"] };
   const scene = { spec: { replicas: 5 }, status: known, voters: [0, 1, 2] } as const;
   const podChanges = { 2: silent };
@@ -186,7 +186,7 @@ test("replacements stop at the daily limit, and the status reports when they res
   assert.equal(runStep(replaceMember, { ...scene, status: old })?.length, 1);
 });
 
-test("a voter that the status lists but the leader doesn't counts toward the replacement limit", () => {
+test("a voter that was removed since the last status update counts toward the daily replacement limit", () => {
   const member = { name: "demo-2", nodeId: 9, role: "voter", health: "healthy" } as const;
   const replacements = [NOW - 10_000, NOW - 20_000].map(formatTime);
   const members = [member, ...(status.members ?? [])];

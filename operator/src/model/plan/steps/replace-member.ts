@@ -164,7 +164,7 @@ function whyDiscarded(facts: Facts, instance: Instance): string | null {
   // The operator never deletes another cluster's data.
   if (foreignClusterOf(facts, instance) !== null && claim?.isDeleting !== true) return null;
   if (state === "corrupt") return "its data is corrupt";
-  // An interrupted pass or a user began the deletion. No member may use this claim.
+  // Finish a claim's deletion that a user or an interrupted reconcile began, so no member uses it.
   if (claim?.isDeleting === true) return "its claim is being deleted";
   if (hasOversizedClaim(facts, instance)) return "its unbound claim is larger than the spec";
   // Keep an unbound claim, since it holds no data that keeps the node from joining.

@@ -88,7 +88,7 @@ export function findAwaited(
   if (isSound(next) && !isUseless) return unsteady[0] ?? null;
   const reliable = others.filter((member) => member.isVoter && isReliable(member)).length;
   const keepsQuorum = !next.isVoter || reliable >= facts.quorum.needed;
-  // During a total outage, a restart that may fix it doesn't wait for a voter that is long down.
+  // If no pod serves clients, restart without waiting for voters that have long been down.
   const isOutage = isUseless && !facts.instances.some(isEndpoint);
   const isExcused = (member: MemberFact): boolean => {
     if (isSound(member)) return isUseless || outdated.includes(member);
@@ -118,7 +118,7 @@ export function findAwaitedWithoutLeader(
   next: MemberFact,
   outdated: readonly MemberFact[],
 ): MemberFact | null {
-  // The list of members is old, so a learner may have become a voter, unless it never joined.
+  // Without a leader the member list is stale, so assume that any learner that joined now votes.
   const mayVote = ({ isVoter, isOrphaned }: MemberFact): boolean => isVoter || !isOrphaned;
   const others = facts.members.filter((member) => member !== next && mayVote(member));
   const voters = others.filter(({ isVoter }) => isVoter);
@@ -128,7 +128,7 @@ export function findAwaitedWithoutLeader(
       (member.takesPart || isLongGone(facts, member));
     return voters.find((member) => !isBack(member)) ?? null;
   }
-  // The new revision may be the reason why the operator can't reach a pod.
+  // Wait for an updated pod that is unreachable, because the update may have broken it.
   const hidden = others.find(
     (member) => !outdated.includes(member) && member.instance?.state === "unreachable",
   );

@@ -79,7 +79,7 @@ export function transferTarget(facts: Facts): MemberFact | null {
   return able.find((member) => !isOld(facts, member)) ?? able[0] ?? null;
 }
 
-/** Picks a temporary leader. A voter that a scale-down will remove is the last resort. */
+/** Picks the next leader, preferring a voter that the scale-down won't remove. */
 function substituteLeader(facts: Facts): MemberFact | null {
   return transferTarget(facts) ?? ableVoters(facts)[0] ?? null;
 }

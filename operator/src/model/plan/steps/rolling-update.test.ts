@@ -31,7 +31,7 @@ test("a node whose TLS key Secret was deleted is restarted, so that its certific
   const step = restarts({ createdAt: 1_000 });
   assert.match(JSON.stringify(step), /1 of 3 pods have a key from a deleted Secret; rest/);
   assert.equal(restarts({ createdAt: 2_000 }), null);
-  // After a restart, this older pod and the other nodes wouldn't trust each other.
+  // A pod older than the deleted Secret isn't restarted: its peers would no longer trust it.
   assert.equal(restarts({ createdAt: 999 }), null);
 });
 
@@ -57,7 +57,7 @@ test("a leader that can't transfer its leadership is restarted anyway", () => {
   assert.deepEqual(after(301_000), ["evictPod demo-0"]);
 });
 
-test("a step that the leader would reject doesn't starve the rolling update", () => {
+test("a rolling update goes ahead of a scale-up that the leader would reject because its audit log is blocked", () => {
   const scene = {
     spec: { replicas: 4 },
     voters: [0, 1, 2],

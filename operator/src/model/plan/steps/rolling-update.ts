@@ -41,7 +41,7 @@ export const rollingUpdate: Step = (facts) => {
   const [next] = inRestartOrder(facts, candidates);
   const awaited = next === undefined ? null : awaitedBy(facts, next, candidates);
   const failing = facts.instances.find((instance) => isFailedUpdate(facts, instance));
-  // A pod that gets no clients can't do worse with the new revision.
+  // Even if an updated pod is failing, restart a pod that serves no clients: it can't get worse.
   const mayCure = next !== undefined && awaited === null && isOutOfService(facts, next);
   if (failing !== undefined && !mayCure) return failure(failing, task);
   if (facts.startErrors.length > 0) return unstartable(facts, task);
@@ -82,7 +82,7 @@ function isToStay({ replicas }: Facts, { pod, ordinal }: Instance): boolean {
 function whyIndispensable(facts: Facts, member: MemberFact): string | null {
   const { name, isVoter, isHeard, instance } = member;
   const { quorum, spec } = facts;
-  // Don't wait for more voters if no leader can add them, or if the member contributes nothing.
+  // Allow the restart if there's no leader to add voters, or if the member is out of service.
   const isIdle = !isHeard && !isNodeReady(instance) && isOutOfService(facts, member);
   if (facts.leaderView === null || isIdle) return null;
   const others = quorum.voters - 1;
@@ -101,7 +101,7 @@ function describeAwaited({ instance, name, lag, isHealthy }: MemberFact): string
 function isFailedUpdate(facts: Facts, instance: Instance): boolean {
   const { pod } = instance;
   if (pod === null || isOutdated(facts, instance) || !isToStay(facts, instance)) return false;
-  // A new pod of a scale-up that can't be scheduled says nothing about the revision.
+  // Only a member's pod can fail the update. A scale-up's new pod may just be unschedulable.
   if (memberAt(facts, instance) === null) return false;
   if (pod.isReady || instance.state === "blank") return false;
   if (instance.state === "joined") {

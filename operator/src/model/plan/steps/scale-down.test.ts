@@ -26,7 +26,7 @@ test("an unresponsive node's member is removed once Kubernetes has taken it out 
   assert.deepEqual(runStep(scaleDown, scene), ["removeMember demo-4 14"]);
 });
 
-test("a drained node still votes, so the next member can be removed whether or not it responds", () => {
+test("a scale-down counts a drained node as a healthy voter when it picks the next member to remove", () => {
   const nodes = { 3: "unreachable", 4: "draining" } as const;
   const scene = { ...to3, nodes, podChanges: { 4: notReady(LONG_AGO) } };
   assert.deepEqual(runStep(scaleDown, scene), ["removeMember demo-4 14"]);

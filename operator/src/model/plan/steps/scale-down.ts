@@ -30,7 +30,7 @@ export const scaleDown: Step = (facts) => {
   if (leaderView === null) {
     return { type: "wait", reason: "ScalingDown", message: `${task}; waiting for a leader` };
   }
-  // A dead member may have to be removed before a healthy one can be.
+  // Pick the first surplus member whose removal keeps a healthy majority, which may be a dead one.
   const next = surplus.find(
     (member) => isSafeWithout(facts, member) && atRiskWithout(facts, member).length === 0,
   );
@@ -38,7 +38,7 @@ export const scaleDown: Step = (facts) => {
   return retireMember(facts, next, { reason: "ScalingDown", task, isReplacement: false });
 };
 
-/** Returns the voters with deleted claims that a majority would depend on without `removed`. */
+/** Returns the voters whose claims are being deleted, if removing a member makes them essential. */
 function atRiskWithout({ members }: Facts, removed: MemberFact): readonly MemberFact[] {
   if (!removed.isVoter || !hasLastingData(removed)) return [];
   const rest = members.filter(({ nodeId }) => nodeId !== removed.nodeId);

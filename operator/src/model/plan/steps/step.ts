@@ -14,7 +14,7 @@ export type StepResult =
     }
   /** The step can't act yet. Later steps may. */
   | { readonly type: "wait"; readonly reason: ProgressingReason; readonly message: string }
-  /** The step needs an intervention, or a change in the cluster's state. */
+  /** The planner step is blocked until a user intervenes or the cluster's state changes. */
   | {
       readonly type: "blocked";
       readonly reason: ProgressingReason;

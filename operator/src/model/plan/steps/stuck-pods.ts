@@ -45,7 +45,7 @@ function isIdle(facts: Facts, instance: Instance): boolean {
   if (state === "blank" || state === "removed" || state === "incompatible") return true;
   const isLasting = !pod.isReady && facts.now - pod.readySince > STUCK_AFTER_MS;
   const isMember = memberAt(facts, instance) !== null;
-  // If there is a leader, the rolling update restarts halted members instead.
+  // With a leader, leave starting or corrupt members to the rolling update, which restarts them.
   if (state === "starting" || state === "corrupt") {
     return isLasting && (facts.leaderView === null || !isMember);
   }
@@ -75,7 +75,7 @@ function isLastHold(facts: Facts, instance: Instance): boolean {
   );
 }
 
-/** Reports stuck pods that can't be deleted. With a leader, their members are replaced instead. */
+/** Blocks the update if there's no leader and deleting the stuck pods would lose their data. */
 function keep({ leaderView }: Facts, kept: readonly Instance[]): StepResult | null {
   if (leaderView !== null) return null;
   const pods = kept
