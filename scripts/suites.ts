@@ -257,6 +257,9 @@ const SHARING_TREES: readonly string[] = [
   "node/",
   "operator/src/model/",
   "operator/",
+  // The operator's simulations take too long for one process.
+  "tests/simulation/operator/r",
+  "tests/simulation/operator/s",
 ];
 
 function processKeyOf(path: string): string {

@@ -362,7 +362,7 @@ test("with TLS, fewer connections are accepted by default", () => {
   assert.deepEqual(secure.limits, { ...limits, connectionsMax: 512 });
 });
 
-test("a node with TLS may advertise an http:// address only if tls.mode is set to \"accepted\"", () => {
+test('a node with TLS may advertise an http:// address only if tls.mode is set to "accepted"', () => {
   const files = { KVCLUSTER_TLS_CERTIFICATE_FILE: "cert.pem", KVCLUSTER_TLS_KEY_FILE: "key.pem" };
   const plain = { KVCLUSTER_ADVERTISE_CLIENT_ADDRESS: "http://node-1:5000" };
   assert.throws(() => load({ env: { ...files, ...plain } }), /must begin with https:/);

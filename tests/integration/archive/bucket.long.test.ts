@@ -25,44 +25,47 @@ function reports(site: Site, cause: RegExp): Promise<unknown> {
   );
 }
 
-scenario("deleting expired backups keeps every point reported as restorable, and doesn't break a running restore", async (archive) => {
-  archive.url = server.url("retention");
-  const site = await archive.start({ settings: { backup: EAGER_RETENTION } });
-  const saveRevision = (revision: number) => site.save("revision", String(revision));
-  await saveRevision(2);
-  const gets = proxy.requests.get;
-  proxy.fault = (call) => (call === "get" ? "5xx" : null);
-  const restoring = archive.dump(2);
-  await eventually("the restore has begun", () => proxy.requests.get > gets);
-  await saveRevision(3);
-  await site.fullBackup();
-  await site.until("its backup expires", ({ periods }) => periods[0]?.from.revision === 3);
-  proxy.fault = null;
-  assert.deepEqual(await restoring, { revision: "2" });
-  await archive.run("test");
-  await site.restart({ backup: { graceMs: 0 } });
-  const store = openStore(archive.url);
-  for (const revision of [4, 6]) {
-    await saveRevision(revision);
-    const { clusterId } = await site.fullBackup();
-    await saveRevision(revision + 1);
-    const manifests = async () => (await store.list(`${clusterId.slice(-8)}/full`)).objects;
-    await eventually(
-      "the tested and the newest remain",
-      async () => (await manifests()).length === 2,
-    );
-    // Wait until the cleanup of expired backups has deleted their marker objects, its last step.
-    await eventually("the pass ends", async () => {
-      const { objects } = await store.list(`${clusterId.slice(-8)}/markers`);
-      return objects.filter(({ name }) => !/^(claimed|confirmed)-/.test(name)).length === 1;
-    });
-    const periods = (await archive.list())[0]?.periods ?? [];
-    assert.equal(periods[0]?.from.revision, 3);
-    for (const { from, to } of periods)
-      for (let point = from.revision; point <= to.revision; point += 1)
-        assert.deepEqual(await archive.dump(point), { revision: String(point) });
-  }
-});
+scenario(
+  "deleting expired backups keeps every point reported as restorable, and doesn't break a running restore",
+  async (archive) => {
+    archive.url = server.url("retention");
+    const site = await archive.start({ settings: { backup: EAGER_RETENTION } });
+    const saveRevision = (revision: number) => site.save("revision", String(revision));
+    await saveRevision(2);
+    const gets = proxy.requests.get;
+    proxy.fault = (call) => (call === "get" ? "5xx" : null);
+    const restoring = archive.dump(2);
+    await eventually("the restore has begun", () => proxy.requests.get > gets);
+    await saveRevision(3);
+    await site.fullBackup();
+    await site.until("its backup expires", ({ periods }) => periods[0]?.from.revision === 3);
+    proxy.fault = null;
+    assert.deepEqual(await restoring, { revision: "2" });
+    await archive.run("test");
+    await site.restart({ backup: { graceMs: 0 } });
+    const store = openStore(archive.url);
+    for (const revision of [4, 6]) {
+      await saveRevision(revision);
+      const { clusterId } = await site.fullBackup();
+      await saveRevision(revision + 1);
+      const manifests = async () => (await store.list(`${clusterId.slice(-8)}/full`)).objects;
+      await eventually(
+        "the tested and the newest remain",
+        async () => (await manifests()).length === 2,
+      );
+      // Wait until the cleanup of expired backups has deleted their marker objects, its last step.
+      await eventually("the pass ends", async () => {
+        const { objects } = await store.list(`${clusterId.slice(-8)}/markers`);
+        return objects.filter(({ name }) => !/^(claimed|confirmed)-/.test(name)).length === 1;
+      });
+      const periods = (await archive.list())[0]?.periods ?? [];
+      assert.equal(periods[0]?.from.revision, 3);
+      for (const { from, to } of periods)
+        for (let point = from.revision; point <= to.revision; point += 1)
+          assert.deepEqual(await archive.dump(point), { revision: String(point) });
+    }
+  },
+);
 
 scenario("a silent or dead bucket stops no write, and fills no disk", async (archive) => {
   archive.url = server.url("outage");
@@ -159,30 +162,33 @@ scenario("the status names wrong credentials, CA, region or settings", async (ar
   await reports(site, /BACKUP_SETTING_INVALID.*timeZone/);
 });
 
-scenario("expired backups are deleted under a nested bucket prefix, despite replaced members and denied deletes", async (archive) => {
-  archive.url = server.url("team/prod/shop");
-  const neighbor = openStore(server.url("team/prod/shop-2"));
-  await neighbor.put("kept", Buffer.from("x"));
-  const site = await archive.start({ settings: { backup: { ...EAGER_RETENTION, graceMs: 0 } } });
-  const { cluster } = site;
-  proxy.fault = "denied-deletes";
-  await site.save("first");
-  const { clusterId } = await site.fullBackup();
-  await reports(site, /delete AccessDenied/);
-  await site.save("second");
-  const renamed = await cluster.addProcess("renamed");
-  await cluster.admit(renamed);
-  await cluster.isComplete();
-  await eventually("the old member is removed", async () => {
-    const old = (await cluster.at(renamed).members()).find(({ name }) => name !== "renamed");
-    if (old !== undefined) await cluster.at(renamed).admin.removeMember(old.id);
-  });
-  await cluster.leader([renamed]);
-  await site.node.destroy();
-  proxy.fault = null;
-  const manifests = () => openStore(archive.url).list(`${clusterId.slice(-8)}/full`);
-  await eventually("one backup remains", async () => (await manifests()).objects.length === 1);
-  await archived(cluster.at(renamed), 1, Date.now());
-  assert.deepEqual(await archive.dump(), { first: "", second: "" });
-  assert.ok(await neighbor.get("kept"));
-});
+scenario(
+  "expired backups are deleted under a nested bucket prefix, despite replaced members and denied deletes",
+  async (archive) => {
+    archive.url = server.url("team/prod/shop");
+    const neighbor = openStore(server.url("team/prod/shop-2"));
+    await neighbor.put("kept", Buffer.from("x"));
+    const site = await archive.start({ settings: { backup: { ...EAGER_RETENTION, graceMs: 0 } } });
+    const { cluster } = site;
+    proxy.fault = "denied-deletes";
+    await site.save("first");
+    const { clusterId } = await site.fullBackup();
+    await reports(site, /delete AccessDenied/);
+    await site.save("second");
+    const renamed = await cluster.addProcess("renamed");
+    await cluster.admit(renamed);
+    await cluster.isComplete();
+    await eventually("the old member is removed", async () => {
+      const old = (await cluster.at(renamed).members()).find(({ name }) => name !== "renamed");
+      if (old !== undefined) await cluster.at(renamed).admin.removeMember(old.id);
+    });
+    await cluster.leader([renamed]);
+    await site.node.destroy();
+    proxy.fault = null;
+    const manifests = () => openStore(archive.url).list(`${clusterId.slice(-8)}/full`);
+    await eventually("one backup remains", async () => (await manifests()).objects.length === 1);
+    await archived(cluster.at(renamed), 1, Date.now());
+    assert.deepEqual(await archive.dump(), { first: "", second: "" });
+    assert.ok(await neighbor.get("kept"));
+  },
+);

@@ -42,94 +42,110 @@ async function snapshotDisks(
     });
 }
 
-scenario("a node with a rolled-back disk starts a new history in the archive, unless its cluster was replaced", async (archive) => {
-  const site = await archive.start({ settings: { backup: { name: "shop", namespace: "team-a" } } });
-  const common = await site.save("old");
-  const rollBack = await snapshotDisks(archive, [site.node]);
-  const lost = await site.save("order");
-  await rollBack();
-  const next = await site.save("new");
-  assert.ok(next > lost, "a revision was used twice");
-  await assert.rejects(site.client.get("old", { revision: lost }), { code: "REVISION_COMPACTED" });
-  assert.deepEqual(await archive.dump(lost), { old: "", order: "" });
-  assert.deepEqual(await archive.dump(), { old: "", new: "" });
-  const [first, second] = await archive.list();
-  assert.partialDeepStrictEqual(second, {
-    ...{ timeline: (await site.client.admin.backupStatus()).timeline, origin: "branch" },
-    ...{ name: "shop", namespace: "team-a", parent: first?.timeline, parentRevision: common },
-  });
+scenario(
+  "a node with a rolled-back disk starts a new history in the archive, unless its cluster was replaced",
+  async (archive) => {
+    const site = await archive.start({
+      settings: { backup: { name: "shop", namespace: "team-a" } },
+    });
+    const common = await site.save("old");
+    const rollBack = await snapshotDisks(archive, [site.node]);
+    const lost = await site.save("order");
+    await rollBack();
+    const next = await site.save("new");
+    assert.ok(next > lost, "a revision was used twice");
+    await assert.rejects(site.client.get("old", { revision: lost }), {
+      code: "REVISION_COMPACTED",
+    });
+    assert.deepEqual(await archive.dump(lost), { old: "", order: "" });
+    assert.deepEqual(await archive.dump(), { old: "", new: "" });
+    const [first, second] = await archive.list();
+    assert.partialDeepStrictEqual(second, {
+      ...{ timeline: (await site.client.admin.backupStatus()).timeline, origin: "branch" },
+      ...{ name: "shop", namespace: "team-a", parent: first?.timeline, parentRevision: common },
+    });
 
-  await site.node.kill();
-  await archive.run("plan", "--promote", "forced");
-  await startListening(site.node);
-  await assert.rejects(site.client.put("late", ""), DEMOTED);
-  await assert.rejects(site.client.admin.promoteCluster({ force: true }), /has taken over/);
-  await assert.rejects(archive.run("plan", "--allow-empty"), /TIMELINE_REPLACED/);
-  await rollBack();
-  await assert.rejects(site.client.put("late", ""), DEMOTED);
-  await archive.restore(site);
-  await assert.rejects(site.client.put("late", ""), DEMOTED);
-  await site.client.admin.promoteCluster();
-  assert.ok((await site.client.put("copy", "")).revision > next);
-});
+    await site.node.kill();
+    await archive.run("plan", "--promote", "forced");
+    await startListening(site.node);
+    await assert.rejects(site.client.put("late", ""), DEMOTED);
+    await assert.rejects(site.client.admin.promoteCluster({ force: true }), /has taken over/);
+    await assert.rejects(archive.run("plan", "--allow-empty"), /TIMELINE_REPLACED/);
+    await rollBack();
+    await assert.rejects(site.client.put("late", ""), DEMOTED);
+    await archive.restore(site);
+    await assert.rejects(site.client.put("late", ""), DEMOTED);
+    await site.client.admin.promoteCluster();
+    assert.ok((await site.client.put("copy", "")).revision > next);
+  },
+);
 
-scenario("a primary that a standby replaced stays read-only, even on a disk from before a key rotation", async (archive) => {
-  const site = await archive.start();
-  const rollBack = await snapshotDisks(archive, [site.node]);
-  const ring = readFileSync(site.node.keyRing);
-  await site.save("old");
-  await site.rotate("key-2");
-  await site.save("new");
-  await archive.run("plan", "--promote", "forced");
-  writeFileSync(site.node.keyRing, ring);
-  await rollBack();
-  await assert.rejects(site.client.put("late", ""), DEMOTED);
-  await site.until("it says why", ({ problems }) => problems[0]?.code === "TIMELINE_DEMOTED");
-  await site.client.admin.promoteCluster({ force: true });
-  await site.save("forced");
-});
+scenario(
+  "a primary that a standby replaced stays read-only, even on a disk from before a key rotation",
+  async (archive) => {
+    const site = await archive.start();
+    const rollBack = await snapshotDisks(archive, [site.node]);
+    const ring = readFileSync(site.node.keyRing);
+    await site.save("old");
+    await site.rotate("key-2");
+    await site.save("new");
+    await archive.run("plan", "--promote", "forced");
+    writeFileSync(site.node.keyRing, ring);
+    await rollBack();
+    await assert.rejects(site.client.put("late", ""), DEMOTED);
+    await site.until("it says why", ({ problems }) => problems[0]?.code === "TIMELINE_DEMOTED");
+    await site.client.admin.promoteCluster({ force: true });
+    await site.save("forced");
+  },
+);
 
-scenario("if one shard's disk is rolled back, all shards start a new history in the archive", async (archive) => {
-  const store = new ShardedStore(2, { nodes: 1, settings: await archive.settings() });
-  archive.clusters.push(...store.shards);
-  await store.shard(0).form();
-  const site = new Site(store.shard(0));
-  const unsharded = await site.save("b/old");
-  await store.shard(1).form();
-  await store.configure();
-  await store.move("b/", 1);
-  await site.save("b/old");
-  assert.deepEqual(await archive.dump(unsharded), { "b/old": "" });
-  const rollBack = await snapshotDisks(archive, store.shard(1).nodes);
-  await eventually("shard 1 is back", () => site.client.get("b/old"));
-  const lost = await site.save("b/order");
-  await rollBack();
-  await statusWhen(site.client, "it branches", ({ parent }) => parent?.origin === "branch");
-  await site.client.put("a/new", "");
-  await site.save("b/new");
-  assert.deepEqual(await archive.dump(lost), { "b/old": "", "b/order": "" });
-  assert.deepEqual(await archive.dump(), { "a/new": "", "b/new": "", "b/old": "" });
-  assert.equal((await archive.list()).length, 2);
-});
+scenario(
+  "if one shard's disk is rolled back, all shards start a new history in the archive",
+  async (archive) => {
+    const store = new ShardedStore(2, { nodes: 1, settings: await archive.settings() });
+    archive.clusters.push(...store.shards);
+    await store.shard(0).form();
+    const site = new Site(store.shard(0));
+    const unsharded = await site.save("b/old");
+    await store.shard(1).form();
+    await store.configure();
+    await store.move("b/", 1);
+    await site.save("b/old");
+    assert.deepEqual(await archive.dump(unsharded), { "b/old": "" });
+    const rollBack = await snapshotDisks(archive, store.shard(1).nodes);
+    await eventually("shard 1 is back", () => site.client.get("b/old"));
+    const lost = await site.save("b/order");
+    await rollBack();
+    await statusWhen(site.client, "it branches", ({ parent }) => parent?.origin === "branch");
+    await site.client.put("a/new", "");
+    await site.save("b/new");
+    assert.deepEqual(await archive.dump(lost), { "b/old": "", "b/order": "" });
+    assert.deepEqual(await archive.dump(), { "a/new": "", "b/new": "", "b/old": "" });
+    assert.equal((await archive.list()).length, 2);
+  },
+);
 
-scenario("a demoted store stays read-only until its promotion has been written to the archive", async (archive) => {
-  const { client } = await archive.start();
-  await client.admin.demoteCluster();
-  await archived(client, 1, Date.now());
-  renameSync(archive.root, `${archive.root}-unreachable`);
-  writeFileSync(archive.root, "");
-  await assert.rejects(client.admin.promoteCluster({ timeoutMs: 2000 }), /ENOTDIR|EEXIST/);
-  await assert.rejects(client.put("order", ""), DEMOTED);
-  const { url } = archive;
-  archive.url += "-unreachable";
-  const { promotion } = await archive.run<RestorePlan>("plan", "--promote", "planned");
-  assert.equal(promotion?.lostMsMax, 0);
-  archive.url = url;
-  rmSync(archive.root);
-  renameSync(`${archive.root}-unreachable`, archive.root);
-  await statusWhen(client, "it's fenced", ({ shards }) => shards[0]?.demotion === "replaced");
-  assert.deepEqual(await contentsOf(client), {});
-});
+scenario(
+  "a demoted store stays read-only until its promotion has been written to the archive",
+  async (archive) => {
+    const { client } = await archive.start();
+    await client.admin.demoteCluster();
+    await archived(client, 1, Date.now());
+    renameSync(archive.root, `${archive.root}-unreachable`);
+    writeFileSync(archive.root, "");
+    await assert.rejects(client.admin.promoteCluster({ timeoutMs: 2000 }), /ENOTDIR|EEXIST/);
+    await assert.rejects(client.put("order", ""), DEMOTED);
+    const { url } = archive;
+    archive.url += "-unreachable";
+    const { promotion } = await archive.run<RestorePlan>("plan", "--promote", "planned");
+    assert.equal(promotion?.lostMsMax, 0);
+    archive.url = url;
+    rmSync(archive.root);
+    renameSync(`${archive.root}-unreachable`, archive.root);
+    await statusWhen(client, "it's fenced", ({ shards }) => shards[0]?.demotion === "replaced");
+    assert.deepEqual(await contentsOf(client), {});
+  },
+);
 
 scenario("two clusters that write to one archive report each other", async (archive) => {
   const real = await archive.start();

@@ -30,22 +30,25 @@ scenario("a point in the middle of a rotation restores into any key ring", async
   }
 });
 
-scenario("a wrong encryption key with the right ID is reported as a missing key, not as archive damage", async (archive) => {
-  const site = await archive.start();
-  await site.save("key", "value");
-  await site.node.kill();
-  const other = await archive.blank();
-  const [right, wrong] = [archive.keyFlags, `${archive.recoveryKey}.wrong`];
-  await generateRecoveryKey(wrong);
-  for (const flags of [[], ["--key-ring", other.node.keyRing], ["--recovery-key", wrong]]) {
-    archive.keyFlags = flags;
-    await assert.rejects(archive.run("test"), /ARCHIVE_KEY_MISSING.*key-1 of ring ring-1/);
-  }
-  assert.deepEqual(archive.files("*/markers/damaged-*"), []);
-  archive.keyFlags = right;
-  await archive.restore(other);
-  assert.deepEqual(await contentsOf(other.client), { key: "value" });
-});
+scenario(
+  "a wrong encryption key with the right ID is reported as a missing key, not as archive damage",
+  async (archive) => {
+    const site = await archive.start();
+    await site.save("key", "value");
+    await site.node.kill();
+    const other = await archive.blank();
+    const [right, wrong] = [archive.keyFlags, `${archive.recoveryKey}.wrong`];
+    await generateRecoveryKey(wrong);
+    for (const flags of [[], ["--key-ring", other.node.keyRing], ["--recovery-key", wrong]]) {
+      archive.keyFlags = flags;
+      await assert.rejects(archive.run("test"), /ARCHIVE_KEY_MISSING.*key-1 of ring ring-1/);
+    }
+    assert.deepEqual(archive.files("*/markers/damaged-*"), []);
+    archive.keyFlags = right;
+    await archive.restore(other);
+    assert.deepEqual(await contentsOf(other.client), { key: "value" });
+  },
+);
 
 scenario("a full backup replaces a damaged copy of a key", async (archive) => {
   const site = await archive.start();
@@ -60,28 +63,31 @@ scenario("a full backup replaces a damaged copy of a key", async (archive) => {
   await assert.rejects(archive.run("plan"), /ARCHIVE_KEY_MISSING.*key-2/);
 });
 
-scenario("an external key service is enough to recover the archive's encryption keys, even if it starts late", async (archive, t) => {
-  const kms = await new TestKms(t).start();
-  const settings = { keyService: { socket: kms.socket }, backup: { recoveryKeys: [] } };
-  const site = await archive.start({ settings });
-  await kms.stop();
-  await site.save("first");
-  await site.rotate("key-2");
-  await site.until("the new key can't be stored", ({ problems }) =>
-    problems.some(({ code }) => code === "KEY_SERVICE_UNAVAILABLE"),
-  );
-  await kms.start();
-  await site.save("second");
-  await loseAll(site.node);
-  await kms.stop();
-  archive.keyFlags = [];
-  await assert.rejects(archive.run("plan", "--key-service", kms.socket), /key service/);
-  const planning = archive.spawn("plan", "--key-service", kms.socket, "--wait-for-key-service");
-  await once(planning.child.stderr ?? assert.fail(), "data");
-  await kms.start();
-  await archive.restore(site, "--plan", (await planning).stdout);
-  assert.deepEqual(await contentsOf(site.client), { first: "", second: "" });
-});
+scenario(
+  "an external key service is enough to recover the archive's encryption keys, even if it starts late",
+  async (archive, t) => {
+    const kms = await new TestKms(t).start();
+    const settings = { keyService: { socket: kms.socket }, backup: { recoveryKeys: [] } };
+    const site = await archive.start({ settings });
+    await kms.stop();
+    await site.save("first");
+    await site.rotate("key-2");
+    await site.until("the new key can't be stored", ({ problems }) =>
+      problems.some(({ code }) => code === "KEY_SERVICE_UNAVAILABLE"),
+    );
+    await kms.start();
+    await site.save("second");
+    await loseAll(site.node);
+    await kms.stop();
+    archive.keyFlags = [];
+    await assert.rejects(archive.run("plan", "--key-service", kms.socket), /key service/);
+    const planning = archive.spawn("plan", "--key-service", kms.socket, "--wait-for-key-service");
+    await once(planning.child.stderr ?? assert.fail(), "data");
+    await kms.start();
+    await archive.restore(site, "--plan", (await planning).stdout);
+    assert.deepEqual(await contentsOf(site.client), { first: "", second: "" });
+  },
+);
 
 scenario("a leaked key reads nothing new after a post-quantum key replaces it", async (archive) => {
   const site = await archive.start();

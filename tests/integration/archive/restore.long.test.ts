@@ -7,43 +7,51 @@ import { archived, contentsOf, loseAll, moment, scenario } from "./archive.test-
 
 type Changes = { changes: ArchivedChange[]; omitted: number };
 
-scenario("a restore to a past revision includes a key whose lease has expired since then", async (archive) => {
-  const site = await archive.start();
-  const revision = Number((await site.http("PUT", "/v1/kv/leased?ttl=2000"))["revision"]);
-  await archived(site.client, revision + 1);
-  assert.deepEqual(await archive.dump(revision), { leased: "" });
-  assert.deepEqual(await archive.dump(), {});
-  await archive.restore(site, "--to", revision);
-  await eventually("it expires again", async () => (await site.client.get("leased")) === null);
-});
+scenario(
+  "a restore to a past revision includes a key whose lease has expired since then",
+  async (archive) => {
+    const site = await archive.start();
+    const revision = Number((await site.http("PUT", "/v1/kv/leased?ttl=2000"))["revision"]);
+    await archived(site.client, revision + 1);
+    assert.deepEqual(await archive.dump(revision), { leased: "" });
+    assert.deepEqual(await archive.dump(), {});
+    await archive.restore(site, "--to", revision);
+    await eventually("it expires again", async () => (await site.client.get("leased")) === null);
+  },
+);
 
-scenario("a recreated cluster restores from its archive instead of starting empty, but never overwrites data", async (archive) => {
-  assert.deepEqual(await archive.run("plan", "--allow-empty"), { isEmpty: true });
-  await assert.rejects(archive.run("plan"), /ARCHIVE_EMPTY/);
-  const site = await archive.start();
-  await site.save("kept");
-  for (let round = 0; round < 2; round += 1) {
-    await loseAll(site.node);
-    const plan = JSON.stringify(await archive.run("plan", "--allow-empty"));
-    await archive.restore(site, "--plan", plan);
-    await archived(site.client);
-  }
-  const timelines = await archive.list();
-  const ids = timelines.map(({ timeline }) => timeline);
-  assert.deepEqual(
-    timelines.map(({ parent }) => parent),
-    [null, ids[0], ids[1]],
-  );
-  await site.node.kill();
-  const over = ["--config", site.node.configFile, "--to", 1];
-  await assert.rejects(archive.run("restore", ...over), /already/);
-  assert.deepEqual(Object.keys(await archive.run("restore", ...over, "--if-blank")), ["identity"]);
-  await site.restart({ backup: { url: "" } });
-  assert.deepEqual(await contentsOf(site.client), { kept: "" });
-  // Delete the archive's oldest objects, as a bucket's lifecycle rule would.
-  for (const path of archive.files("timelines/*")) rmSync(path);
-  await assert.rejects(archive.run("plan", "--allow-empty"), /ARCHIVE_DAMAGED.*timelines/);
-});
+scenario(
+  "a recreated cluster restores from its archive instead of starting empty, but never overwrites data",
+  async (archive) => {
+    assert.deepEqual(await archive.run("plan", "--allow-empty"), { isEmpty: true });
+    await assert.rejects(archive.run("plan"), /ARCHIVE_EMPTY/);
+    const site = await archive.start();
+    await site.save("kept");
+    for (let round = 0; round < 2; round += 1) {
+      await loseAll(site.node);
+      const plan = JSON.stringify(await archive.run("plan", "--allow-empty"));
+      await archive.restore(site, "--plan", plan);
+      await archived(site.client);
+    }
+    const timelines = await archive.list();
+    const ids = timelines.map(({ timeline }) => timeline);
+    assert.deepEqual(
+      timelines.map(({ parent }) => parent),
+      [null, ids[0], ids[1]],
+    );
+    await site.node.kill();
+    const over = ["--config", site.node.configFile, "--to", 1];
+    await assert.rejects(archive.run("restore", ...over), /already/);
+    assert.deepEqual(Object.keys(await archive.run("restore", ...over, "--if-blank")), [
+      "identity",
+    ]);
+    await site.restart({ backup: { url: "" } });
+    assert.deepEqual(await contentsOf(site.client), { kept: "" });
+    // Delete the archive's oldest objects, as a bucket's lifecycle rule would.
+    for (const path of archive.files("timelines/*")) rmSync(path);
+    await assert.rejects(archive.run("plan", "--allow-empty"), /ARCHIVE_DAMAGED.*timelines/);
+  },
+);
 
 scenario(
   "a restore handles a time without writes, in a gap, or outside the archive",

@@ -129,21 +129,24 @@ scenario("three shards restore to one point, also during a move", async (archive
   await assert.rejects(restore(store.nodes[1]?.configFile), /PLAN_REQUIRED.*already/);
 });
 
-scenario("three standby shards take over from a store that is demoted while a key range moves between shards", async (archive) => {
-  const [store, next] = [await startStore(archive), await createStore(archive)];
-  for (const shard of next.shards) await shard.addProcess();
-  await loseAll(...next.nodes);
-  const standbys = next.nodes.map((node) => archive.follow(node, ...membersOf(next)));
-  const writes = await writeDuringMoves(store, [1]);
-  for (const standby of standbys) await standby.reaches(writes.at(-1)?.revision ?? 0);
-  await store.via(0).admin.moveRange({ prefix: "m/", shard: 2 });
-  await store.via(0).put("c/last", "");
-  await store.via(1).admin.demoteCluster();
-  for (const key of ["a/", "b/", "c/", "m/"])
-    await assert.rejects(store.via(2).put(key, ""), { code: "DEMOTED" });
-  const plan = await archive.run<RestorePlan>("plan", "--promote", "planned");
-  assert.deepEqual(plan.promotion, { lostMsMax: 0, fenceError: "" });
-  await Promise.all(standbys.map((standby) => standby.promote(plan)));
-  await startsWith(next, { ...contentsAfter(writes), "c/last": "" });
-  for (const key of ["a/", "b/", "c/", "m/"]) await next.client().put(key, "");
-});
+scenario(
+  "three standby shards take over from a store that is demoted while a key range moves between shards",
+  async (archive) => {
+    const [store, next] = [await startStore(archive), await createStore(archive)];
+    for (const shard of next.shards) await shard.addProcess();
+    await loseAll(...next.nodes);
+    const standbys = next.nodes.map((node) => archive.follow(node, ...membersOf(next)));
+    const writes = await writeDuringMoves(store, [1]);
+    for (const standby of standbys) await standby.reaches(writes.at(-1)?.revision ?? 0);
+    await store.via(0).admin.moveRange({ prefix: "m/", shard: 2 });
+    await store.via(0).put("c/last", "");
+    await store.via(1).admin.demoteCluster();
+    for (const key of ["a/", "b/", "c/", "m/"])
+      await assert.rejects(store.via(2).put(key, ""), { code: "DEMOTED" });
+    const plan = await archive.run<RestorePlan>("plan", "--promote", "planned");
+    assert.deepEqual(plan.promotion, { lostMsMax: 0, fenceError: "" });
+    await Promise.all(standbys.map((standby) => standby.promote(plan)));
+    await startsWith(next, { ...contentsAfter(writes), "c/last": "" });
+    for (const key of ["a/", "b/", "c/", "m/"]) await next.client().put(key, "");
+  },
+);

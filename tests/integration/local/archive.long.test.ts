@@ -253,7 +253,7 @@ for (const shards of ["1", "3"]) {
   });
 }
 
-test("a restored cluster warns that it has no backups, until ARCHIVE names a location or is \"off\"", async () => {
+test('a restored cluster warns that it has no backups, until ARCHIVE names a location or is "off"', async () => {
   const { primary, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
   let env: Environment = { RESTORE: ARCHIVE, RECOVERY_KEY };
   await primary.interrupt();

@@ -99,40 +99,43 @@ async function restore(shards: number): Promise<void> {
   for (const via of nodes.keys()) await eventually("all shards serve", () => listKeys(via));
 }
 
-scenario("a backup taken while ranges move between shards never has a write without all earlier writes", async () => {
-  let written = 0;
-  let moves = 0;
-  let isRunning = true;
-  const write = async (): Promise<void> => {
-    for (; isRunning; written += 1)
-      await store.via(0).put(`${DIRECTORIES[written % 3]}/${written}`, "");
-  };
-  const move = async (): Promise<void> => {
-    for (; isRunning; moves += 1) await store.move("m/", (moves + 1) % 2);
-  };
-  const check = async (via: number): ReturnType<typeof backUp> => {
-    for (let round = 1; ; round += 1) {
-      const acknowledged = written;
-      const backup = await backUp(via);
-      const numbers = backup.keys.map((key) => Number(key.slice(2))).filter(Number.isInteger);
-      assert.deepEqual(
-        numbers.toSorted((a, b) => a - b),
-        [...numbers.keys()],
-      );
-      assert.ok(numbers.length >= acknowledged);
-      if (round >= 15 && moves >= 4 && written >= 50) return backup;
-    }
-  };
-  const checks = Promise.all([check(0), check(1)]).finally(() => {
-    isRunning = false;
-  });
-  const [[, last]] = await Promise.all([checks, write(), move()]);
-  await writeFile(file, last.bytes);
-  saved = last.keys;
-  const verified = await tool("verify", file, "--key-ring", store.shard(0).secrets.keyRing);
-  const expected = { keys: saved.length, shards: 2, pointInTime: true };
-  assert.partialDeepStrictEqual(verified, { ...expected, decryptedValues: saved.length });
-});
+scenario(
+  "a backup taken while ranges move between shards never has a write without all earlier writes",
+  async () => {
+    let written = 0;
+    let moves = 0;
+    let isRunning = true;
+    const write = async (): Promise<void> => {
+      for (; isRunning; written += 1)
+        await store.via(0).put(`${DIRECTORIES[written % 3]}/${written}`, "");
+    };
+    const move = async (): Promise<void> => {
+      for (; isRunning; moves += 1) await store.move("m/", (moves + 1) % 2);
+    };
+    const check = async (via: number): ReturnType<typeof backUp> => {
+      for (let round = 1; ; round += 1) {
+        const acknowledged = written;
+        const backup = await backUp(via);
+        const numbers = backup.keys.map((key) => Number(key.slice(2))).filter(Number.isInteger);
+        assert.deepEqual(
+          numbers.toSorted((a, b) => a - b),
+          [...numbers.keys()],
+        );
+        assert.ok(numbers.length >= acknowledged);
+        if (round >= 15 && moves >= 4 && written >= 50) return backup;
+      }
+    };
+    const checks = Promise.all([check(0), check(1)]).finally(() => {
+      isRunning = false;
+    });
+    const [[, last]] = await Promise.all([checks, write(), move()]);
+    await writeFile(file, last.bytes);
+    saved = last.keys;
+    const verified = await tool("verify", file, "--key-ring", store.shard(0).secrets.keyRing);
+    const expected = { keys: saved.length, shards: 2, pointInTime: true };
+    assert.partialDeepStrictEqual(verified, { ...expected, decryptedValues: saved.length });
+  },
+);
 
 scenario("while one shard is down, a backup fails, even if it allows stale data", async () => {
   await store.nodes[1]?.kill();
@@ -142,53 +145,69 @@ scenario("while one shard is down, a backup fails, even if it allows stale data"
   }
 });
 
-scenario("a restored sharded store has new cluster IDs, holds each key once, and can move ranges", async () => {
-  const ids = async () => (await store.via(0).admin.shards()).shards.map((one) => one.clusterId);
-  const old = await ids();
-  await wipe();
-  const asOneCluster = tool("restore-snapshot", file, "--config", store.nodes[0]?.configFile ?? "");
-  await assert.rejects(asOneCluster, /has 2 shards, and can't be restored into one cluster/);
-  const [{ name, peerAddress, configFile } = assert.fail()] = store.nodes;
-  const tooFew = ["--shards", `${name}=${peerAddress}`, "--restore-time", new Date().toISOString()];
-  await assert.rejects(
-    tool("restore-snapshot", file, ...tooFew, "--config", configFile),
-    /names 1/,
-  );
-  await restore(2);
-  assert.equal(new Set([...old, ...(await ids())]).size, 4);
-  for (const shard of [1, 0, 1]) {
-    assert.deepEqual(await listKeys(shard), saved);
-    await store.move("m/", shard);
-    assert.equal((await store.via(0).get("m/large"))?.text(), LARGE);
-  }
-  await http(`/v1/leases/${lease}`, { method: "DELETE" });
-  saved = saved.filter((key) => !key.endsWith("/leased"));
-  assert.deepEqual(await listKeys(), saved);
-});
+scenario(
+  "a restored sharded store has new cluster IDs, holds each key once, and can move ranges",
+  async () => {
+    const ids = async () => (await store.via(0).admin.shards()).shards.map((one) => one.clusterId);
+    const old = await ids();
+    await wipe();
+    const asOneCluster = tool(
+      "restore-snapshot",
+      file,
+      "--config",
+      store.nodes[0]?.configFile ?? "",
+    );
+    await assert.rejects(asOneCluster, /has 2 shards, and can't be restored into one cluster/);
+    const [{ name, peerAddress, configFile } = assert.fail()] = store.nodes;
+    const tooFew = [
+      "--shards",
+      `${name}=${peerAddress}`,
+      "--restore-time",
+      new Date().toISOString(),
+    ];
+    await assert.rejects(
+      tool("restore-snapshot", file, ...tooFew, "--config", configFile),
+      /names 1/,
+    );
+    await restore(2);
+    assert.equal(new Set([...old, ...(await ids())]).size, 4);
+    for (const shard of [1, 0, 1]) {
+      assert.deepEqual(await listKeys(shard), saved);
+      await store.move("m/", shard);
+      assert.equal((await store.via(0).get("m/large"))?.text(), LARGE);
+    }
+    await http(`/v1/leases/${lease}`, { method: "DELETE" });
+    saved = saved.filter((key) => !key.endsWith("/leased"));
+    assert.deepEqual(await listKeys(), saved);
+  },
+);
 
-scenario("a backup from stopped nodes' disks needs every shard, and picks one owner for a range that two claim", async () => {
-  const [home = assert.fail(), other = assert.fail()] = store.nodes;
-  await http("/v1/kv/b/expiring?ttl=5000", { method: "PUT" });
-  const outdated = `${other.dataDir}-outdated`;
-  await other.kill();
-  cpSync(other.dataDir, outdated, { recursive: true });
-  other.start();
-  await eventually("all shards serve", () => listKeys());
-  await store.move("m/", 0);
-  await store.via(0).delete("m/large");
-  saved = saved.filter((key) => key !== "m/large");
-  await home.kill();
-  rmSync(file);
-  await assert.rejects(tool("salvage", home.dataDir, file), /shard 1 .* is missing/);
-  assert.ok(!existsSync(file));
-  const { pointInTime, incompleteRanges } = await tool("salvage", outdated, home.dataDir, file);
-  assert.deepEqual([pointInTime, incompleteRanges], [false, []]);
-  await restore(2);
-  await eventually("the lease expires", async () => !(await store.via(0).get("b/expiring")));
-  // The outdated copy of the deleted key must not come back.
-  await store.move("m/", 1);
-  assert.deepEqual(await listKeys(), saved);
-});
+scenario(
+  "a backup from stopped nodes' disks needs every shard, and picks one owner for a range that two claim",
+  async () => {
+    const [home = assert.fail(), other = assert.fail()] = store.nodes;
+    await http("/v1/kv/b/expiring?ttl=5000", { method: "PUT" });
+    const outdated = `${other.dataDir}-outdated`;
+    await other.kill();
+    cpSync(other.dataDir, outdated, { recursive: true });
+    other.start();
+    await eventually("all shards serve", () => listKeys());
+    await store.move("m/", 0);
+    await store.via(0).delete("m/large");
+    saved = saved.filter((key) => key !== "m/large");
+    await home.kill();
+    rmSync(file);
+    await assert.rejects(tool("salvage", home.dataDir, file), /shard 1 .* is missing/);
+    assert.ok(!existsSync(file));
+    const { pointInTime, incompleteRanges } = await tool("salvage", outdated, home.dataDir, file);
+    assert.deepEqual([pointInTime, incompleteRanges], [false, []]);
+    await restore(2);
+    await eventually("the lease expires", async () => !(await store.via(0).get("b/expiring")));
+    // The outdated copy of the deleted key must not come back.
+    await store.move("m/", 1);
+    assert.deepEqual(await listKeys(), saved);
+  },
+);
 
 scenario("a store that is back to one shard has an ordinary backup", async () => {
   await store.configure(1);

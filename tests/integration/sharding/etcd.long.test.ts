@@ -109,15 +109,18 @@ scenario(
   },
 );
 
-scenario("a get of \"c\" returns a revision that covers the writes under \"c/\" on another shard", async () => {
-  for (const via of SHARDS) {
-    using client = gateway(via);
-    const written = await put("c/k");
-    const { header } = await client.call("kv/range", { key: base64("c") });
-    assert.ok(Number(header.revision) >= written);
-    assert.ok((await put("c/k")) > Number(header.revision));
-  }
-});
+scenario(
+  'a get of "c" returns a revision that covers the writes under "c/" on another shard',
+  async () => {
+    for (const via of SHARDS) {
+      using client = gateway(via);
+      const written = await put("c/k");
+      const { header } = await client.call("kv/range", { key: base64("c") });
+      assert.ok(Number(header.revision) >= written);
+      assert.ok((await put("c/k")) > Number(header.revision));
+    }
+  },
+);
 
 scenario("Txn and DeleteRange over two partitions are InvalidArgument", async () => {
   using client = gateway(2);
@@ -178,50 +181,56 @@ scenario("a shard that is down stalls only its own watches on a stream", async (
   await stream.receives("c/w");
 });
 
-scenario("a shard that is down blocks only the lease renewals that need it to authorize the lease's keys", async () => {
-  using client = grpc(1);
-  using json = gateway(1);
-  const [healthy, affected] = [await grant(), await grant()];
-  await json.call("kv/put", { key: base64("c/own"), lease: `${healthy}` });
-  // This lease has keys under two granted prefixes, so its renewal must look its keys up.
-  await json.call("kv/put", { key: base64("a/leased"), lease: `${affected}` });
-  await json.call("kv/put", { key: base64("c/leased"), lease: `${affected}` });
-  await whileDown(2, async () => {
-    const stream = client.open("LeaseKeepAlive");
-    for (const ID of [healthy, affected, healthy]) stream.send({ ID });
-    const renewed = [await stream.next(), await stream.next()];
-    assert.deepEqual(
-      renewed.map((one) => one?.TTL && one.ID),
-      [healthy, healthy],
-    );
-    const alone = client.call("LeaseKeepAlive", { ID: affected });
-    await assert.rejects(alone, new RegExp(`${UNAVAILABLE}: .*SHARD_UNAVAILABLE`));
-  });
-});
+scenario(
+  "a shard that is down blocks only the lease renewals that need it to authorize the lease's keys",
+  async () => {
+    using client = grpc(1);
+    using json = gateway(1);
+    const [healthy, affected] = [await grant(), await grant()];
+    await json.call("kv/put", { key: base64("c/own"), lease: `${healthy}` });
+    // This lease has keys under two granted prefixes, so its renewal must look its keys up.
+    await json.call("kv/put", { key: base64("a/leased"), lease: `${affected}` });
+    await json.call("kv/put", { key: base64("c/leased"), lease: `${affected}` });
+    await whileDown(2, async () => {
+      const stream = client.open("LeaseKeepAlive");
+      for (const ID of [healthy, affected, healthy]) stream.send({ ID });
+      const renewed = [await stream.next(), await stream.next()];
+      assert.deepEqual(
+        renewed.map((one) => one?.TTL && one.ID),
+        [healthy, healthy],
+      );
+      const alone = client.call("LeaseKeepAlive", { ID: affected });
+      await assert.rejects(alone, new RegExp(`${UNAVAILABLE}: .*SHARD_UNAVAILABLE`));
+    });
+  },
+);
 
-scenario("a client that stops waiting for a lock while the lock's shard is down doesn't end up holding it", async () => {
-  const contender = async () => ({
-    name: Buffer.from("c/lock"),
-    lease: await grant(),
-    value: Buffer.alloc(0),
-  });
-  const queueHas = (count: number) =>
-    eventually(
-      `the queue has ${count} keys`,
-      async () =>
-        (await store.via(1).pages({ prefix: "c/lock/" }).next()).value?.entries.length === count,
-    );
-  using client = grpc(1);
-  await client.call("Campaign", await contender());
-  using leaving = grpc(1);
-  leaving
-    .open("Campaign")
-    .send(await contender())
-    .end();
-  await queueHas(2);
-  await whileDown(2, async () => {
-    await assert.rejects(store.via(1).get("c/k"), { code: "SHARD_UNAVAILABLE" });
-    leaving[Symbol.dispose]();
-  });
-  await queueHas(1);
-});
+scenario(
+  "a client that stops waiting for a lock while the lock's shard is down doesn't end up holding it",
+  async () => {
+    const contender = async () => ({
+      name: Buffer.from("c/lock"),
+      lease: await grant(),
+      value: Buffer.alloc(0),
+    });
+    const queueHas = (count: number) =>
+      eventually(
+        `the queue has ${count} keys`,
+        async () =>
+          (await store.via(1).pages({ prefix: "c/lock/" }).next()).value?.entries.length === count,
+      );
+    using client = grpc(1);
+    await client.call("Campaign", await contender());
+    using leaving = grpc(1);
+    leaving
+      .open("Campaign")
+      .send(await contender())
+      .end();
+    await queueHas(2);
+    await whileDown(2, async () => {
+      await assert.rejects(store.via(1).get("c/k"), { code: "SHARD_UNAVAILABLE" });
+      leaving[Symbol.dispose]();
+    });
+    await queueHas(1);
+  },
+);

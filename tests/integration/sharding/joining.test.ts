@@ -34,64 +34,79 @@ async function readBothWithEtcd(subject: string): Promise<void> {
   assert.equal((await client.call("kv/txn", { success })).succeeded, true);
 }
 
-scenario("the sharding dry run records only the HTTP and etcd requests that sharding would reject", async () => {
-  const client = store.via(0);
-  await client.batch(PUTS);
-  await store.configure(1);
-  await client.batch(PUTS.slice(1));
-  await client.batch(PUTS, { atomic: false });
-  await client.pages({}).next();
-  await (await client.lease({ ttlMs: 600_000 })).revoke();
-  assert.deepEqual(await noted(), []);
-  await client.deleteRange({ prefix: "a" });
-  await client.batch(PUTS);
-  await client.txn({ do: PUTS });
-  await readBothWithEtcd("etcd");
-  assert.deepEqual(await noted(), ['tests 3 "a/" and "b/"', 'etcd 1 "a/" and "b/"']);
-});
+scenario(
+  "the sharding dry run records only the HTTP and etcd requests that sharding would reject",
+  async () => {
+    const client = store.via(0);
+    await client.batch(PUTS);
+    await store.configure(1);
+    await client.batch(PUTS.slice(1));
+    await client.batch(PUTS, { atomic: false });
+    await client.pages({}).next();
+    await (await client.lease({ ttlMs: 600_000 })).revoke();
+    assert.deepEqual(await noted(), []);
+    await client.deleteRange({ prefix: "a" });
+    await client.batch(PUTS);
+    await client.txn({ do: PUTS });
+    await readBothWithEtcd("etcd");
+    assert.deepEqual(await noted(), ['tests 3 "a/" and "b/"', 'etcd 1 "a/" and "b/"']);
+  },
+);
 
-scenario("the sharding dry run remembers only the latest clients, and resets when the prefixes change", async () => {
-  await store.via(0).batch(PUTS);
-  for (let at = 1; at < DRY_RUN_CLIENTS_MAX; at += 1) await readBothWithEtcd(`client-${at}`);
-  const clients = await noted();
-  assert.deepEqual([clients.length, clients[0]], [DRY_RUN_CLIENTS_MAX, 'tests 4 "a/" and "b/"']);
-  await store.configure(1, { prefixes: ["a0/"] });
-  await store.via(0).batch(PUTS);
-  assert.deepEqual(await noted(), []);
-});
+scenario(
+  "the sharding dry run remembers only the latest clients, and resets when the prefixes change",
+  async () => {
+    await store.via(0).batch(PUTS);
+    for (let at = 1; at < DRY_RUN_CLIENTS_MAX; at += 1) await readBothWithEtcd(`client-${at}`);
+    const clients = await noted();
+    assert.deepEqual([clients.length, clients[0]], [DRY_RUN_CLIENTS_MAX, 'tests 4 "a/" and "b/"']);
+    await store.configure(1, { prefixes: ["a0/"] });
+    await store.via(0).batch(PUTS);
+    assert.deepEqual(await noted(), []);
+  },
+);
 
-scenario("a new shard reports its members linearizably, but isn't ready until it has joined the store", async () => {
-  assert.partialDeepStrictEqual(await store.via(1).readiness(), DETACHED);
-  assert.equal((await fetch(`${nodeOf(store, 1).metricsAddress}/readyz`)).status, 503);
-  await store.via(1).cluster({ linearizable: true });
-  await store.configure(2);
-  await store.move("b/", 1);
-  assert.ok((await store.via(1).readiness()).ready);
-  const { node } = await store.via(0).cluster({ linearizable: true, shard: 1 });
-  assert.equal(node.name, "s1-node-1");
-});
+scenario(
+  "a new shard reports its members linearizably, but isn't ready until it has joined the store",
+  async () => {
+    assert.partialDeepStrictEqual(await store.via(1).readiness(), DETACHED);
+    assert.equal((await fetch(`${nodeOf(store, 1).metricsAddress}/readyz`)).status, 503);
+    await store.via(1).cluster({ linearizable: true });
+    await store.configure(2);
+    await store.move("b/", 1);
+    assert.ok((await store.via(1).readiness()).ready);
+    const { node } = await store.via(0).cluster({ linearizable: true, shard: 1 });
+    assert.equal(node.name, "s1-node-1");
+  },
+);
 
-scenario("the shard map is reported as unconfirmed from the loss of shard 0 until its recovery", async () => {
-  await salvage(store, 0);
-  assert.partialDeepStrictEqual(await store.via(0).readiness(), DETACHED);
-  assert.ok((await store.via(1).readiness()).ready);
-  for (const via of [0, 1]) assert.equal((await store.via(via).admin.shards()).confirmed, false);
-  await recover(store, 1);
-  assert.deepEqual(await contentsOf(store), { "a/k": "v", "b/k": "v" });
-  await eventually("it's confirmed", async () => (await store.via(1).admin.shards()).confirmed);
-});
+scenario(
+  "the shard map is reported as unconfirmed from the loss of shard 0 until its recovery",
+  async () => {
+    await salvage(store, 0);
+    assert.partialDeepStrictEqual(await store.via(0).readiness(), DETACHED);
+    assert.ok((await store.via(1).readiness()).ready);
+    for (const via of [0, 1]) assert.equal((await store.via(via).admin.shards()).confirmed, false);
+    await recover(store, 1);
+    assert.deepEqual(await contentsOf(store), { "a/k": "v", "b/k": "v" });
+    await eventually("it's confirmed", async () => (await store.via(1).admin.shards()).confirmed);
+  },
+);
 
 scenario("a removed shard isn't ready", async () => {
   await store.configure(1);
   await eventually("it's detached", async () => (await store.via(1).readiness()).detached === true);
 });
 
-scenario("without a quorum, a node still returns its cluster status, unless it's requested as linearizable", async () => {
-  const home = store.shard(0);
-  const second = await home.addProcess();
-  await home.admit(second);
-  await home.isComplete();
-  await second.kill();
-  await store.via(0).cluster();
-  await assert.rejects(store.via(0).cluster({ linearizable: true, timeoutMs: 500 }));
-});
+scenario(
+  "without a quorum, a node still returns its cluster status, unless it's requested as linearizable",
+  async () => {
+    const home = store.shard(0);
+    const second = await home.addProcess();
+    await home.admit(second);
+    await home.isComplete();
+    await second.kill();
+    await store.via(0).cluster();
+    await assert.rejects(store.via(0).cluster({ linearizable: true, timeoutMs: 500 }));
+  },
+);

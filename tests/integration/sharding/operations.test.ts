@@ -192,14 +192,18 @@ scenario(
   },
 );
 
-scenario("draining shards moves all keys back to shard 0, and adding shards spreads them again", async () => {
-  const client = store.via(0);
-  for (let at = 0; at < 30; at += 1) await client.put(`d${at}/k`, LARGE);
-  const keys = await listed(client, {});
-  assert.equal((await store.configure(1)).shards.length, 1);
-  assert.deepEqual(await listed(client, {}), keys);
-  await client.batch(["x/none", "y/none"].map((key) => ({ type: "delete", key })));
-  const { shards } = await store.configure(3, { balance: true });
-  for (const { bytes } of shards) assert.ok(bytes > 7 * LARGE.length, `a shard has ${bytes} bytes`);
-  assert.deepEqual(await listed(store.via(2), {}), keys);
-});
+scenario(
+  "draining shards moves all keys back to shard 0, and adding shards spreads them again",
+  async () => {
+    const client = store.via(0);
+    for (let at = 0; at < 30; at += 1) await client.put(`d${at}/k`, LARGE);
+    const keys = await listed(client, {});
+    assert.equal((await store.configure(1)).shards.length, 1);
+    assert.deepEqual(await listed(client, {}), keys);
+    await client.batch(["x/none", "y/none"].map((key) => ({ type: "delete", key })));
+    const { shards } = await store.configure(3, { balance: true });
+    for (const { bytes } of shards)
+      assert.ok(bytes > 7 * LARGE.length, `a shard has ${bytes} bytes`);
+    assert.deepEqual(await listed(store.via(2), {}), keys);
+  },
+);

@@ -60,52 +60,61 @@ async function watch(prefix: string, via: number): Promise<{ end: Promise<unknow
   return { end: drain().catch((error) => error.code) };
 }
 
-scenario("a shard rebuilt from a surviving disk serves nothing until it's recovered, while other shards serve", async () => {
-  await leaveSurvivor(store, 1);
-  const lost = await store.via(0).put("1/lost", "");
-  await salvage(store, 1);
-  assert.partialDeepStrictEqual(await store.via(1).readiness(), { ready: false, detached: true });
-  for (const via of [0, 1]) {
-    await assert.rejects(store.via(via).put("1/key", "early"), { code: "SHARD_UNAVAILABLE" });
-    await assert.rejects(store.via(via).get("1/key"), { code: "SHARD_UNAVAILABLE" });
-  }
-  await store.via(1).cluster({ linearizable: true });
-  await whileWriting(2, () => recover(store));
-  assert.ok((await put("1/next", "")) > lost.revision);
-});
+scenario(
+  "a shard rebuilt from a surviving disk serves nothing until it's recovered, while other shards serve",
+  async () => {
+    await leaveSurvivor(store, 1);
+    const lost = await store.via(0).put("1/lost", "");
+    await salvage(store, 1);
+    assert.partialDeepStrictEqual(await store.via(1).readiness(), { ready: false, detached: true });
+    for (const via of [0, 1]) {
+      await assert.rejects(store.via(via).put("1/key", "early"), { code: "SHARD_UNAVAILABLE" });
+      await assert.rejects(store.via(via).get("1/key"), { code: "SHARD_UNAVAILABLE" });
+    }
+    await store.via(1).cluster({ linearizable: true });
+    await whileWriting(2, () => recover(store));
+    assert.ok((await put("1/next", "")) > lost.revision);
+  },
+);
 
-scenario("repeating a shard recovery request changes nothing, and one with a wrong shard list is rejected", async () => {
-  const revision = await put("1/key", "first");
-  const { version } = await store.settled();
-  assert.equal((await recover(store, 2)).version, version);
-  for (const order of [
-    [0, 1],
-    [0, 2, 1],
-    [0, 1, 1],
-  ]) {
-    const shards = await Promise.all(order.map((shard) => store.addressOf(shard)));
-    await assert.rejects(store.via(0).admin.recoverShards({ shards }), { code: /^SHARDING_/ });
-  }
-  assert.equal((await store.via(0).get("1/key", { revision }))?.text(), "first");
-});
+scenario(
+  "repeating a shard recovery request changes nothing, and one with a wrong shard list is rejected",
+  async () => {
+    const revision = await put("1/key", "first");
+    const { version } = await store.settled();
+    assert.equal((await recover(store, 2)).version, version);
+    for (const order of [
+      [0, 1],
+      [0, 2, 1],
+      [0, 1, 1],
+    ]) {
+      const shards = await Promise.all(order.map((shard) => store.addressOf(shard)));
+      await assert.rejects(store.via(0).admin.recoverShards({ shards }), { code: /^SHARDING_/ });
+    }
+    assert.equal((await store.via(0).get("1/key", { revision }))?.text(), "first");
+  },
+);
 
-scenario("a shard is recovered from a disk that predates range moves to and from it, and open watches end", async () => {
-  await store.move("out/", 1);
-  for (const key of ["out/key", "out/deleted", "in/key"]) await store.via(0).put(key, "old");
-  await leaveSurvivor(store, 1);
-  await store.move("out/", 2);
-  await store.move("in/", 1);
-  await put("out/key", "new");
-  await store.via(0).delete("out/deleted");
-  const watches = [await watch("1/", 0), await watch("in/", 0), await watch("", 2)];
-  delete expected["in/key"];
-  await salvage(store, 1);
-  await recover(store, 1);
-  assert.match(nodeOf(store, 1).log(), /in0.*no shard has all keys|no shard has all keys.*in0/);
-  for (const { end } of watches) assert.equal(await end, "REVISION_COMPACTED");
-  await put("in/next", "");
-  for (const prefix of ["out/", "in/"]) await store.move(prefix, 1);
-});
+scenario(
+  "a shard is recovered from a disk that predates range moves to and from it, and open watches end",
+  async () => {
+    await store.move("out/", 1);
+    for (const key of ["out/key", "out/deleted", "in/key"]) await store.via(0).put(key, "old");
+    await leaveSurvivor(store, 1);
+    await store.move("out/", 2);
+    await store.move("in/", 1);
+    await put("out/key", "new");
+    await store.via(0).delete("out/deleted");
+    const watches = [await watch("1/", 0), await watch("in/", 0), await watch("", 2)];
+    delete expected["in/key"];
+    await salvage(store, 1);
+    await recover(store, 1);
+    assert.match(nodeOf(store, 1).log(), /in0.*no shard has all keys|no shard has all keys.*in0/);
+    for (const { end } of watches) assert.equal(await end, "REVISION_COMPACTED");
+    await put("in/next", "");
+    for (const prefix of ["out/", "in/"]) await store.move(prefix, 1);
+  },
+);
 
 scenario("shard 0 is recovered with the leases that are on its surviving disk", async () => {
   const known = await store.via(1).lease({ ttlMs: 3_600_000 });
@@ -125,40 +134,49 @@ scenario("shard 0 is recovered with the leases that are on its surviving disk", 
   await store.move("0/", 0);
 });
 
-scenario("two lost shards are recovered at once, by concurrent recovery requests to different nodes", async () => {
-  await leaveSurvivor(store, 1);
-  await store.move("out/", 0);
-  await put("out/key", "newer");
-  await Promise.all([salvage(store, 0), salvage(store, 1)]);
-  await whileWriting(2, () => Promise.all([0, 1, 2].map((via) => recover(store, via))));
-});
+scenario(
+  "two lost shards are recovered at once, by concurrent recovery requests to different nodes",
+  async () => {
+    await leaveSurvivor(store, 1);
+    await store.move("out/", 0);
+    await put("out/key", "newer");
+    await Promise.all([salvage(store, 0), salvage(store, 1)]);
+    await whileWriting(2, () => Promise.all([0, 1, 2].map((via) => recover(store, via))));
+  },
+);
 
 for (const [role, lost] of Object.entries({ source: 1, target: 2, coordinator: 0 })) {
-  scenario(`the store recovers if a range move's ${role} shard is lost during the copy`, async () => {
-    await store.move("large/", 1);
-    for (let at = 0; at < 20; at += 1) await put(`large/${at}`, role.padEnd(200_000));
-    await store.via(0).admin.moveRange({ prefix: "large/", shard: 2 });
-    await eventually("the copy has begun", async () => {
-      const { move, settled } = await store.via(0).admin.shards();
-      return settled || (move?.copiedBytes ?? 0) > 0;
-    });
-    await salvage(store, lost);
-    await recover(store, 2);
-    await contentsOf(store);
-    await store.move("large/", 2);
-  });
+  scenario(
+    `the store recovers if a range move's ${role} shard is lost during the copy`,
+    async () => {
+      await store.move("large/", 1);
+      for (let at = 0; at < 20; at += 1) await put(`large/${at}`, role.padEnd(200_000));
+      await store.via(0).admin.moveRange({ prefix: "large/", shard: 2 });
+      await eventually("the copy has begun", async () => {
+        const { move, settled } = await store.via(0).admin.shards();
+        return settled || (move?.copiedBytes ?? 0) > 0;
+      });
+      await salvage(store, lost);
+      await recover(store, 2);
+      await contentsOf(store);
+      await store.move("large/", 2);
+    },
+  );
 }
 
-scenario("a shard that is rebuilt from a surviving disk can gain members before it rejoins the store", async () => {
-  const home = store.shard(0);
-  await salvage(store, 0);
-  const added = await home.addProcess();
-  await home.admit(added);
-  await home.isComplete();
-  await assert.rejects(home.at(added).put("0/key", "early"), { code: "SHARD_UNAVAILABLE" });
-  await recover(store);
-  await eventually("the new member serves", () => home.at(added).get("0/key"));
-});
+scenario(
+  "a shard that is rebuilt from a surviving disk can gain members before it rejoins the store",
+  async () => {
+    const home = store.shard(0);
+    await salvage(store, 0);
+    const added = await home.addProcess();
+    await home.admit(added);
+    await home.isComplete();
+    await assert.rejects(home.at(added).put("0/key", "early"), { code: "SHARD_UNAVAILABLE" });
+    await recover(store);
+    await eventually("the new member serves", () => home.at(added).get("0/key"));
+  },
+);
 
 scenario("shard recovery refuses to replace a shard that still has a leader", async () => {
   const old = nodeOf(store, 1);

@@ -55,12 +55,20 @@ scenario("a node of a removed shard keeps reporting the store's current revision
   await eventually("it follows", async () => (await viaRemoved().status()).revision >= revision);
 });
 
-scenario("a removed shard's node forwards requests for its shard number to the new shard with that number", async () => {
-  const settings = { sharding: { shard: 1 } };
-  const next = new TestCluster({ nodes: 1, settings, shardOf: store.shard(0), namePrefix: "new-" });
-  store.shards.splice(1, 0, next);
-  await next.form();
-  await store.configure(2);
-  await viaRemoved().admin.shards();
-  assert.equal((await viaRemoved().cluster({ shard: 1 })).node.name, "new-node-1");
-});
+scenario(
+  "a removed shard's node forwards requests for its shard number to the new shard with that number",
+  async () => {
+    const settings = { sharding: { shard: 1 } };
+    const next = new TestCluster({
+      nodes: 1,
+      settings,
+      shardOf: store.shard(0),
+      namePrefix: "new-",
+    });
+    store.shards.splice(1, 0, next);
+    await next.form();
+    await store.configure(2);
+    await viaRemoved().admin.shards();
+    assert.equal((await viaRemoved().cluster({ shard: 1 })).node.name, "new-node-1");
+  },
+);

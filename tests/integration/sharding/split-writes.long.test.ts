@@ -52,24 +52,30 @@ async function entries(): Promise<Entry[]> {
   return all;
 }
 
-scenario("a non-atomic batch over 2,000 partitions uses only one revision on each shard", async () => {
-  const keys = [...numbered("p/a", DELETE_MAX), ...numbered("p/b", DELETE_MAX)];
-  const response = await store.via(1).batch(puts(...keys), SPLIT);
-  const revisions = new Set((await entries()).map(({ modRevision }) => modRevision));
-  assert.equal(revisions.size, 2);
-  assert.deepEqual(response, { revision: Math.max(...revisions), puts: keys.length, deletes: 0 });
-  assert.equal((await store.via(1).deleteRange({ prefix: "p/" }, SPLIT)).deleted, keys.length);
-});
+scenario(
+  "a non-atomic batch over 2,000 partitions uses only one revision on each shard",
+  async () => {
+    const keys = [...numbered("p/a", DELETE_MAX), ...numbered("p/b", DELETE_MAX)];
+    const response = await store.via(1).batch(puts(...keys), SPLIT);
+    const revisions = new Set((await entries()).map(({ modRevision }) => modRevision));
+    assert.equal(revisions.size, 2);
+    assert.deepEqual(response, { revision: Math.max(...revisions), puts: keys.length, deletes: 0 });
+    assert.equal((await store.via(1).deleteRange({ prefix: "p/" }, SPLIT)).deleted, keys.length);
+  },
+);
 
-scenario("a non-atomic delete of all keys still deletes the keys of the default partition in one revision", async () => {
-  const client = store.via(1);
-  const { revision } = await client.batch(puts("a", "p/b", "z"), SPLIT);
-  await client.deleteRange({ all: true }, SPLIT);
-  for await (const { changes } of client.watch({ prefix: "", revision, only: "delete" })) {
-    const keys = changes.map(({ key }) => Buffer.from(key).toString());
-    if (keys[0] !== "p/b") return assert.deepEqual(keys, ["a", "z"]);
-  }
-});
+scenario(
+  "a non-atomic delete of all keys still deletes the keys of the default partition in one revision",
+  async () => {
+    const client = store.via(1);
+    const { revision } = await client.batch(puts("a", "p/b", "z"), SPLIT);
+    await client.deleteRange({ all: true }, SPLIT);
+    for await (const { changes } of client.watch({ prefix: "", revision, only: "delete" })) {
+      const keys = changes.map(({ key }) => Buffer.from(key).toString());
+      if (keys[0] !== "p/b") return assert.deepEqual(keys, ["a", "z"]);
+    }
+  },
+);
 
 scenario("an invalid or forbidden request changes no partition", async () => {
   const client = store.via(0);
@@ -114,52 +120,61 @@ scenario("a quota holds for writes that alternate between shards without a pause
   await assert.rejects(store.via(0).batch(rename, SPLIT), full);
 });
 
-scenario("the error of a non-atomic write says so if some partitions were already written", async () => {
-  const client = store.via(0);
-  await client.batch(puts("p/a", ...numbered("p/b", DELETE_MAX + 1)), SPLIT);
-  const partial = { code: "OUTCOME_UNKNOWN", message: /partly applied.*RANGE_TOO_LARGE/ };
-  await assert.rejects(client.deleteRange({ prefix: "p/" }, SPLIT), partial);
-  await assert.rejects(client.deleteRange({ prefix: "p/" }, SPLIT), { code: "RANGE_TOO_LARGE" });
-  assert.equal((await entries()).length, DELETE_MAX + 1);
-  await client.delete("p/b0");
-});
+scenario(
+  "the error of a non-atomic write says so if some partitions were already written",
+  async () => {
+    const client = store.via(0);
+    await client.batch(puts("p/a", ...numbered("p/b", DELETE_MAX + 1)), SPLIT);
+    const partial = { code: "OUTCOME_UNKNOWN", message: /partly applied.*RANGE_TOO_LARGE/ };
+    await assert.rejects(client.deleteRange({ prefix: "p/" }, SPLIT), partial);
+    await assert.rejects(client.deleteRange({ prefix: "p/" }, SPLIT), { code: "RANGE_TOO_LARGE" });
+    assert.equal((await entries()).length, DELETE_MAX + 1);
+    await client.delete("p/b0");
+  },
+);
 
-scenario("each partition's part of a non-atomic write is applied exactly once while ranges move", async () => {
-  let [isMoving, batches] = [true, 0];
-  const write = async (via: number): Promise<void> => {
-    for (const client = store.via(via); isMoving; batches += 1) {
-      await client.batch(puts("p/a", "p/b", "p/m"), SPLIT);
-    }
-  };
-  const move = async (): Promise<void> => {
-    try {
-      for (const shard of [1, 0, 1, 0]) await store.move("p/m", shard);
-    } finally {
-      isMoving = false;
-    }
-  };
-  await Promise.all([move(), ...[0, 1, 0, 1].map(write)]);
-  assert.deepEqual(
-    (await entries()).map(({ version }) => version),
-    [batches, batches, batches],
-  );
-});
+scenario(
+  "each partition's part of a non-atomic write is applied exactly once while ranges move",
+  async () => {
+    let [isMoving, batches] = [true, 0];
+    const write = async (via: number): Promise<void> => {
+      for (const client = store.via(via); isMoving; batches += 1) {
+        await client.batch(puts("p/a", "p/b", "p/m"), SPLIT);
+      }
+    };
+    const move = async (): Promise<void> => {
+      try {
+        for (const shard of [1, 0, 1, 0]) await store.move("p/m", shard);
+      } finally {
+        isMoving = false;
+      }
+    };
+    await Promise.all([move(), ...[0, 1, 0, 1].map(write)]);
+    assert.deepEqual(
+      (await entries()).map(({ version }) => version),
+      [batches, batches, batches],
+    );
+  },
+);
 
-scenario("kv import and delete work across partitions, but kv batch does so only if it's told to", async () => {
-  const KV_ENDPOINTS = store.nodes.map(({ clientAddress }) => clientAddress).join();
-  const env = { KV_ENDPOINTS, KV_TOKEN: await store.shard(0).adminToken() };
-  const stdin = puts("p/a", "p/b")
-    .map((item) => JSON.stringify(item))
-    .join("\n");
-  const run = async (...args: readonly string[]): Promise<string> => {
-    const { stdout, stderr } = await kv(args, { env, stdin });
-    return stdout + stderr;
-  };
-  await run("import");
-  assert.match(await run("delete", "--all", "--yes"), /deleted 2/);
-  assert.match(await run("batch", "-"), /CROSS_PARTITION/);
-  assert.match(await run("batch", "--no-atomic", "-"), /2 put/);
-});
+scenario(
+  "kv import and delete work across partitions, but kv batch does so only if it's told to",
+  async () => {
+    const KV_ENDPOINTS = store.nodes.map(({ clientAddress }) => clientAddress).join();
+    const env = { KV_ENDPOINTS, KV_TOKEN: await store.shard(0).adminToken() };
+    const stdin = puts("p/a", "p/b")
+      .map((item) => JSON.stringify(item))
+      .join("\n");
+    const run = async (...args: readonly string[]): Promise<string> => {
+      const { stdout, stderr } = await kv(args, { env, stdin });
+      return stdout + stderr;
+    };
+    await run("import");
+    assert.match(await run("delete", "--all", "--yes"), /deleted 2/);
+    assert.match(await run("batch", "-"), /CROSS_PARTITION/);
+    assert.match(await run("batch", "--no-atomic", "-"), /2 put/);
+  },
+);
 
 scenario("kv copy-etcd splits transactions, and keeps the order of creation", async (t) => {
   const { source, copy } = await prepareMove(store.shard(0), t);

@@ -145,18 +145,22 @@ scenario(
   },
 );
 
-scenario("a range move to a shard without enough disk space is rejected", {}, async (store, [, target]) => {
-  await store.via(0).put("m/k", "v");
-  await target.terminate();
-  target.start({ storage: { freeBytesMin: 2 ** 40 } });
-  const { admin } = store.via(0);
-  await eventually("it reports a full disk", async () => {
-    const [, shard] = (await admin.shards()).shards;
-    return shard?.leader === target.name && shard.freeBytes === 0;
-  });
-  const full = { code: "SHARDING_CONFLICT", message: /shard 1 has too little disk space/ };
-  await assert.rejects(admin.moveRange({ prefix: "m/", shard: 1 }), full);
-});
+scenario(
+  "a range move to a shard without enough disk space is rejected",
+  {},
+  async (store, [, target]) => {
+    await store.via(0).put("m/k", "v");
+    await target.terminate();
+    target.start({ storage: { freeBytesMin: 2 ** 40 } });
+    const { admin } = store.via(0);
+    await eventually("it reports a full disk", async () => {
+      const [, shard] = (await admin.shards()).shards;
+      return shard?.leader === target.name && shard.freeBytes === 0;
+    });
+    const full = { code: "SHARDING_CONFLICT", message: /shard 1 has too little disk space/ };
+    await assert.rejects(admin.moveRange({ prefix: "m/", shard: 1 }), full);
+  },
+);
 
 scenario(
   "the node that receives a request writes its audit entry, whichever shard owns the key",
@@ -169,31 +173,39 @@ scenario(
   },
 );
 
-scenario("a shard that was down during a compaction compacts its history when it returns", {}, async (store, [home]) => {
-  const old = await store.via(0).put("a/k", "old");
-  await store.via(1).pages().next();
-  await home.kill();
-  await store.via(1).compact((await store.via(1).put("b/k", "v")).revision);
-  home.start();
-  const read = () => store.via(0).get("a/k", { revision: old.revision });
-  await eventually("shard 0 has compacted", () =>
-    read().then(
-      () => false,
-      ({ code }) => code === "REVISION_COMPACTED",
-    ),
-  );
-});
+scenario(
+  "a shard that was down during a compaction compacts its history when it returns",
+  {},
+  async (store, [home]) => {
+    const old = await store.via(0).put("a/k", "old");
+    await store.via(1).pages().next();
+    await home.kill();
+    await store.via(1).compact((await store.via(1).put("b/k", "v")).revision);
+    home.start();
+    const read = () => store.via(0).get("a/k", { revision: old.revision });
+    await eventually("shard 0 has compacted", () =>
+      read().then(
+        () => false,
+        ({ code }) => code === "REVISION_COMPACTED",
+      ),
+    );
+  },
+);
 
-scenario("removing a partition prefix moves its keys to shard 0, where one atomic batch can write them", {}, async (store) => {
-  await store.via(0).put("b/k", "v");
-  const { ranges } = await store.configure(2, { prefixes: ["users/"] });
-  assert.deepEqual(
-    ranges.map(({ shard }) => shard),
-    [0],
-  );
-  await store.via(0).batch([...puts("a/", 1), ...puts("b/", 1), ...puts("z/", 1)]);
-  assert.equal((await store.via(1).get("b/k"))?.text(), "v");
-});
+scenario(
+  "removing a partition prefix moves its keys to shard 0, where one atomic batch can write them",
+  {},
+  async (store) => {
+    await store.via(0).put("b/k", "v");
+    const { ranges } = await store.configure(2, { prefixes: ["users/"] });
+    assert.deepEqual(
+      ranges.map(({ shard }) => shard),
+      [0],
+    );
+    await store.via(0).batch([...puts("a/", 1), ...puts("b/", 1), ...puts("z/", 1)]);
+    assert.equal((await store.via(1).get("b/k"))?.text(), "v");
+  },
+);
 
 scenario(
   "the shard balancer automatically moves ranges off a shard that holds most of the data",
@@ -211,12 +223,16 @@ scenario(
   },
 );
 
-scenario("a sharded store's node that starts without the sharding.shard setting serves nothing", {}, async (store, [home]) => {
-  await store.via(0).put("b/k", "v");
-  await home.terminate();
-  home.start({ sharding: { shard: -1 } });
-  await eventually("it names the setting", () =>
-    home.log().includes("needs the setting sharding.shard=0"),
-  );
-  await assert.rejects(store.via(0).get("b/k"), { code: "STARTING" });
-});
+scenario(
+  "a sharded store's node that starts without the sharding.shard setting serves nothing",
+  {},
+  async (store, [home]) => {
+    await store.via(0).put("b/k", "v");
+    await home.terminate();
+    home.start({ sharding: { shard: -1 } });
+    await eventually("it names the setting", () =>
+      home.log().includes("needs the setting sharding.shard=0"),
+    );
+    await assert.rejects(store.via(0).get("b/k"), { code: "STARTING" });
+  },
+);

@@ -27,7 +27,9 @@ function certificateVersions(): Promise<string> {
   );
 }
 
-test("recreating the StatefulSet after a rollout restart doesn't restart the pods again", { timeout: 480_000 }, async () => {
+test("recreating the StatefulSet after a rollout restart doesn't restart the pods again", {
+  timeout: 480_000,
+}, async () => {
   const beforeRestart = await store.uids();
   await kubectl("rollout", "restart", "statefulset/kv");
   await store.areRecreated(beforeRestart);

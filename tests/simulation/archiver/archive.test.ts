@@ -10,7 +10,11 @@ import { loadSystem, shippedSource } from "../system.test-kit.ts";
 
 /** Seeds whose runs are short. The long tests use random seeds. */
 const RUNS = [
-  { name: "a cluster", Simulator: Simulation, seeds: isLong ? [7, 8, 11, 12, 14] : [11, 12, 14] },
+  {
+    name: "a cluster",
+    Simulator: Simulation,
+    seeds: isLong ? [7, 8, 11, 12, 14] : [7, 11, 12, 14],
+  },
   { name: "three shards", Simulator: ShardedSimulation, seeds: isLong ? [11, 16, 19] : [16] },
 ];
 const REACHED = [

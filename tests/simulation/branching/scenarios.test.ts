@@ -50,7 +50,7 @@ test("a clone's shard 0 uploads nothing to the original's archive if another sha
     assert.deepEqual(pathsOf(world, log), before);
   }));
 
-test("a shard's leader uploads its latest object under \"states/\" again after the bucket has lost it", () =>
+test('a shard\'s leader uploads its latest object under "states/" again after the bucket has lost it', () =>
   play({ shards: 2 }, async ({ world, sites, first }) => {
     const states = `${first.leader(1)?.archiver.report()?.directory}/states/`;
     await sites.require(

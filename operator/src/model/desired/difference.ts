@@ -90,7 +90,7 @@ function compareObjects(
   location: Location,
 ): readonly Difference[] {
   const found = Object.entries(intent).flatMap(([field, value]) =>
-    compare(value, live[field], step(location, field)),
+    value === live[field] ? [] : compare(value, live[field], step(location, field)),
   );
   if (!location.isWhole || location.isCustom) return found;
   const added = Object.keys(live).filter(
