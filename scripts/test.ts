@@ -101,11 +101,11 @@ function chooseFiles({ tier, words, scope }: Request): string[] {
 }
 
 /**
- * One process per core. The first tier gets three per core, because many of its tests wait for timers
+ * One process per core. The first tier gets two per core, because many of its tests wait for timers
  * and none of them depends on the machine's speed.
  */
 function concurrencyOf(tier: Tier): number {
-  return availableParallelism() * (tier === "test" ? 3 : 1);
+  return availableParallelism() * (tier === "test" ? 2 : 1);
 }
 
 async function runAll(runs: readonly Run[], concurrency: number): Promise<readonly Outcome[]> {
@@ -135,7 +135,8 @@ async function runFiles({ paths, suite }: Run): Promise<Outcome> {
   const files = paths.map((path) => join(root, path));
   const isAlone = files.length === 1;
   const together = { files: [join(root, "scripts/test-together.ts")], argv: files };
-  const execArgv = suite.tier === "test" ? ["--import", join(root, "scripts/test-preload.ts")] : [];
+  const execArgv =
+    suite.name === "simulation" ? ["--import", join(root, "scripts/simulation-preload.ts")] : [];
   const stream = run({
     cwd: root,
     ...(isAlone ? { files } : together),

@@ -1,7 +1,7 @@
 /**
- * Loaded into each process of `make test`. To find the test that an uncaught error belongs to,
- * `node:test` tracks every promise, which makes simulations up to three times slower. This turns
- * that off. An uncaught error ends the process instead, as it does outside of tests.
+ * Loaded into the simulations' processes. `node:test` tracks every promise to know which test is
+ * running, which makes them up to three times slower. This turns that off, so an uncaught error
+ * ends the process, and an `after` hook that is added after an `await` belongs to the whole file.
  */
 import asyncHooks from "node:async_hooks";
 
