@@ -95,7 +95,7 @@ export const forNode: BuildOptions = { plugins: [requireHttp, withoutFastifyExtr
 export const forClient: BuildOptions = {
   target: "node20",
   plugins: [compiledSchemas, agentOnly, withoutProtoLoader, lazyBuiltins],
-  // Setting this flag makes undici leave its second HTTP/1.1 parser out of the bundle.
+  // This define makes undici omit the second of its two HTTP/1.1 parsers from the bundle.
   define: { esbuildDetection: "true" },
 };
 

@@ -142,7 +142,7 @@ test("a Node package with the wrong digest is rejected and leaves no files behin
   assert.deepEqual(readdirSync(project.path(".node")), []);
 });
 
-test("if micromamba fails, npm's Node is used only on request", () => {
+test("if micromamba fails, the installer doesn't fall back to Node.js from npm unless NODE_FROM=npm is set", () => {
   const project = new Project("old");
   project.fake("micromamba", "exit 3");
   const { status, output, calls } = project.install();
@@ -153,7 +153,7 @@ test("if micromamba fails, npm's Node is used only on request", () => {
   assert.equal(project.linkedNode, project.path(NPM_NODE));
 });
 
-test("the node link follows changes of the machine's Node, without reinstalling the packages", () => {
+test("the project's symlink to Node is updated when the installed Node changes, without reinstalling the packages", () => {
   const project = new Project("new");
   project.install();
   project.setMachineNode("old");

@@ -42,7 +42,7 @@ function readSignedChecksums({ directory, trustedKeys = RELEASE_KEYS }: NodeDist
   });
   if (error !== undefined) throw new Error("Verifying Node requires gpgv", { cause: error });
   if (status !== 0) throw new Error(`Couldn't verify the signature of ${signed}:\n${stderr}`);
-  // Avoid a regular expression, which also ends lines at U+2028. A key's user ID may contain that.
+  // Split gpg's output only at newlines. A regex would also split at U+2028 in a key's user ID.
   const valid = output[3]?.split("\n").find((line) => line.startsWith("[GNUPG:] VALIDSIG "));
   // The last field of VALIDSIG is the primary key, even if a subkey signed (GnuPG's doc/DETAILS).
   const signer = valid?.split(" ").at(-1);

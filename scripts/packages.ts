@@ -197,7 +197,7 @@ export async function makeExecutable(
         main: "kv.js",
         output,
         mainFormat: "module",
-        // Optimizing the HTTP parser would take an eighth of a short command's time.
+        // Don't optimize WebAssembly (the HTTP parser): it takes an eighth of a short command.
         execArgv: ["--liftoff-only"],
         disableExperimentalSEAWarning: true,
       },

@@ -15,7 +15,7 @@ test("a test directory that belongs to no tier is an error, so that no test is f
   assert.throws(() => suiteOf("tests/new/a.test.ts"), /add new to scripts\/suites\.ts/);
 });
 
-test("a test file runs in its own tier and in the long tier", () => {
+test("a test file belongs to the make target for its directory, and long tests belong only to test-long", () => {
   const tiersOf = (path: string): string[] => TIERS.filter((tier) => isInTier(path, tier));
   assert.deepEqual(tiersOf("node/src/kv/a.test.ts"), ["test", "test-long"]);
   assert.deepEqual(tiersOf("tests/integration/cluster/a.test.ts"), [

@@ -106,8 +106,8 @@ export const suites: readonly Suite[] = [
   { name: "newcomer", tier: "test-long" },
   { name: "release", tier: "test-long" },
   { name: "arm64", tier: "test-long", fileMinutesMax: 60, findObstacle: whyNoArm64Emulation },
-  // A stopping node closes connections that are idle for a second. A client that waits that long
-  // for a core can't avoid the race between its next request and the close.
+  // This suite runs alone. A stopping node closes connections that are idle for a second, and a
+  // client that waits that long for a CPU could send its next request just as they close.
   { name: "ordinary-clients", tier: "test-long", isExclusive: true },
   // This suite runs alone, or the operator would wait so long for a core that it loses its Lease.
   {
@@ -257,7 +257,7 @@ const SHARING_TREES: readonly string[] = [
   "node/",
   "operator/src/model/",
   "operator/",
-  // The operator's simulations take too long for one process.
+  // Split the operator's simulations by first letter, as they take too long in one process.
   "tests/simulation/operator/r",
   "tests/simulation/operator/s",
 ];
@@ -276,7 +276,7 @@ export function planRuns(paths: readonly string[]): readonly Run[] {
   });
 }
 
-/** Returns the run that may start on a free core, if any. Exclusive runs come last. */
+/** Returns the next test run to start, if any. Runs that need the whole machine come last. */
 export function nextRun(waiting: readonly Run[], running: readonly Run[]): Run | undefined {
   if (running.some(({ suite }) => suite.isExclusive)) return undefined;
   const mayStart = ({ suite: { lane, isExclusive } }: Run): boolean =>

@@ -11,7 +11,7 @@ import { after } from "node:test";
 const TURN_MS_MAX = 5;
 /** The longest delay that Node supports. With a longer one, a timer fires at once. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
-/** A timer checks this often per delay whether it's due, so it's at most 2% late. */
+/** How often a timer polls during its delay. With 50 polls, it fires at most 2% late. */
 const CHECKS_PER_DELAY = 50;
 
 const realTimers = { setTimeout, setInterval };
@@ -52,7 +52,7 @@ class LoopClock {
     return timer;
   }
 
-  /** Timers that outlive the test continue at the speed of real time. */
+  /** Stops controlling the clock, so timers that outlive the test run in real time. */
   stop(): void {
     clearInterval(this.#turns);
     this.#startTurn();

@@ -58,8 +58,8 @@ func floodRequest(kind string, client *etcd.Client) func(context.Context) error 
 		for range replayedRevisions {
 			last = must(client.Put(ctx, anyKey(), value)).Header.Revision
 		}
-		// Keeps one watch open. Otherwise the client would open a new stream and log in for each
-		// watch.
+		// Keeps an unused watch open, so that the client reuses one stream instead of logging in again
+		// for each watch.
 		client.Watch(ctx, "unused")
 		return func(ctx context.Context) error {
 			from := etcd.WithRev(last - replayedRevisions + 1)

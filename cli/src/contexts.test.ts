@@ -61,7 +61,7 @@ test("flags override the environment, which overrides the context", async () => 
     "Bearer shell",
     "Bearer token-of-prod",
   ]);
-  // Other endpoints don't get the token of the context.
+  // The context's token isn't sent to endpoints given by a flag or an environment variable.
   await run(`get k --endpoints ${node.url}`);
   await run("get k", { KV_ENDPOINTS: node.url });
   assert.deepEqual(seen, ["undefined", "undefined"]);

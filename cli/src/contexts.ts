@@ -44,7 +44,7 @@ export interface ContextFile {
 /** The built-in context of the local cluster that `make run` starts. */
 export const LOCAL_CONTEXT = "local";
 
-/** Root may own the file, because root can act as this user anyway. */
+/** Root's user ID. Root may own the contexts file, because it can act as any user anyway. */
 const ROOT = 0;
 const GROUP_OR_OTHERS_CAN_WRITE = 0o022;
 

@@ -42,7 +42,7 @@ export class CommandFailedError extends Error {
   override readonly name = "CommandFailedError";
   readonly exitCode: number;
 
-  /** @param exitCode null if a signal ended the command */
+  /** Creates the error for a failed child process. @param exitCode null if a signal ended it */
   constructor(message: string, exitCode: number | null) {
     super(message);
     this.exitCode = exitCode ?? exitCodes.error;

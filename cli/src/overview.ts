@@ -86,7 +86,7 @@ export function groupCommands(program: Command): void {
   for (const [group, summaries] of Object.entries(overview)) {
     for (const command of program.commands) {
       const summary = summaries[command.name()];
-      // Keeps a summary that is already set: `kubectl kv` has its own versions of some commands.
+      // Set a command's help summary only if it has none. Some `kubectl kv` commands set their own.
       if (summary !== undefined && command.summary() === "")
         command.helpGroup(group).summary(summary);
     }

@@ -62,7 +62,7 @@ Environment (flags override it, and it overrides the current context):
   KV_KEY_FILE      its private key, PEM
   KV_TIMEOUT_MS    time limit of one command`;
 
-/** Attempts for the local cluster. They take 2 to 3 s, which is enough for an election. */
+/** Attempts per request to the local cluster. They take 2 to 3 s, which outlasts an election. */
 const LOCAL_ATTEMPTS_MAX = 8;
 
 /** Returns the data directory that `make run` uses for the local cluster. */
@@ -126,7 +126,7 @@ function resolveAuth(flags: GlobalFlags, env: Environment, context: Context | nu
 
 type CredentialName = "token" | "tokenFile" | "secretFile" | "password" | "passwordFile";
 
-/** Prefers a password, because a shell often has an administrator's KV_TOKEN set as well. */
+/** Picks the credential. A password wins over a token, as shells often have KV_TOKEN set too. */
 function authOf(
   source: Readonly<Partial<Record<CredentialName, string | undefined>>>,
   user: string | undefined,

@@ -70,7 +70,7 @@ test("kv get loads what a request needs, and nothing else", async () => {
   const env = { KV_ENDPOINTS: node.url, KV_TOKEN: "t" };
   const { packages, bytes, ofNode } = await loadedBy(["get", "a"], env);
   assert.deepEqual(node.received, ["GET /v1/kv/a"]);
-  // typebox is listed because the compiled schemas call a small part of it.
+  // `kv get` may load typebox, because the compiled schemas call a small part of it.
   assert.deepEqual(packages, ["commander", "eventsource-parser", "typebox", "undici"]);
   const unused = ["child_process", "crypto", "http2", "https", "tls", "zlib"];
   assert.deepEqual(
@@ -93,7 +93,7 @@ test("kv fails if its last write to an output file is only partial", () => {
   assert.notEqual(ran.status, 0);
 });
 
-test("a clone runs the bundle of kv unless a source is newer", () => {
+test("in a Git checkout, kv runs its prebuilt bundle unless a source file is newer than the bundle", () => {
   const directory = makeDirectory();
   const [bin, source, built] = ["cli/bin/kv.js", "cli/src/kv.ts", "cli/dist/kv.js"];
   const sources = ["cli/src", "client/src", "certificates/src", "protocol/src"];

@@ -218,7 +218,7 @@ async function invoke(client: KVStoreClient, name: string, args: readonly unknow
 }
 
 for (const [name, calls] of Object.entries(methods)) {
-  test(`${name} sends nothing when an argument is invalid`, async () => {
+  test(`the client method ${name} sends no request when an argument is invalid`, async () => {
     const node = await startBackend("a");
     const client = new KVStoreClient({
       endpoints: node.url,

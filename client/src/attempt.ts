@@ -171,7 +171,7 @@ function connectionError(attempted: string, failed: FailedCall, error: Error): K
   if (error instanceof ResponseTooLargeError)
     return new KVClientError("RESPONSE_TOO_LARGE", details);
   if (signals.isDeadline) {
-    // Includes the previous error, because the last attempt may have had only a millisecond.
+    // Mention the previous attempt's error, as the last attempt may have had almost no time.
     const message = details.message + (earlier === null ? "" : `; before that: ${earlier.message}`);
     return new KVClientError("DEADLINE_EXCEEDED", { ...details, message, retryable: true });
   }

@@ -100,7 +100,7 @@ test("retrying a timed-out get uses no retry budget, whether the client or the n
   }
 });
 
-test("retrying a slow list or lease grant uses the retry budget, because these keep a node busy", async () => {
+test("a timed-out list or lease grant isn't retried if the client's retry budget is used up", async () => {
   const node = await startBackend("a");
   node.behaviour = () => {};
   const client = open([node], { limits: { readAttemptTimeoutMs: 500, retryBudgetMax: 0 } });
@@ -236,7 +236,7 @@ test("closing the client fails pending calls and rejects later ones", async () =
   assert.equal((await failure(client.get("k"))).code, "CLOSED");
 });
 
-test("calls beyond the limit are rejected at once", async () => {
+test("the client rejects a call with OVERLOADED if it already has the maximum number of calls in progress", async () => {
   const node = await startBackend("a");
   node.behaviour = () => {};
   const client = open([node], { limits: { callsMax: 1 } });

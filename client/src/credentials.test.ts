@@ -109,7 +109,7 @@ test("missing, empty, partly written and short credential files are reported wit
   assert.throws(() => createTokenSource({ token: "" }), isCredentials);
 });
 
-test("tokens can also be minted from a secret in memory", async () => {
+test("the client can sign its own tokens with a secret that is passed as a buffer", async () => {
   const secret = Buffer.from("0123456789abcdef0123456789abcdef");
   const source = createTokenSource({ secret, user: "operator" });
   const token = await source.token();

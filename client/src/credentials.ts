@@ -184,7 +184,7 @@ class LoginTokenSource implements TokenSource {
   }
 }
 
-/** @throws KVClientError CREDENTIALS if the password file can't be read */
+/** Returns the password. @throws KVClientError CREDENTIALS if its file can't be read */
 export async function readPassword(auth: PasswordAuth): Promise<string> {
   if ("password" in auth) return auth.password;
   try {

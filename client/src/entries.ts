@@ -9,7 +9,7 @@ export type Bytes = Uint8Array | string;
 
 const encoder = new TextEncoder();
 
-/** @throws INVALID_ARGUMENT if `data` is neither bytes nor a well-formed string. */
+/** Converts text or bytes to bytes. @throws INVALID_ARGUMENT for other or malformed data */
 export function toBytes(data: Bytes, name = "the value"): Uint8Array {
   check(name, data, bytesRule);
   return typeof data === "string" ? encoder.encode(data) : data;

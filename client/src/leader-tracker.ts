@@ -15,7 +15,7 @@ export interface LeaderTrackerSettings {
 /** Minimum time between two leader lookups that failures trigger. */
 const SUSPECT_REFRESH_MS = 250;
 
-/** An attempt that takes this long triggers a leader lookup, as its node may be frozen. */
+/** After a request has taken this long, the client looks up the leader, as its node may hang. */
 export const SLOW_ATTEMPT_MS = 500;
 
 export class LeaderTracker {
@@ -33,7 +33,7 @@ export class LeaderTracker {
     this.#settings = settings;
   }
 
-  /** Whether any nodes are excluded as unhealthy. They may have recovered since. */
+  /** Whether any nodes were left out as unhealthy, and so may be worth checking again. */
   get hasLeftOut(): boolean {
     return this.#leftOut.size > 0;
   }

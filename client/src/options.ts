@@ -135,7 +135,7 @@ export function resolveLimits(given: Partial<ClientLimits>): ClientLimits {
 }
 
 export function connectionSettings(limits: ClientLimits): ConnectionSettings {
-  // The call's own deadline ends every wait, so the agent's timeouts are only a backstop.
+  // Make the HTTP agent's timeouts very long, because each call enforces its own deadline.
   const longestMs = Math.max(limits.timeoutMs, defaultClientLimits.timeoutMs) * 12;
   const lastResortMs = Math.min(Math.ceil(longestMs), TIMER_MS_MAX);
   return {

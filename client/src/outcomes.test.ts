@@ -67,7 +67,7 @@ test("a write isn't retried once the cluster may have forgotten its idempotency 
   assert.equal(node.received.length, 1);
 });
 
-test("if a write's response is lost, a retry that fails leaves the outcome unknown, unless the data caused it", async () => {
+test("after a write's response is lost, a rejected retry means an unknown outcome, unless a condition failed", async () => {
   const node = await startBackend("a");
   const client = open([node], { limits: { attemptsMax: 3 } });
   const after = async (behaviour: Behaviour): Promise<KVClientError> => {

@@ -106,7 +106,7 @@ export class Requester {
     return this.#clusterId;
   }
 
-  /** @throws KVClientError; UnknownOutcomeError when a write may or may not have taken effect */
+  /** Sends a call, with retries. @throws KVClientError; UnknownOutcomeError if it may have run */
   async send(call: Call, options: CallOptions = {}): Promise<HttpResponse> {
     const { limits } = this.#parts;
     const { timeoutMs = limits.timeoutMs, signal } = callOptionsOf(options, {});
@@ -210,7 +210,7 @@ export class Requester {
     return { type: "again", afterMs: this.#pauseBefore(state, failure) };
   }
 
-  /** Gets a token. @throws KVClientError CREDENTIALS, or an earlier attempt's unknown outcome */
+  /** Gets the call's auth token. @throws CREDENTIALS, or an earlier attempt's unknown outcome */
   async #tokenFor(state: CallState): Promise<string | null> {
     const { call, signal, isUncertain, lastError } = state;
     if (call.isLogin === true) return null;
@@ -230,8 +230,8 @@ export class Requester {
     const attemptMs = isReadWithOthers
       ? Math.min(remainingMs, limits.readAttemptTimeoutMs)
       : remainingMs;
-    // Sets an attempt timer only if it's shorter than the call's deadline. One for the same moment
-    // could fire first, and the caller would see a broken connection instead of a timeout.
+    // Give the attempt its own timeout only if that's before the call's deadline. A timer for the
+    // same moment could fire first, and the caller would see a broken connection, not a timeout.
     const attempt = new AbortController();
     const timer =
       attemptMs < remainingMs
@@ -322,7 +322,7 @@ function isTooLate({ call, deadlineMs, isUncertain }: CallState): boolean {
   return call.kind !== "read" && !isUncertain && deadlineMs - performance.now() < LAST_WRITE_MS;
 }
 
-/** Returns a call's kind for the retry policy. Without a key, a write isn't idempotent. */
+/** Returns a call's kind for the retry policy. An idempotent write needs an idempotency key. */
 function kindOf({ call, idempotencyKey }: CallState): RequestKind {
   return call.kind === "idempotentWrite" && idempotencyKey === null ? "write" : call.kind;
 }
@@ -330,7 +330,7 @@ function kindOf({ call, idempotencyKey }: CallState): RequestKind {
 /** Error codes that a retry can get even though an earlier attempt took effect. */
 const copyCodes: ReadonlySet<string> = new Set<ErrorCode>([
   "REVISION_COMPACTED",
-  // Idempotency keys are random, so only a proxy that altered an attempt can cause this error.
+  // Our idempotency keys are random, so this means that a proxy altered one attempt of a write.
   "IDEMPOTENCY_KEY_REUSED",
 ]);
 

@@ -23,7 +23,7 @@ test("write conditions are sent as the conditional headers of RFC 9110", () => {
   assert.deepEqual(conditionHeaders({}, "1a2b3c4d"), {});
 });
 
-test("a revision condition applies only to the cluster from which the client got the revision", async () => {
+test("a compare-and-set can't succeed on a different cluster than the one from which the client read the revision", async () => {
   const backend = await startBackend("a");
   const client = new KVStoreClient({ endpoints: backend.url });
   after(() => client.close());
@@ -71,7 +71,7 @@ test("a page requests no more keys than remain of the limit, or than the page si
     keysOnly: "true",
     continue: "a+b/=",
   });
-  // Only the first page names the revision. The node rejects it together with a continue token.
+  // Send `revision` only for the first page: the node rejects it along with a continue token.
   assert.equal(listPath({ revision: 8 }, null, 1), "/v1/kv?prefix=&revision=8&limit=1");
 });
 

@@ -65,7 +65,7 @@ test("a backup isn't repeated when the token is rejected", async () => {
   assert.equal(nodes.flatMap(({ received }) => received).length, 1);
 });
 
-test("a stale backup comes from the most advanced member that has data", async () => {
+test("a backup with stale consistency is downloaded from the healthy member with the most up-to-date log", async () => {
   const nodes = [
     await nodeThat("blank", reject("NOT_BOOTSTRAPPED")),
     await member("older-term", [2, 90, 90]),
@@ -77,7 +77,7 @@ test("a stale backup comes from the most advanced member that has data", async (
   assert.equal(await sourceOf(nodes, "stale"), "best");
 });
 
-test("a stale backup doesn't fall back to a member that has fewer writes", async () => {
+test("if the most up-to-date member refuses a stale backup, the client doesn't try a member with fewer writes", async () => {
   const nodes = [
     await member("behind", [3, 40, 40]),
     await member("restarted", [3, 50, 10], reject("STALENESS_EXCEEDED")),

@@ -58,7 +58,7 @@ export interface SnapshotStream {
 
 /** Options of `snapshot`. */
 export interface SnapshotOptions extends CallOptions {
-  /** `stale`: works without a leader, and uses the endpoint with the most advanced log. */
+  /** With "stale", the backup needs no leader and comes from the node with the newest log. */
   readonly consistency?: "linearizable" | "stale";
 }
 
@@ -91,8 +91,8 @@ export async function openSnapshot(
     const picked = picker.pick({ preferLeader: false, avoid });
     tried.add(picked.url);
     const endpointsLeft = order.length - tried.size;
-    // Each endpoint gets an equal share of the time, so a silent one can't use it all up. A stale
-    // backup waits for the most advanced member, because the others may lack writes.
+    // Split the remaining time among the endpoints, so a silent one can't use it all up. For a
+    // stale backup, the most advanced member gets all of it, as the others may lack writes.
     const shares = isStale ? 1 : endpointsLeft + 1;
     const attemptMs = Math.max(1, Math.floor((deadlineMs - performance.now()) / shares));
     try {
@@ -106,7 +106,7 @@ export async function openSnapshot(
 
 function isWorthAnotherEndpoint(error: unknown): boolean {
   if (!(error instanceof KVClientError)) return false;
-  // Tries no other member: this one has newer writes, which another member's backup would lack.
+  // Don't fall back to another member: its backup would lack writes that this member has.
   if (error.code === "STALENESS_EXCEEDED") return false;
   return error.retryable || concernsNode(error.code) || (error.status ?? 0) >= 500;
 }

@@ -187,7 +187,7 @@ async function* follow(
   position.clusterId ??= clusterId;
   if (clusterId !== null && clusterId !== position.clusterId) {
     body.on("error", () => undefined).destroy();
-    // A replaced cluster is reported like a compaction, so that the caller lists again.
+    // If the cluster ID has changed, throw REVISION_COMPACTED, so that the caller lists again.
     const why = `cluster ${clusterId} has replaced ${position.clusterId}`;
     const message = `GET /v1/watch at ${url}: ${why}`;
     throw new KVClientError("REVISION_COMPACTED", { message, endpoint: url });
@@ -196,7 +196,7 @@ async function* follow(
   try {
     for await (const event of readServerEvents(body, parts.limits.responseBytesMax)) {
       const delivered = toRevision(event, url);
-      // The first event only marks the start, so it doesn't reset the count of failures.
+      // Reset the failure count on progress. A stream's empty first event isn't progress.
       if (!isFirst || delivered.changes.length > 0) position.failures = 0;
       if (isFirst) parts.onStatus(null);
       isFirst = false;
@@ -230,7 +230,7 @@ async function connect(
       headers: token === null ? {} : { authorization: `Bearer ${token}` },
       headersTimeout: limits.timeoutMs,
       bodyTimeout: SILENCE_MS,
-      // Behind a Service, only a new connection can reach another node.
+      // Don't reuse the connection: behind a Service, only a new one can reach another node.
       reset: true,
       signal,
     });

@@ -1,6 +1,6 @@
 /**
- * Generates calls in which one argument is invalid. A call is written with its valid arguments,
- * each in a slot that names its kind, and all variations are derived from that.
+ * Generates test calls with one invalid argument each. A test wraps each valid argument in a `Slot`
+ * that names its type, and each is replaced in turn by the invalid values of that type.
  */
 
 /** An argument, or a field of one, that a caller can get wrong. */
@@ -36,7 +36,7 @@ export function usableArguments(args: readonly unknown[]): readonly unknown[] {
   return args.map((arg) => fill(arg, ({ usable }) => usable));
 }
 
-/** Returns the variations of a call: each slot in turn gets each invalid value of its kind. */
+/** Returns copies of a call's arguments, each with one argument replaced by an invalid value. */
 export function vary<Kind extends string>(
   args: readonly unknown[],
   unusable: Readonly<Record<Kind, readonly unknown[]>>,

@@ -18,7 +18,7 @@ function grantsVerb(grants: readonly Grant[], verb: Verb): boolean {
 }
 
 const TOKEN_NAME = "kvcluster.token";
-/** The storage key of a pending sign-in's state, which is used once and useless to others. */
+/** The browser storage key for the one-time state of a sign-in that is in progress. */
 const ATTEMPT_NAME = "kvcluster.attempt";
 
 export type Session =

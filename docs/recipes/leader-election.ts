@@ -12,7 +12,7 @@ await using store = new KVStoreClient({
 async function count(token: number): Promise<boolean> {
   const entry = await store.get("counting/progress");
   const last = entry === null ? { token, count: 0 } : JSON.parse(entry.text());
-  // Each leader has a larger token than the one before.
+  // Stop if a newer leader has written: each leader has a larger fencing token than the last.
   if (last.token > token) return false;
   const value = JSON.stringify({ token, count: last.count + 1 });
   const expected = entry?.modRevision ?? null;

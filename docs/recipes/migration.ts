@@ -8,9 +8,9 @@ await using store = new KVStoreClient({
 
 /** Each step converts one user's record, and must be idempotent. */
 const steps: readonly ((user: string) => string)[] = [
-  // Step 1 converts plain text to JSON.
+  // The first migration step converts a user's record from plain text to JSON.
   (user) => (user.startsWith("{") ? user : JSON.stringify({ name: user })),
-  // Step 2 gives every user a role.
+  // The second migration step gives every user record a default role.
   (user) => JSON.stringify({ role: "guest", ...JSON.parse(user) }),
 ];
 

@@ -125,10 +125,10 @@ function shardsOf({ shards }: RestorePlan): readonly number[] {
   throw new LaunchError(`the archive has ${shards} shards, but the limit here is ${SHARDS_MAX}`);
 }
 
-/** Builds the first node of a shard. @returns what the tool prints */
+/** Restores the data of a shard's first node from the archive. @returns the tool's output */
 function buildShard(source: Source, shard: number, flags: readonly string[]): Promise<string> {
   const { settings, directory, url } = source;
-  // Describes all possible shards, because a standby can't know how many there will be.
+  // List a first node for every possible shard, as a standby can't know how many there will be.
   const members = Array.from({ length: SHARDS_MAX }, (_, at) => describeNode(settings, 1, at));
   const node = describeNode(settings, 1, shard);
   const target = shardDirectory(join(directory.path, UNFINISHED), shard);
@@ -142,7 +142,7 @@ function buildShard(source: Source, shard: number, flags: readonly string[]): Pr
   return runBackupTool(source, words, node);
 }
 
-/** Builds the remaining shards of a restore. @param built results of shards already built */
+/** Restores the shards that aren't built yet. @param built results of the finished shards */
 async function finish(source: Source, plan: RestorePlan, built: readonly string[]): Promise<void> {
   const { directory } = source;
   const outputs: string[] = [];

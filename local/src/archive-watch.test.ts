@@ -16,7 +16,7 @@ async function firstLineFor(code: string): Promise<string | undefined> {
   return lines[0];
 }
 
-test("a shard that starts after shard 0 isn't reported as a failure of archiving", async () => {
+test("while a shard is still unavailable at startup, archiving is shown as starting, not as failing", async () => {
   assert.equal(await firstLineFor("SHARD_UNAVAILABLE"), "Archiving to URL is starting");
   assert.equal(await firstLineFor("ARCHIVE_FULL"), "Archiving to URL fails with ARCHIVE_FULL: why");
 });

@@ -25,7 +25,7 @@ interface WatchParts extends Pick<RecoveryParts, "directory" | "print" | "signal
 export class ArchiveWatch {
   readonly #parts: WatchParts;
   #watching: Promise<unknown> = Promise.resolve();
-  /** What was printed last, without the server's message, which may differ with each attempt. */
+  /** The last backup status that was printed, without the server's varying error message. */
   #shown = "";
   #startedAtMs = 0;
 

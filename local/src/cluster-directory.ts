@@ -53,9 +53,9 @@ export interface ClusterRecord {
   readonly peerPortBase: number;
   /** The archive's URL and the public half of the recovery key. `kv backup` reads them too. */
   readonly archive: { readonly url: string; readonly recipient: string } | null;
-  /** The timeline that the cluster last reported; null before that. `kv backup` reads it. */
+  /** The backup history (timeline) that the cluster last reported, if any, for `kv backup`. */
   readonly timeline: string | null;
-  /** The backup that this cluster was restored from, until ARCHIVE is set to a URL or "off". */
+  /** The backup that this cluster was restored from. Cleared once the user sets ARCHIVE. */
   readonly unarchivedSource: string | null;
   /** The last value of RECOVERY_KEY, or null to use the key in `secrets/`. */
   readonly recoveryKeyFile: string | null;
@@ -221,7 +221,7 @@ export class ClusterDirectory {
 
   update(change: Partial<Omit<ClusterRecord, "format" | "version" | "createdAt">>): void {
     const { clusterId = this.#record.clusterId } = change;
-    // If the cluster ID changes, as in a restore, forget the old cluster's backup timeline ID.
+    // Forget the ID of the backup history if the cluster ID changes, as it does in a restore.
     const timeline = clusterId === this.#record.clusterId ? this.#record.timeline : null;
     this.#record = { ...this.#record, timeline, ...change };
     writeRecord(this.path, this.#record);

@@ -103,7 +103,7 @@ function waitFor(why: string): Step {
 
 const done: Step = { type: "done" };
 
-/** Transient rejections: a pending change, an election, a lagging learner. */
+/** Reasons for a rejected membership change that go away by themselves, such as an election. */
 const transientReasons: ReadonlySet<string> = new Set([
   "changePending",
   "leaderNotReady",
@@ -140,7 +140,7 @@ export class Formation {
   }
 
   /**
-   * Reports whether a majority of the voters has its data, and changes nothing.
+   * Reports whether a majority of the voters still have their data. It changes nothing.
    * @throws LaunchError if a node doesn't start or respond
    */
   async hasQuorum(): Promise<boolean> {
@@ -282,7 +282,7 @@ export class Formation {
     return this.#judgeMembers(seen, cluster);
   }
 
-  /** Adds a blank node as a learner. A member of that name lost its data and is removed first. */
+  /** Adds an empty node as a learner, after removing any old member that has the same name. */
   async #admit(node: LocalNode, via: LocalNode, cluster: ClusterStatus): Promise<Step> {
     const old = cluster.members.find(({ name }) => name === node.name);
     if (old !== undefined) {

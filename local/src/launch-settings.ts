@@ -34,7 +34,7 @@ export interface LaunchSettings extends BackupSettings {
   readonly skipsArchive: boolean;
   /** Whether clients connect with TLS. */
   readonly isSecure: boolean;
-  /** Whether to run the sample requests. If null, only a first start without a terminal does. */
+  /** Whether to run sample requests. If null, they run only at a first, non-terminal start. */
   readonly showsSamples: boolean | null;
 }
 

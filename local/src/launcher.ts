@@ -157,7 +157,7 @@ export class Launcher {
     await this.#archiveWatch?.start();
   }
 
-  /** Sets the shard counts. @param restored the number of shards in a backup to be restored */
+  /** Computes how many shards exist and are wanted. @param restored the backup's shard count */
   #countShards(restored: number): void {
     const directory = this.#openDirectory;
     const stored = Math.max(restored, directory.record.shards);
@@ -259,7 +259,7 @@ export class Launcher {
     const client = new KVStoreClient({ endpoints: this.address, auth });
     try {
       if (this.#isSharded) {
-        // Show estimated key counts per shard, because counting all keys exactly is slow.
+        // For a sharded store, show estimated key counts, because an exact count is slow.
         const counts = (await client.admin.shards()).shards.map(({ keys }) => keys);
         return `Estimated keys per shard: ${counts.join(", ")}`;
       }
@@ -325,7 +325,7 @@ export class Launcher {
     this.#startNodes(this.#nodesToRun(0));
   }
 
-  /** Reports whether all shards have a quorum, starting those after shard 0 until one has none. */
+  /** Starts the shards after shard 0 one by one. Returns false once a shard has no quorum. */
   async #hasQuorums(directory: ClusterDirectory): Promise<boolean> {
     for (const shard of [0, ...directory.shardNumbers()]) {
       if (shard > 0) this.#startNodes(this.#nodesToRun(shard));
@@ -393,7 +393,7 @@ export class Launcher {
     }
   }
 
-  /** Forms the cluster again after a node's restart, since a blank node must be added again. */
+  /** Rechecks the membership after a node restarts, and re-adds the node if it lost its data. */
   #formAgain({ name, shard }: LocalNode): void {
     const diedAtMs = this.#processes.get(name)?.diedAtMs ?? performance.now();
     this.#forming = this.#forming.then(async () => {
@@ -482,7 +482,7 @@ export class Launcher {
     await this.#relay.start();
   }
 
-  /** Picks a node's etcd port, preferring leaders since writes go there. Shards take turns. */
+  /** Picks the etcd port for a new connection: each shard's leader in turn, else a ready node. */
   #chooseEtcdPort(): number | null {
     const ready = this.nodeStates().filter(({ isReady }) => isReady);
     const leaders = ready.filter(({ isLeader }) => isLeader);

@@ -21,7 +21,7 @@ function archivedCluster(t: TestContext) {
   return { path, settings, record: directory.record, secrets: directory.secrets };
 }
 
-test("the advice after data loss is a shell command that restores into a new directory", (t) => {
+test("after a local cluster loses its data, the printed advice is a command that restores it into a new directory", (t) => {
   const cluster = archivedCluster(t);
   const advice = adviseWithoutData(cluster);
   const [, variables] = /^ {2}(.*) make run$/m.exec(advice) ?? assert.fail(advice);

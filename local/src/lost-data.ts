@@ -13,7 +13,7 @@ export interface ArchiveRecord {
 
 export interface LostCluster {
   readonly settings: LaunchSettings;
-  /** The content of `cluster.json`, or null if it can't be read. */
+  /** What the local cluster's `cluster.json` records about its archive, or null if unreadable. */
   readonly record: ArchiveRecord | null;
   readonly secrets: { readonly recoveryKey: string; readonly keyRing: string };
 }

@@ -34,7 +34,7 @@ interface StopReason {
   readonly error: unknown;
 }
 
-/** Resolves at the first reason to stop. Later ones are ignored, as stopping has a time limit. */
+/** Resolves at the first signal or error that stops the cluster. Later ones are ignored. */
 function waitForStop(): Promise<StopReason> {
   return new Promise((resolve) => {
     for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
@@ -74,7 +74,7 @@ async function startAndShow(launcher: Launcher, settings: LaunchSettings): Promi
   const count = launcher.nodes.length === 1 ? "1 node" : `${launcher.nodes.length} nodes`;
   const shards = launcher.shards === 1 ? "" : ` in ${launcher.shards} shards`;
   print(`Started ${count}${shards} and a load balancer in ${seconds} s. ${found}.`);
-  // By default, run the sample requests only at a first start whose output isn't a terminal.
+  // By default, show sample requests only for a new store, and only without a terminal.
   const isFirst = launcher.isNew && screen === null;
   if (settings.showsSamples ?? isFirst) await showSamples(launcher);
   if (screen !== null) return;

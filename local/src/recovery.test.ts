@@ -25,7 +25,7 @@ function viewOf(names: string, lastTerm = 1, lastIndex = 1): ClusterStatus {
   return { node: { lastTerm, lastIndex }, members } as unknown as ClusterStatus;
 }
 
-test("the quorum is lost when half of the most advanced survivor's voters have no data", () => {
+test("the quorum counts as lost if at least half of the voters in the newest known member list have no data", () => {
   const lostOf = (views: readonly ClusterStatus[], withData: string): string | undefined =>
     findLostQuorum(views, new Set(withData))?.lost.join("");
   assert.equal(lostOf([viewOf("abc")], "a"), "bc");
@@ -50,7 +50,7 @@ function openWith(t: TestContext, directories: readonly string[]): RecoveryParts
   return { settings, directory, env: {}, signal: t.signal, print: () => undefined };
 }
 
-test("a recovery that wasn't committed is discarded", (t) => {
+test("the files of a recovery that was interrupted before its commit are deleted, and the old cluster is kept", (t) => {
   const parts = openWith(t, ["node-2/data/old", "recovering/data/new"]);
   const { directory } = parts;
   assert.equal(finishRecovery(parts), false);
@@ -58,7 +58,7 @@ test("a recovery that wasn't committed is discarded", (t) => {
   assert.equal(existsSync(join(directory.path, "recovering")), false);
 });
 
-test("a standby's restart keeps its shards' data, but discards an unfinished promotion", (t) => {
+test("restarting a standby cluster keeps the data it has copied, but discards an unfinished promotion to primary", (t) => {
   const kept = ["recovering/data/standby", "recovering/shard-1/data/standby"];
   const undone = ["data/member", "shard-1/data/member", "status-0", "cluster-id"];
   const parts = openWith(t, [...kept, ...undone.map((name) => `recovering/${name}`)]);
@@ -73,7 +73,7 @@ test("a standby's restart keeps its shards' data, but discards an unfinished pro
   assert.deepEqual(leaves(), []);
 });
 
-test("a committed recovery completes, however many old directories were already moved", (t) => {
+test("a recovery that was interrupted while moving the old node directories away is completed at the next start", (t) => {
   const names = ["node-1", "node-2", "node-3"];
   for (let moved = 0; moved <= names.length; moved += 1) {
     const old = names.map((name, at) => `${at < moved ? "removed/" : ""}${name}/data/old`);

@@ -66,7 +66,7 @@ export async function recover(parts: RecoveryParts): Promise<void> {
   const { settings, directory, print } = parts;
   const survivors: LocalNode[] = [];
   for (const shard of [0, ...directory.shardNumbers()]) {
-    // If a needed shard has no survivor, the backup tool restores it from the archive.
+    // Skip a shard without a surviving node. The backup tool restores it from the archive.
     const best = await chooseSurvivor(parts, shard);
     if (best !== undefined) survivors.push(best);
   }
@@ -191,7 +191,7 @@ async function buildShards(
   return outputs;
 }
 
-/** Commits a recovery or restore. @param outputs the tool's output for each shard */
+/** Finishes a recovery or restore. @param outputs the backup tool's output for each shard */
 export function commit(parts: RecoveryParts, outputs: readonly string[], verb: string): void {
   const { directory, print } = parts;
   const shards = outputs.map((output) => JSON.parse(output));
@@ -214,7 +214,7 @@ export function finishRecovery({ settings, directory, print }: RecoveryParts): b
   else discardUnfinished(directory);
   const committed = join(directory.path, COMMITTED);
   if (!existsSync(committed)) return false;
-  // The update also syncs the directory, so the commit is durable before anything is moved.
+  // Saving the new cluster ID also syncs the directory, so the recovery is committed durably.
   directory.update({ clusterId: readFileSync(join(committed, CLUSTER_ID_FILE), "utf8") });
   for (const shard of [...directory.shardNumbers(), 0]) {
     const built = shardDirectory(committed, shard);

@@ -26,7 +26,7 @@ const SHARDED = statusOf(5, "active", "active");
 const DRAINING = statusOf(6, "active", "draining");
 const ADDRESS = { clusterId: "1".repeat(32), members: [] };
 
-test("a stale shard map from before sharding isn't mistaken for a finished drain", async () => {
+test("waiting for shards to be drained doesn't end early on a stale status from before the store was sharded", async () => {
   const responses = [SHARDED, DRAINING, statusOf(0, "active"), statusOf(9, "active")];
   const { resharding } = withResponses(responses);
   await resharding.declare([]);
@@ -41,7 +41,7 @@ test("a store that was demoted to read-only keeps its shard count at startup, ev
   assert.equal(await resharding.limit(1, 2), 1);
 });
 
-test("adding shards back during a shrink to one shard keeps the key prefixes that are partitioned", async () => {
+test("adding shards while a store is shrinking to one shard keeps the store's list of sharded key prefixes", async () => {
   const { resharding, declared } = withResponses([{ ...DRAINING, pendingPrefixes: [] }, SHARDED]);
   await resharding.declare([ADDRESS]);
   assert.deepEqual(declared[0]?.prefixes, ["users/"]);

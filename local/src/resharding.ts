@@ -44,7 +44,7 @@ export class Resharding {
     return present;
   }
 
-  /** Sets the store's shards, keeping its partitioning settings. @param shards all but shard 0 */
+  /** Sets the store's list of shards, excluding shard 0, and keeps its partitioning settings. */
   async declare(shards: readonly ShardAddress[]): Promise<void> {
     const { client, print, signal } = this.#parts;
     const before = await this.status();
@@ -65,7 +65,7 @@ export class Resharding {
     const check = async (): Promise<true | null> => {
       const status = await this.status();
       const { shards, version } = status;
-      // A node that is catching up may show the store as it was before it had shards.
+      // Ignore an outdated shard map, which a node that is still catching up may return.
       if (version < this.#declaredVersion) return null;
       if (shards.length === count && shards.every(({ phase }) => phase === "active")) return true;
       const line = describeProgress(status) ?? shown;

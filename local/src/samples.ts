@@ -179,7 +179,7 @@ function continuationOf(body: string): string | null {
     const { continue: next } = Object(JSON.parse(body));
     return typeof next === "string" ? next : null;
   } catch {
-    // The response wasn't a page of keys, which was already flagged in the output.
+    // Stop paging: the response wasn't a page of keys, and the output already shows that.
     return null;
   }
 }

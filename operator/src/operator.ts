@@ -36,7 +36,7 @@ import { whileLeading } from "./while-leading.ts";
 export interface OperatorParts {
   readonly settings: OperatorSettings;
   readonly log: Logger;
-  /** The API server connection. It reports responses to `metrics`, so that is created first. */
+  /** The connection to the API server. It records its responses in the operator's metrics. */
   readonly connection: KubeConnection;
   readonly metrics: OperatorMetrics;
   readonly view: OperatorView;
@@ -112,7 +112,7 @@ async function untilCrdIsKnown(
 interface Term {
   /** Aborts when the Lease is lost or the process shuts down. */
   readonly leading: AbortSignal;
-  /** Aborts only when the process shuts down. Running passes may then finish. */
+  /** Aborts when the process shuts down. Reconciles that are running may still finish. */
   readonly shutdown: AbortSignal;
   /** Aborts only when the Lease is lost. Requests in flight must then be canceled. */
   readonly held: AbortSignal;
@@ -195,13 +195,13 @@ class Work {
     const ended = controller.run(leading);
     this.caches.enqueueAll();
     await Promise.race([ended, this.#overdue(leading, shutdown)]);
-    // Cancel the remaining passes and their requests, so that none writes after the Lease ends.
+    // Cancel running reconciles and their requests, so none writes after the Lease is lost.
     over.abort();
     this.#controller = null;
     view.queue = null;
   }
 
-  /** Creates the ports of a pass. @param signal cancels all of its API server requests */
+  /** Creates the dependencies of one reconcile. @param signal cancels its API server requests */
   #passParts(signal: AbortSignal): Omit<ReconcileParts, "members"> {
     const { settings, log } = this.#parts;
     const connection = this.#parts.connection.within(signal);
@@ -228,7 +228,7 @@ class Work {
     };
   }
 
-  /** Resolves when running passes must be abandoned: after a timeout, or when the Lease is lost. */
+  /** Resolves when running reconciles must be dropped: at the stop timeout, or on a lost Lease. */
   async #overdue(leading: AbortSignal, shutdown: AbortSignal): Promise<void> {
     if (!leading.aborted) await once(leading, "abort");
     const { settings, log } = this.#parts;

@@ -1,4 +1,4 @@
-/** Ports that reject every write once the Lease is lost: another process may act then. */
+/** Wraps the operator's clients so that writes fail once it has lost the leader election Lease. */
 import type { KubePort, MembersPort, ReconcileParts } from "./reconcile/index.ts";
 
 class LeaseLostError extends Error {

@@ -143,7 +143,7 @@ export interface RestorePlan {
   readonly plannedAtMs: number;
   /** The first revision of the new store. It's above every revision in the archive. */
   readonly firstRevision: number;
-  /** Set if the new store resumes the archived one, so a standby's takeover makes it read-only. */
+  /** Set if the restored store continues as the archived one, so a standby can still replace it. */
   readonly resumes?: boolean;
   /** Why the new store begins read-only. Absent if it accepts writes. */
   readonly readOnlyReason?: string;
@@ -188,12 +188,12 @@ export interface ArchivedChange extends RestorePoint {
 /** Output of the backup tool's `changes` command. */
 export interface ArchivedChanges {
   readonly timeline: string;
-  /** The timeline that has the earlier changes, or null. */
+  /** The ID of the parent backup history, which has the earlier changes, or null. */
   readonly parent: string | null;
   /** The point in history after which the archive was searched for changes. */
   readonly from: RestoreTarget;
   readonly changes: readonly ArchivedChange[];
-  /** The number of earlier revisions that also match but aren't listed. */
+  /** The number of older matching revisions that were left out of the list. */
   readonly omitted: number;
   /** Where the archive ends. Later changes may be missing. */
   readonly end: RestorePoint;
@@ -210,9 +210,9 @@ export interface StoreCheck {
   readonly deleteMs: number | null;
 }
 
-/** One item of the output of `versions`: changes to a bucket that closely followed each other. */
+/** A burst of changes to a bucket's objects, as the backup tool's `versions` lists it. */
 export interface BucketChange {
-  /** How the bucket's objects changed. "added" is reported only for the archive's metadata. */
+  /** How objects in the backup bucket changed. Additions are listed only for metadata objects. */
   readonly type: "added" | "overwritten" | "deleted";
   /** The times of the first and the last change, by the storage server's clock. */
   readonly fromMs: number;

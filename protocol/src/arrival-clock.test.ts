@@ -36,7 +36,7 @@ test("a request's estimated wait is 0 while the process runs normally", () => {
   assert.equal(isIdle, true);
 });
 
-test("after a process stall, a request's estimated wait reaches back to before the stall", () => {
+test("a request that is read just after a process stall is assumed to have waited since before the stall", () => {
   const loop = new Loop(1_000);
   const { clock } = loop;
   assert.ok(clock.waitedMs(9_000) >= 8_000, "read before any timer fired");
@@ -50,7 +50,7 @@ test("after a process stall, a request's estimated wait reaches back to before t
   assert.equal(loop.isIdle, true);
 });
 
-test("a stall counts toward the wait until the backlog of connections has been accepted", () => {
+test("a process stall counts toward requests' estimated waiting time until all queued connections are accepted", () => {
   const loop = new Loop(1_000);
   for (let nowMs = 9_000; nowMs <= 12_000; nowMs += ARRIVAL_BEAT_MS) {
     loop.beat(nowMs);
@@ -64,7 +64,7 @@ test("a stall counts toward the wait until the backlog of connections has been a
   assert.equal(loop.isIdle, true);
 });
 
-test("a process stall stops counting toward request wait times even if new connections keep arriving", () => {
+test("the time that the process was frozen is eventually no longer charged to newly accepted connections", () => {
   const loop = new Loop(1_000);
   for (let nowMs = 9_000; nowMs <= 9_300; nowMs += ARRIVAL_BEAT_MS) loop.beat(nowMs);
   for (let turn = 0; turn < 512; turn += 1) {

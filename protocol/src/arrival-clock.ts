@@ -4,7 +4,7 @@
  * reveals such a stall. Pure: the caller passes the time of its monotonic clock.
  */
 
-/** How often the owner of an `ArrivalClock` must call `beat`. */
+/** Interval of the timer that an `ArrivalClock` uses to notice that the process was paused. */
 export const ARRIVAL_BEAT_MS = 100;
 
 /**
@@ -32,7 +32,7 @@ const BACKLOG_MAX = 511;
 /** Estimates how long a request waited in socket buffers, from the delays of a periodic timer. */
 export class ArrivalClock {
   readonly #beats: number[] = [];
-  /** When the process last stalled. Null once the connections queued meanwhile have been read. */
+  /** When the event loop's last stall began. Null once the backlog of connections is read. */
   #stalledSinceMs: number | null = null;
   #quietTurns = 0;
   #accepted = 0;
@@ -57,7 +57,7 @@ export class ArrivalClock {
   }
 
   /**
-   * Returns the longest time that a request read at `nowMs` may have waited, or 0 if negligible.
+   * Returns how long a request read at `nowMs` may have waited unread, or 0 if negligible.
    * @param connectedMs when its connection was accepted. Only a new one was in the backlog.
    */
   waitedMs(nowMs: number, connectedMs: number = nowMs): number {
@@ -66,7 +66,7 @@ export class ArrivalClock {
     return waitedMs > UNNOTICED_MS_MAX ? waitedMs : 0;
   }
 
-  /** Ends the stall once all connections that arrived during it have been read. */
+  /** Ends an event loop stall once the connections that queued up during it have been read. */
   #followTurns(defer: (task: () => void) => void): void {
     defer(() => {
       this.#quietTurns += 1;

@@ -88,8 +88,8 @@ export function auditPositionOf(line: string): AuditPosition | null {
 }
 
 /**
- * Returns the position of a seal, or null if the line isn't one. No hash covers a seal, so it must
- * be exactly what a node writes: with more fields, it could pass for an entry.
+ * Returns the log position in a "seal" line of the audit log, or null for other lines. Seals aren't
+ * hashed, so only an exact match counts: with more fields, one could pass for an entry.
  * @param line without its line break
  */
 export function auditSealOf(line: string): AuditPosition | null {

@@ -16,7 +16,7 @@ export const BACKUP_MAGIC = "KVBACKUP";
 export const BACKUP_VERSION = 1;
 /** The format version of a backup with several shards. */
 export const BACKUP_VERSION_SHARDED = 2;
-/** Limit on the header, which lists the ranges of all shards. */
+/** Maximum size of a backup file's header, which lists the key ranges of all shards. */
 export const BACKUP_HEADER_BYTES_MAX: number = 32 * 1024 * 1024;
 /** The size of the record that ends a backup file. */
 export const BACKUP_END_BYTES = 16;

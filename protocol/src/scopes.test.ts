@@ -8,7 +8,7 @@ test("by default, a sign-in asks only for scopes that the provider can be expect
   assert.deepEqual(signInScopes(["groups", "email"], undefined), ["openid", "email", "groups"]);
 });
 
-test("chosen scopes replace the default ones, even if the provider doesn't list them", () => {
+test("configured OAuth scopes replace the default ones, even if the identity provider doesn't advertise them", () => {
   assert.deepEqual(signInScopes(["email"], ["roles", "openid"]), ["openid", "roles"]);
   assert.deepEqual(signInScopes(["email"], []), ["openid"]);
 });

@@ -21,7 +21,7 @@ const lock: Lock = {
   },
 };
 
-test("the closure has exactly the production dependencies, resolved as Node resolves them", () => {
+test("the image's package list has exactly the production dependencies, resolved as Node resolves them", () => {
   const withPeer = structuredClone(lock);
   const nested = withPeer.packages["node_modules/a/node_modules/c"];
   assert.ok(nested !== undefined);

@@ -29,8 +29,8 @@ func (r ranks) ofWrite(revision int64) int64 {
 	return r.ofState(revision)
 }
 
-// renumber changes the reports in place. It drops compactions: they reach the shards one by one,
-// and two that succeed can have the same number.
+// renumber replaces the revisions in the reports by their ranks. It drops compactions, because they
+// reach the shards one by one, and two that succeed can have the same revision.
 func (r ranks) renumber(reports []report.ClientReport) {
 	for i := range reports {
 		one := &reports[i]
@@ -60,7 +60,7 @@ func (r ranks) renumberRequest(request model.EtcdRequest) {
 }
 
 func (r ranks) renumberResponse(response model.MaybeEtcdResponse) model.MaybeEtcdResponse {
-	// Lease grants and revokes have no key, so ignore their revision. They must still take effect.
+	// For a lease grant or revoke, check only that it took effect, and ignore its revision.
 	if response.LeaseGrant != nil || response.LeaseRevoke != nil {
 		return model.MaybeEtcdResponse{Persisted: true}
 	}

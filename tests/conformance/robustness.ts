@@ -12,7 +12,7 @@ export const robustnessSuite: string = `${MODULE}/robustness ${VERSION}`;
 
 const SOURCES = ["robustness_test.go", "ranks_test.go"];
 const PATCHES = [
-  // Patch the tests' clients to send a token.
+  // Patch the clients in etcd's robustness tests to send an authentication token.
   ["client/client.go", '\t"fmt"\n', '\t"fmt"\n\t"os"\n'],
   ["client/client.go", "clientv3.Config{\n", '$&\t\tToken: os.Getenv("STORE_TOKEN"),\n'],
   // Prefix all keys with "/", so that they form one partition and move between shards together.

@@ -49,7 +49,7 @@ func TestRobustness(t *testing.T) { runAll(t, 1) }
 
 // TestMovingPartition has all keys in one partition, which moves back and forth between two shards.
 func TestMovingPartition(t *testing.T) {
-	// Raise the timeout and lower the load: writes wait for moves, and twice as many nodes run.
+	// With shards, raise the timeout and lower the load: writes wait for moves, and more nodes run.
 	timeout, keyValue := traffic.RequestTimeout, load.KeyValue
 	defer func() { traffic.RequestTimeout, load.KeyValue = timeout, keyValue }()
 	traffic.RequestTimeout, load.KeyValue = time.Second, &traffic.KeyValueVeryLow

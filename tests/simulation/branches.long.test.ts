@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 
 const root = join(import.meta.dirname, "../..");
-/** The uncovered branches only satisfy the compiler, or build messages for invariants. */
+/** The minimum branch coverage. The rest only satisfies the compiler or formats failed asserts. */
 const PERCENT_MIN = 96;
 
 test(`tests cover ${PERCENT_MIN} % of the branches of the Raft core`, () => {

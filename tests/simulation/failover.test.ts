@@ -34,7 +34,7 @@ for (const [how, isNoticed] of [
   ["is killed", true],
   ["stops responding", false],
 ] as const) {
-  test(`writes resume within 2 s after the leader ${how}`, async () => {
+  test(`writes resume within 2 s after the Raft leader ${how}`, async () => {
     for (const seed of SEEDS) {
       const { ms } = await failOver(seed, (cluster, leader) => cluster.kill(leader, isNoticed));
       assert.ok(ms < FAILOVER_MS_MAX, `seed ${seed}: ${ms} ms`);

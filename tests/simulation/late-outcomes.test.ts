@@ -15,7 +15,7 @@ const plain: Command = { ...put, condition: { type: "none" } };
 interface Writes {
   readonly at: number;
   readonly commands: readonly Command[];
-  /** Called before the commands can have reached another node. */
+  /** Called just after the commands are proposed, before any can reach another node. */
   readonly onSent?: () => void;
   readonly onTimedOut?: () => void;
 }
@@ -44,7 +44,7 @@ async function auditOf(
   return entriesOf(audit.text());
 }
 
-test("a write that commits after its deadline gets an OK entry with its revision", async () => {
+test("a write that commits after its request has timed out gets an audit entry with outcome OK and its revision", async () => {
   const trio = await startTrio();
   const at = await trio.elect();
   await trio.write(1);
@@ -78,7 +78,7 @@ test("a write that commits after its deadline gets an OK entry with its revision
   assert.deepEqual(unknown[2]?.["keys"], ["k".repeat(4000)]);
 });
 
-test("a write that was lost with its leader is recorded as not applied", async () => {
+test("a write that was lost when the leader died is audited as OUTCOME_UNKNOWN, and later as NOT_APPLIED", async () => {
   const trio = await startTrio();
   const leader = await trio.elect();
   await trio.time.pass(200_000);

@@ -123,7 +123,7 @@ const changes: Readonly<Record<string, (trio: VirtualCluster, owner: Owner) => P
 };
 
 for (const [what, change] of Object.entries(changes)) {
-  test(`a lease ends if and only if it's abandoned while leaders ${what}`, async () => {
+  test(`a lease survives while it's renewed, and expires once it isn't, even while leaders repeatedly ${what}`, async () => {
     const { trio, owner } = await startWithLease();
     const TERM_MS = TTL_MS / 5;
     for (let term = 0; term < (isLong ? 20 : 8); term += 1) {
@@ -145,7 +145,7 @@ for (const [what, change] of Object.entries(changes)) {
 const changesOrNone: typeof changes = { ...changes, stay: async () => undefined };
 
 for (const [what, change] of Object.entries(changesOrNone)) {
-  test(`a data import blocks writes and lease expiry until it finishes, while leaders ${what}`, async () => {
+  test(`a data import blocks writes and lease expiry until it finishes (during the import, leaders ${what})`, async () => {
     const trio = await startTrio();
     const owner = new Owner(trio);
     const stray = { type: "put", key: KEY, value: KEY, condition: { type: "none" } } as const;

@@ -169,7 +169,7 @@ class Contest {
   }
 }
 
-test("a lock has one holder at a time while nodes fail, and its tokens only grow", async (t) => {
+test("a lock has one holder at a time while nodes fail, and its fencing tokens only increase", async (t) => {
   const trio = await startTrio();
   const contest = new Contest(trio);
   const rivals = Array.from({ length: RIVALS }, (_, at) => contest.compete(at + 1));

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { minutes, seed } from "../budget.test-kit.ts";
 import { runScript } from "../program.test-kit.ts";
 
-test("clusters keep every guarantee with new seeds", () =>
+test("the cluster simulation finds no violated guarantee with previously untried random seeds", () =>
   runScript("tests/simulation/main.ts", `--from=${seed}`, `--seconds=${60 * minutes}`));
 
 test("sharded stores keep every guarantee with new seeds", () =>
@@ -15,6 +15,6 @@ test("sharded stores keep every guarantee with new seeds", () =>
   ));
 
 for (const flags of [["--archived"], ["--archived", "--sharded"], ["--branching"]]) {
-  test(`archives keep every guarantee with new seeds: ${flags.join(" ")}`, () =>
+  test(`backup archive simulations find no violation with new random seeds and the flags ${flags.join(" ")}`, () =>
     runScript("tests/simulation/main.ts", ...flags, `--from=${seed}`, `--seconds=${30 * minutes}`));
 }

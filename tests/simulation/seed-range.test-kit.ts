@@ -94,7 +94,7 @@ export class SeedRange {
     return outcome;
   }
 
-  /** Reruns a seed that `play` has run, and asserts that the trace is the same. */
+  /** Runs a seed a second time, and asserts that it produces the same trace. */
   async assertRepeatable(seed: number): Promise<void> {
     assert.equal(traceOf(await this.playOne(seed)), this.#traces.get(seed), `seed ${seed}`);
   }

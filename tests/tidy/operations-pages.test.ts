@@ -24,12 +24,12 @@ test("every block of commands in docs/operations is run, or is skipped for a sta
   assert.ok(actions.filter(({ type }) => type === "skip").length <= SKIPPED_BLOCKS_MAX);
 });
 
-test("the docs pages use exactly the test steps that exist", () => {
+test("every named test step that the operations docs refer to is implemented, and every implemented one is used", () => {
   const used = new Set(actions.flatMap((action) => (action.type === "step" ? action.name : [])));
   assert.deepEqual([...used].sort(), Object.keys(steps).sort());
 });
 
-test("no documented command selects a store's objects by a label that others share", () => {
+test("no command in the docs selects a store's objects by app.kubernetes.io labels, which other objects may share", () => {
   const shared = /(-l|--selector)[ =]["']?app\.kubernetes\.io\/(instance=|name=kvcluster(?![-,]))/;
   const advice = "select a store's objects by kvcluster.io/cluster";
   assertNone(
@@ -47,7 +47,7 @@ test("a docs code block is split into commands where bash would split it", () =>
   assert.deepEqual(block?.type === "shell" && block.commands, texts);
 });
 
-test("the page parser finds blocks inside lists, and gives each variant the common actions", () => {
+test("the docs parser finds code blocks inside lists, and includes unmarked blocks in every variant of a page", () => {
   const indented = "1. Item\n\n   ```sh\n   a\n   ```\n";
   const page = `${indented}<!-- test: only x -->\n${sh("b")}<!-- test: only y -->\n${sh("c")}`;
   const lines = [...variantsOf(parsePage(page))].map(([name, own]) => [
@@ -60,7 +60,7 @@ test("the page parser finds blocks inside lists, and gives each variant the comm
   ]);
 });
 
-test("blocks that wouldn't be run and markers that wouldn't take effect are reported", () => {
+test("the docs parser reports code blocks that the docs tests wouldn't run, and invalid or misplaced test comments", () => {
   for (const markdown of [
     "```bash\nls\n```\n",
     "```\nkubectl get pods\n```\n",
@@ -76,7 +76,7 @@ test("blocks that wouldn't be run and markers that wouldn't take effect are repo
   }
 });
 
-test("each metric that a command searches for is checked separately", () => {
+test("the metric names in a documented grep command are extracted by expanding its regex alternatives", () => {
   const command = "curl host/metrics |\n grep -E 'a_(b|c)|d'";
   assert.deepEqual(metricsSearchedBy(command).toSorted(), ["a_b", "a_c", "d"]);
   assert.deepEqual(metricsSearchedBy("kubectl logs pod | grep -E 'a|b'"), []);

@@ -272,7 +272,7 @@ async function withS3(
 function runPuts(context: BenchContext): Promise<PartReport> {
   return withS3(async (url) => {
     const pairs: Pair[] = [];
-    // Two starts of the same cluster differ by a few percent, so each round starts new clusters.
+    // Start new clusters in each round, because throughput varies a few percent between starts.
     for (let start = 0; start < context.sizes.rounds; start += 1)
       pairs.push(...(await measurePuts(context, url(`puts-${start}`))));
     return [

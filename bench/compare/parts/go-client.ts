@@ -130,7 +130,7 @@ async function compare(
   const load = { ...row, keys: KEYS };
   // Warms up for each kind of load, because V8 takes longer than a round to compile its code.
   await runOnBoth(context, both, { ...load, seconds: 2 * warmUpSeconds });
-  // The main table has many rows, so its rounds are shorter than those of other benchmarks.
+  // Run each round for a quarter of the usual time, because this benchmark has many cases.
   const round = { ...load, seconds: seconds / 4, warmUpSeconds: warmUpSeconds / 4 };
   const measure = (on: RunningSystem): Promise<Result> => runLoad(context, on, round);
   const measured = { ...row, ...(await inRounds(both, { rounds, by: rateOf, measure })) };

@@ -40,7 +40,7 @@ test("kv backup status shows which shard fails, with the server's error", async 
   assert.match(out, /shard 1: archiving the log fails with AccessDenied: no/);
 });
 
-test("kv demote waits until every shard has archived its demotion, even a shard with a lower revision", async () => {
+test("kv demote waits until every shard has uploaded its switch to read-only to the backup archive", async () => {
   const first = { demotedAt: 9 };
   const { code, methods } = await run("demote", [
     [first, { demotedAt: 4, lagMs: 1 }],
@@ -60,7 +60,7 @@ test("kv backup now repeats its request if a new leader doesn't know of it", asy
   );
 });
 
-test('kv backup status shows "archiving" only for a shard that has listed its archive and doesn\'t lag', async () => {
+test("kv backup status shows \"starting\" until a shard has listed its backups, then \"archiving\" or \"LAGGING\"", async () => {
   const { out } = await run("backup status", [[{}, { isListed: false }, { lagMs: 400_000 }]]);
   assert.match(out, /^0 +archiving .*\n1 +starting +9 +9 +- .*\n2 +LAGGING /m);
 });

@@ -177,7 +177,7 @@ function lastFullBytes({ fullBackups }: ShardBackupStatus): number {
   return fullBackups.at(-1)?.bytes ?? 0;
 }
 
-/** Waits until every shard's leader encrypts new objects with a key. */
+/** Waits until every shard's leader encrypts new backup objects with the given key. */
 export async function awaitKey(session: Session, keyId: string): Promise<void> {
   await startAndWait(session, {
     start: (admin) => admin.backupStatus(),
@@ -285,7 +285,7 @@ export function endDemotion(session: Session, force: boolean): Promise<BackupSta
   });
 }
 
-/** Whether a shard's demotion is archived. It adds no revision, so the lag must also be 0. */
+/** Whether the archive has a shard's switch to read-only: all revisions, and no pending entry. */
 function isDemotionArchived(shard: ShardBackupStatus, revision: number): boolean {
   return shard.isRestorable && shard.lagMs === 0 && shard.archivedRevision >= revision;
 }

@@ -27,12 +27,12 @@ import { withSignal } from "./tool.ts";
 const STATUS_MS_MAX = 2_000;
 const FLUSH_MS_MAX = 20_000;
 const POLL_MS = 100;
-/** Number of polls before the request to archive is resent, in case the leader's clock lags. */
+/** Polls between repeated requests to archive the latest writes. The leader's clock may lag. */
 const POLLS_PER_FLUSH = 20;
 
 /**
- * Returns the backup tool's flags for reading the archive, by default the cluster's own history.
- * @param isForRestore if true and the cluster is stopped, a successor's history may be read
+ * Returns the backup tool's flags for reading the archive, by default this cluster's backups.
+ * @param isForRestore lets a stopped cluster read the backups of a cluster that replaced it
  */
 export async function ownReaderFlags(
   session: Session,
@@ -44,7 +44,7 @@ export async function ownReaderFlags(
   const given = readerFlags(session, flags);
   if (record.standby?.url === url)
     return { ...given, timeline: flags.timeline ?? (record.standby.timeline || undefined) };
-  // An archive that the user names may not belong to the cluster in the default data directory.
+  // If the user names an archive, assume it's the local cluster's only if KV_DATA is set.
   const isNamed = (words[0] ?? env["KV_ARCHIVE"]) !== undefined;
   const isLocal = record.archive?.url === url && (!isNamed || env["KV_DATA"] !== undefined);
   const isLocalRunning = isRunning(dataDir(env));

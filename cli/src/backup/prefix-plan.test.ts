@@ -44,7 +44,7 @@ async function writesOf(
   return writes.join(" ");
 }
 
-test("each restore mode (add, overwrite, mirror) plans only its own writes, conditional on each key's revision", async () => {
+test("restore modes: add creates missing keys, overwrite also updates changed ones, mirror also deletes extra ones", async () => {
   const plan = (mode: Mode) =>
     writesOf(dumpOf("p/b= p/c=1 p/\xfe=1"), "p/a=2 p/c=1 p/\xfe=2 p/\xff=2", { mode });
   assert.equal(await plan("add"), "p/b=@0");
@@ -52,18 +52,18 @@ test("each restore mode (add, overwrite, mirror) plans only its own writes, cond
   assert.equal(await plan("mirror"), "p/a=null@9 p/b=@0 p/\xfe=1@9 p/\xff=null@9");
 });
 
-test("keys that had or have a lease are never written or deleted", async () => {
+test("restoring a prefix never writes or deletes a key that has a lease, either in the backup or in the store", async () => {
   assert.equal(
     await writesOf(dumpOf("p/a=leased p/b=leased p/c=1"), "p/b=2 p/c=leased p/d=leased"),
     "",
   );
 });
 
-test("a restore into another prefix compares keys under their new names", async () => {
+test("a restore into another prefix compares the backup's keys with the existing keys under that target prefix", async () => {
   assert.equal(await writesOf(dumpOf("p/a=1 p/b=1"), "old/a=1", { into: "old/" }), "old/b=1@0");
 });
 
-test("planning fails if the dump is truncated, lacks a line or is out of order", async () => {
+test("planning a prefix restore fails if the backup's key listing is truncated, lacks a line or is out of order", async () => {
   const dump = dumpOf("p/a=1 p/b=1");
   const whole = dump.join("\n");
   const cuts = Array.from(whole, (_, at) => whole.slice(0, at).split("\n"));
@@ -76,7 +76,7 @@ test("planning fails if the dump is truncated, lacks a line or is out of order",
   }
 });
 
-test("the plan file is unlinked, and returns its writes in bounded batches", async (t) => {
+test("the temporary file of planned restore writes isn't visible on disk, and is read back in limited batches", async (t) => {
   const directory = makeDirectory();
   const file = await PlanFile.create(directory);
   t.after(() => file.close());

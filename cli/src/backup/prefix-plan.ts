@@ -84,9 +84,9 @@ export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
       modRevision: live?.modRevision ?? 0,
     });
   };
-  // Live keys are read only once the dump begins, which may be minutes after the tool starts.
+  // Read the cluster's keys only once the backup's keys arrive, which may take minutes.
   let next: IteratorResult<Entry, void> | undefined;
-  /** Handles the live keys that sort before `key` (all if null), and returns its live entry. */
+  /** Plans the cluster's keys before `key` (all if null), and returns `key`'s current entry. */
   const advanceTo = async (key: Buffer | null): Promise<Entry | null> => {
     next ??= await parts.live.next();
     while (!next.done && (key === null || key.compare(next.value.key) >= 0)) {

@@ -6,7 +6,7 @@ import { type KeyRingDocument, keysInEffect, replaceInRing } from "./replace-key
 const RING: KeyRingDocument = { active: "first", keys: { first: "secret" } };
 const RECIPIENT = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p";
 
-test("replacing a leaked recovery key twice adds two encryption keys, and nodes use the newest recovery key", () => {
+test("each replacement of a leaked recovery key adds an encryption key, and nodes use only the latest replacement", () => {
   const change = { configured: ["a"], leaked: null };
   const once = replaceInRing(RING, { ...change, recipient: "b" });
   assert.notEqual(once.active, RING.active);
@@ -25,7 +25,7 @@ test("kv backup replace-key fails if the leaked key is ambiguous or unknown, or 
   assert.throws(() => replaceInRing(wrapped, change), /key service/);
 });
 
-test("kubectl kv changes only the operator's Secret, and only for a valid public key", async () => {
+test("kubectl kv replaces a recovery key only if the operator owns the key ring Secret and the new public key is valid", async () => {
   const spec = { backup: { recoveryKeys: ["age1leaked"] } };
   const data = { "key-ring.json": btoa(JSON.stringify({ version: 1, ...RING })) };
   for (const [kind, key, error, isChanged] of [

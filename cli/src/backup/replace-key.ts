@@ -26,7 +26,7 @@ export interface KeyRingDocument {
 }
 
 export interface Replacement {
-  /** The public keys in the nodes' settings; null if they are unknown. */
+  /** The public keys for backup recovery in the nodes' settings, or null if they are unknown. */
   readonly configured: readonly string[] | null;
   /** The leaked public key. If null, the only key in use is replaced. */
   readonly leaked: string | null;

@@ -25,7 +25,7 @@ export interface LocalRecord {
   readonly standby?: { readonly url: string; readonly timeline: string } | null;
 }
 
-/** Reads the local cluster's record. It's empty if there is none or another cluster is used. */
+/** Reads the local cluster's `cluster.json`. Empty if it's missing or another cluster is used. */
 export function localRecord({ flags, streams: { env } }: Session): LocalRecord {
   const isChosen = env["KV_DATA"] !== undefined && (flags.context ?? flags.endpoints) === undefined;
   const file = join(dataDir(env), "cluster.json");
@@ -54,7 +54,7 @@ export function readerFlags(session: Session, flags: SourceFlags): ToolFlags {
     "recovery-key": flags.recoveryKey ?? env["KV_RECOVERY_KEY_FILE"],
     "key-service": flags.keyService,
   };
-  // Uses the local cluster's keys only if the user gave none, so a given key can be tested alone.
+  // Use the local cluster's encryption keys only if the user gave none, so theirs gets tested.
   const isGiven = Object.values(keys).some((key) => key !== undefined);
   const { timeline, scratch } = flags;
   return {

@@ -25,7 +25,7 @@ test("audit verification reports when the log begins, and that older files were 
   assert.match(piped.out, /its beginning was rotated away/);
 });
 
-test("audit verification also checks the overflow logs", async () => {
+test("kv audit verify also detects tampering in the separate log file for excess rejected requests", async () => {
   using audit = makeAudit();
   const log = await audit.open(small);
   log.reject(actor, rejected);

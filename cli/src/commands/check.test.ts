@@ -125,7 +125,7 @@ test("members that couldn't be queried count as unknown, not as healthy", () => 
   assert.deepEqual(runbooksOf(allOf(healthy, { role: "follower" })), ["unknown"]);
 });
 
-test("removing a member isn't suggested where the operator manages them", () => {
+test("kv check suggests inspecting the pod, not removing the member, if the Kubernetes operator manages the cluster", () => {
   const pods = [0, 1, 2].map((id) => {
     const peerAddress = `my-store-${id}.my-store-peers.shop.svc:5100`;
     return { ...member(id + 1, id !== 2), name: `my-store-${id}`, peerAddress };
@@ -160,7 +160,7 @@ test("every problem of a member is reported, from its metrics", () => {
   assert.deepEqual(found({ phase: "corrupt" }), ["KVClusterMemberCorrupt"]);
 });
 
-test("certificates are checked, and a member without details counts as unknown", () => {
+test("kv check reports an expiring certificate, and reports a member that sent no security details as unknown", () => {
   const validity = { notBefore: "2025-01-01T00:00:00Z", notAfter: "2026-01-03T00:00:00Z" };
   const expiring = {
     ...{ name: "node-1", time: "2026-01-01T00:00:00Z", audit: null, clients: [] },

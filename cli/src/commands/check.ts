@@ -66,7 +66,7 @@ function missingMembers(reports: readonly EndpointReport[]): readonly ClusterMem
   const members = responses.flatMap(({ cluster }) => cluster.members);
   const isUnreachable = (name: string): boolean =>
     members.some((member) => member.name === name && member.healthy === false);
-  // Checks that both status documents came from this member, as a load balancer may mix nodes.
+  // A member counts only if both status responses name it, as a load balancer may mix nodes.
   const hasResponded = (name: string): boolean =>
     responses.some(({ cluster, node }) => cluster.node.name === name && node.name === name);
   return [...new Map(members.map((member) => [member.name, member])).values()].filter(

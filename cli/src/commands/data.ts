@@ -48,7 +48,7 @@ async function exportKeys(
   const progress = new Progress(session, "exported");
   let leased = 0;
   await session.withClient(async (client) => {
-    // Counts the keys only if a progress bar is drawn, which needs the total.
+    // Count the keys in advance only if a progress bar is drawn, which needs the total.
     const counted = progress.isDrawn ? await countOnce(client, { ...range, ...at }) : null;
     const total = counted?.keys ?? null;
     let [read, lineCount] = [0, 0];

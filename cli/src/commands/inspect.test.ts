@@ -40,7 +40,7 @@ test("kv edit writes the value back without the editor's line break, and keeps i
   assert.match(state.query, /lease=kept/);
 });
 
-test("an edit doesn't overwrite what others wrote meanwhile, and keeps the text", async () => {
+test("kv edit doesn't overwrite a concurrent change, and saves the user's edited text in a file", async () => {
   const { state, behaviour } = makeKey("a\nred");
   const env = await environmentOf((request, response, body) => {
     if (request.method === "PUT") Object.assign(state, { value: "a\ngreen", revision: 8 });
@@ -129,7 +129,7 @@ test("kv tree shows each key once, whatever bytes it has", async () => {
   assert.equal((await kv(["tree"], { env })).out, text);
 });
 
-test("kv count uses the node's count, and reads the keys only if that count is truncated", async () => {
+test("kv count prints the server's key count, and pages through the keys only if the server stopped counting early", async () => {
   const row = { key: "a", modRevision: 1, createRevision: 1, version: 1 };
   const seen: string[] = [];
   let countTruncated = false;

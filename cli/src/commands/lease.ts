@@ -68,7 +68,7 @@ async function renewUntil(
 ): Promise<void> {
   let timeoutMs: number | null = null;
   while (!signal.aborted) {
-    // The client retries until the lease expires.
+    // Use the lease's remaining time as the timeout, so that renewals are retried until it expires.
     const options = timeoutMs === null ? { signal } : { signal, timeoutMs };
     const renewal = client.leases.renew(id, options);
     const { remainingMs } = await renewal.catch((error: unknown) => {

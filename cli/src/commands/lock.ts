@@ -58,7 +58,7 @@ async function runWith(
   const [program] = command;
   // Imported on demand, so that other commands start faster.
   const { Job } = await import("./process-tree.ts");
-  // Doesn't start the command if Ctrl-C arrived, or the lock was lost, just after the wait.
+  // Don't start the command if Ctrl-C arrived, or the lock was lost, just after acquiring it.
   stops.interrupt.signal.throwIfAborted();
   lock.signal.throwIfAborted();
   using job = new Job(command, { ...env, KV_LOCK_TOKEN: String(lock.token) });

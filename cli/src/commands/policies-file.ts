@@ -7,7 +7,7 @@ import { type Document, parseDocument } from "yaml";
 
 const decode = decoderOf(policyFileSchema);
 
-/** Nodes reject values that span lines. */
+/** YAML output options that keep each value on one line, as nodes reject multi-line values. */
 const YAML_FORMAT = { lineWidth: 0, blockQuote: false, doubleQuotedAsJSON: true } as const;
 
 interface Parsed {

@@ -49,7 +49,7 @@ for (const [what, signal] of [
   ["killed", "SIGUSR2"],
   ["asked to stop", "SIGTERM"],
 ] as const) {
-  test(`a job that is ${what} ends with everything that it has started`, async () => {
+  test(`when a command that kv runs is ${what}, all of its descendant processes end too`, async () => {
     const { child, pids } = await start();
     child.kill(signal);
     assert.deepEqual(await once(child, "exit"), [0, null]);

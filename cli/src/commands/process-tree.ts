@@ -91,7 +91,7 @@ export class Job implements Disposable {
   forward(signal: NodeJS.Signals): void {
     const members = this.#findMembers();
     const own = ownProcess();
-    // The terminal also sends these signals to the command, and a repeat may abort its cleanup.
+    // Don't forward Ctrl-C or Ctrl-\: the command got it too, and a repeat may abort its cleanup.
     const isFromKeyboard = signal === "SIGINT" || signal === "SIGQUIT";
     if (isFromKeyboard && own?.group === own?.foregroundGroup) return;
     for (const pid of members) send(pid, signal);
@@ -159,7 +159,7 @@ function startWatchdog(target: number): ChildProcess {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
   });
-  // Ignores a failure to start the watchdog. Images without a shell rely on the container's exit.
+  // Run without a watchdog if there's no shell. The container's exit then kills the command.
   watchdog.on("error", () => undefined).stdin?.on("error", () => undefined);
   watchdog.unref();
   return watchdog;

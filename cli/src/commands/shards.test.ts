@@ -42,12 +42,12 @@ test("the shard list shows units, marks a shard that is down, and escapes keys",
   assert.deepEqual(JSON.parse((await shards(["--json"], [status])).out), status);
 });
 
-test("a move prints each step once, and ignores a node that lags behind", async () => {
+test("kv shards move prints each phase once, and ignores an outdated status from a lagging node", async () => {
   const { code, out, err } = await shards(MOVE, [running, shardsOf({ version: 3 }), arrived]);
   assert.deepEqual([code, out, err], [0, '"b/" is on shard 1\n', COPYING]);
 });
 
-test("a move draws a bar on a terminal, and erases it", async () => {
+test("on a terminal, kv shards move shows a progress bar and erases it at the end", async () => {
   const run: typeof runCli = (args, streams) =>
     runCli(args, { ...streams, stderr: Object.assign(streams.stderr, { isTTY: true }) });
   const { err } = await shards(MOVE, [running, arrived], { run });
@@ -55,7 +55,7 @@ test("a move draws a bar on a terminal, and erases it", async () => {
   assert.ok(err.endsWith("\r\u001b[K"));
 });
 
-test("the wait for a move survives a lost response and an outage", async () => {
+test("kv shards move keeps waiting for the move while its status requests fail, and then succeeds", async () => {
   const lost: Behaviour = (request) => request.socket.destroy();
   const outage = Array.from({ length: 8 }, () => lost);
   const { code, err } = await shards(MOVE, [lost, running, ...outage, arrived]);
@@ -69,7 +69,7 @@ test("a canceled move fails with its reason, even if some of the keys were moved
   assert.deepEqual([code, err], [1, `${COPYING}kv: the move was canceled: the disk is full\n`]);
 });
 
-test("kv shards move succeeds despite a cancellation that came too late, or stale ranges from a down shard", async () => {
+test("kv shards move reports success even if a cancellation came too late, or a shard was briefly unavailable", async () => {
   const late = shardsOf({ move: moveOf({ phase: "switching" }) });
   const { code, err } = await shards(MOVE, [running, late, shardsOf({}, 0), arrived]);
   assert.equal(code, 0, err);

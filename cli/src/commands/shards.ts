@@ -111,7 +111,7 @@ function outcomeOf(status: ShardsResponse, goal: MoveRequest): "running" | "arri
   const { requested, move, shards } = status;
   if (requested?.shard === goal.shard && overlaps(requested)) return "running";
   if (move?.to === goal.shard && overlaps(move)) return "running";
-  // Ignores the ranges of shards that are down, because they may be outdated.
+  // Look only at the ranges of shards that are up, because those of the others may be outdated.
   const ranges = status.ranges.filter((one) => overlaps(one) && shards[one.shard]?.available);
   if (ranges.some((one) => one.shard === goal.shard && encloses(one))) return "arrived";
   return ranges.some((one) => one.shard !== goal.shard) ? "canceled" : "running";
@@ -139,7 +139,7 @@ class MoveWaiter {
   async run({ admin }: KVStoreClient): Promise<void> {
     const request = (): Promise<ShardsResponse> => admin.moveRange(this.#goal);
     let status = await request().catch((error: unknown) => {
-      // Requesting the same move again has no effect.
+      // If the outcome is unknown, retry: a duplicate request for the same move is harmless.
       if (error instanceof UnknownOutcomeError) return this.#poll(request);
       throw error;
     });
@@ -147,7 +147,7 @@ class MoveWaiter {
     while (outcomeOf(status, this.#goal) === "running") {
       await this.#show(status);
       const next = await this.#poll(() => admin.shards());
-      // Ignores an older status, such as from a restarted node that doesn't know of the move yet.
+      // Ignores an outdated shard map, such as from a restarted node that missed the range move.
       if (next.version >= status.version) status = next;
     }
     if (outcomeOf(status, this.#goal) === "arrived") return;
@@ -194,7 +194,7 @@ class MoveWaiter {
     return this.#report(what, `waiting for ${what}`, { waitingFor: what });
   }
 
-  /** Without a terminal, each step gets one line. */
+  /** Shows a range move's progress: in place on a terminal, or else as one line per step. */
   async #report(step: string, text: string, document: object): Promise<void> {
     const session = this.#session;
     if (drawsProgress(session)) {

@@ -26,7 +26,7 @@ export function rateOf(before: Sample | null, now: Sample): string {
   // In a sharded store, revisions have gaps, so writes are counted by the commit index.
   const counter = now.cluster.shard === undefined ? "revision" : "commitIndex";
   const writes = now.cluster.node[counter] - before.cluster.node[counter];
-  // Clamps at 0, because behind a load balancer the later sample may be from a lagging node.
+  // Never show a negative write rate, as when the later sample comes from a lagging node.
   return String(Math.max(0, Math.round((writes * 1_000) / (now.atMs - before.atMs))));
 }
 

@@ -144,7 +144,7 @@ async function abandon({ session, target }: Run): Promise<void> {
   await session.print(document, `The target accepts clients now, with ${state}`);
 }
 
-/** Returns why keys must get new revisions, or null. @throws Error if no copy is possible */
+/** Returns why the copy can't keep etcd's revisions, or null. @throws Error if it can't run */
 async function findReasonToMerge({ source, target, flags }: Run): Promise<string | null> {
   const id = await source.identify();
   try {
@@ -212,7 +212,7 @@ async function followUntilSignal(copy: Copy, run: Run): Promise<void> {
   while (!finish.signal.aborted) {
     const compared = await copy.synchronize();
     if (finish.signal.aborted) break;
-    // From now on, the first signal starts the final comparison, and a second one aborts it.
+    // From now on, one signal ends the copy with a final comparison, and a second aborts it.
     stops.pass = () => (finish.signal.aborted ? abort() : finish.abort());
     await note(session, `${describe(compared)}. ${FINISHING}`);
     if (compared.additional > 0) await note(session, `But ${describeOthers(compared)}`);

@@ -146,7 +146,7 @@ function fromGrpc(error: unknown): unknown {
 /** Reports whether a retry may succeed after this error. */
 function isTransient(error: unknown): boolean {
   if (!(error instanceof EtcdError)) return true;
-  // A node may lack the encryption key during a key rotation, so that error is retried too.
+  // Also retry if a node lacks the current encryption key, as it may during a key rotation.
   const isRotating = error.message.includes("SEALING_KEY_MISSING");
   return TRANSIENT.has(error.status) || error.isOverloaded || isRotating;
 }
@@ -224,7 +224,7 @@ class Connection {
       metadata,
     );
     const cancel = (): void => call.cancel();
-    // Canceling emits an error, also after the loop has ended.
+    // Ignore the error that gRPC emits when the watch is canceled, even after reading has ended.
     call.on("error", () => undefined);
     signal.addEventListener("abort", cancel, { once: true });
     this.#calls.add(call);

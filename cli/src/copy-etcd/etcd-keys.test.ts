@@ -25,7 +25,7 @@ function describe({ key, original, copy }: Pair): string {
   return `${hasSameContent(original, copy) ? "same" : "different"} ${key}`;
 }
 
-test("a merge keeps the keys that the target created in the source's order, and recreates all after a mismatch", () => {
+test("copied keys count as being in the source's creation order only up to the first missing or misordered one", () => {
   const count = (...copies: (bigint | null)[]): number =>
     countInOrder([2n, 3n, 3n, 4n].map((original, at) => ({ original, copy: copies[at] ?? null })));
   assert.equal(count(10n, 12n, 11n, 13n), 4);

@@ -152,7 +152,7 @@ export type Write =
   | {
       readonly type: "put";
       readonly kv: Pick<KeyValue, "key" | "value" | "lease">;
-      /** If the put creates the key: its create revision in the source. */
+      /** The key's create revision in the source store, if this put creates the key. */
       readonly createdAt: bigint | null;
     }
   | { readonly type: "delete"; readonly key: Uint8Array };
@@ -245,13 +245,13 @@ export class Writer {
   /** The pending writes, by key, because a transaction can't write a key twice. */
   #waiting = new Map<string, Write>();
   #bytes = 0;
-  /** The source revision that created the new keys in the pending transaction, or null. */
+  /** The revision at which the source store created the keys in the pending transaction. */
   #createdAt: bigint | null = null;
   readonly #isSharded: boolean;
   /** The highest revision that this writer has written. */
   #revision = 0n;
 
-  /** @param copyLease copies a lease to the target; returns false if the lease has ended */
+  /** Creates a writer. @param copyLease copies a lease to the target; false if it has ended */
   constructor(client: EtcdClient, copyLease: (id: bigint) => Promise<boolean>, isSharded: boolean) {
     this.#isSharded = isSharded;
     this.#client = client;
@@ -295,14 +295,14 @@ export class Writer {
     }
   }
 
-  /** Splits writes in half, because etcd's API has no `atomic=false` and hides partitions. */
+  /** Commits the writes in two halves, since etcd's API can't write across shard partitions. */
   async #commitHalves(writes: readonly Write[]): Promise<void> {
     const sorted = writes.toSorted((one, other) => Buffer.compare(keyOf(one), keyOf(other)));
     await this.#commit(sorted.splice(0, sorted.length >> 1));
     await this.#commit(sorted);
   }
 
-  /** Keeps creation order across shards: a read raises the shard's revision before a create. */
+  /** Reads at the last revision before a create, so create revisions ascend across shards. */
   async #keepOrder(writes: readonly Write[]): Promise<void> {
     const creation = writes.find((write) => write.type === "put" && write.createdAt !== null);
     if (creation === undefined) return;
@@ -322,7 +322,7 @@ export class Writer {
     return checked;
   }
 
-  /** Whether a write may share the pending transaction without changing keys' creation order. */
+  /** Whether a write can join the pending transaction and keep the keys' order of creation. */
   #canJoin(write: Write): boolean {
     if (write.type === "delete" || write.createdAt === null) return true;
     const isSameRevision = this.#createdAt === null || this.#createdAt === write.createdAt;

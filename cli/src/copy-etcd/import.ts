@@ -50,7 +50,7 @@ export interface ImportOptions {
   readonly target: EtcdClient;
   /** Called for each key that was compared. */
   readonly onKey: () => Promise<void>;
-  /** Called if a client writes to the source during `finish`. An error leaves the import active. */
+  /** Called if the source etcd gets a put while the import finishes. Throw to keep it active. */
   readonly onLateWrite?: (key: Uint8Array) => Promise<void>;
 }
 
@@ -109,7 +109,7 @@ export class Import implements Copy {
   finish(): Promise<Compared> {
     return this.#afterCatchingUp(async () => {
       await this.#verify();
-      // Replays the changes made during the comparison, such as expired leases' deletions.
+      // Copy the changes made while the stores were compared, such as expired leases' deletes.
       const verified = this.#revision;
       await this.#drain();
       const put = this.#lastPut;
@@ -137,10 +137,10 @@ export class Import implements Copy {
     );
   }
 
-  /** Moves the import past history that the source has compacted. Keys already copied are kept. */
+  /** Skips the import ahead if the source etcd compacted needed history. Copied keys are kept. */
   async #skipGap(gap: unknown, round: number): Promise<void> {
     const newest = await this.#newestRevision();
-    // Skips nothing if the compaction only broke a comparison: the needed history may exist.
+    // If the compaction only interrupted a comparison of keys, no history needs to be skipped.
     if (!(gap instanceof HistoryGapError || this.#isLoading)) return;
     const { source } = this.#options;
     const oldest = gap instanceof HistoryGapError ? gap.revision : await source.oldestRevision();

@@ -45,7 +45,7 @@ export class LeaseCopies {
     if (this.#copies.has(id)) return true;
     const ttlSeconds = await this.#originalTtl(id);
     if (ttlSeconds === null) return false;
-    // Renews the copy at once, because one from an earlier run may be about to expire.
+    // Renew the target's copy of the lease at once, as an earlier run's may be about to expire.
     if (!(await this.#keepAlive(id))) {
       this.#gaps += 1;
       await this.#grant(id, ttlSeconds);
@@ -101,7 +101,7 @@ export class LeaseCopies {
     const request = { ID: id, keys: false };
     const method = "etcdserverpb.Lease/LeaseTimeToLive";
     const { grantedTTL } = await this.#source.call(method, codecs, request);
-    // Ignores the remaining TTL: a new etcd leader can extend a lease until its keys are deleted.
+    // Return the granted TTL even if none remains: a new etcd leader can still extend the lease.
     return grantedTTL === 0n ? null : grantedTTL;
   }
 

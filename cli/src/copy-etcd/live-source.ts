@@ -170,7 +170,7 @@ export class LiveSource implements Source {
     }
   }
 
-  /** Whether etcd sends watch progress after earlier events. True if it denies a version query. */
+  /** Whether etcd's version keeps watch progress in order with events. Assumed if it's unknown. */
   async #hasOrderedProgress(): Promise<boolean> {
     const response = await this.client
       .call("etcdserverpb.Maintenance/Status", [StatusRequest, StatusResponse], {})

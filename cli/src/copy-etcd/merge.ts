@@ -24,7 +24,7 @@ import { isHistoryGap } from "./source.ts";
 /** Maximum number of compare-and-repair passes over the keys until both stores are equal. */
 const PASSES_MAX = 8;
 const RENEWAL_INTERVAL_MS = 500;
-/** Maximum size of the values kept in memory until they're written. The rest are read again. */
+/** Maximum bytes of source values cached until they're copied. Others are read a second time. */
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
 
 export interface MergeOptions {
@@ -39,13 +39,13 @@ export interface MergeOptions {
 /** A key's create revisions in the source and in the target. */
 export interface Creation {
   readonly original: bigint;
-  /** The key's create revision in the target, or null if the target lacks the key. */
+  /** The key's create revision in the target store, or null if it hasn't been copied there. */
   readonly copy: bigint | null;
 }
 
 /**
- * Counts the leading keys that the target has in creation order. The rest must be recreated.
- * @param keys sorted by `original`
+ * Counts how many keys, from the first, the target store created in the same order as the source.
+ * @param keys sorted by their create revision in the source
  */
 export function countInOrder(keys: readonly Creation[]): number {
   let [groupStart, before, latest] = [0, 0n, 0n];
@@ -67,7 +67,7 @@ interface Listed extends Creation {
 export class Merge implements Copy {
   readonly #options: MergeOptions;
   readonly #leases: LeaseCopies;
-  /** Keys that this run has seen in the source. If one disappears, the target's is deleted. */
+  /** Keys seen in the source in this run. If one vanishes there, it's deleted in the target. */
   readonly #copied = new Set<string>();
   #revision = 0n;
   #changed = 0;
@@ -96,7 +96,7 @@ export class Merge implements Copy {
     ]);
   }
 
-  /** @throws Error if the source is empty, so that all of the target's keys would be deleted */
+  /** Throws if the source is empty, as `--delete-others` would delete all the target's keys. */
   async assertSourceHasKeys(): Promise<void> {
     const { done } = await this.#options.source.keys(0n).next();
     if (done !== true) return;
@@ -201,7 +201,7 @@ export class Merge implements Copy {
   async #replay(writer: Writer, kvs: readonly KeyValue[]): Promise<void> {
     const writes: Write[] = [];
     for (const kv of kvs) {
-      // Deletes the key if its lease has already ended, because the source will delete it too.
+      // Replay a put as a delete if its lease has ended, since the source will delete the key too.
       if (kv.version > 0n && (await this.#hasLease(kv.lease))) {
         this.#copied.add(nameOf(kv));
         writes.push({ type: "put", kv, createdAt: kv.version === 1n ? kv.createRevision : null });
@@ -218,7 +218,7 @@ export class Merge implements Copy {
     return writer.add(writes);
   }
 
-  /** Creates a writer for one task, because an interrupted task's pending writes are outdated. */
+  /** Creates a writer to the target. Each task gets its own, so no stale writes carry over. */
   #createWriter(): Writer {
     return new Writer(
       this.#options.target,

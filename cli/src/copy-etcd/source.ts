@@ -23,7 +23,7 @@ export interface Source {
   keys(revision: bigint): AsyncGenerator<KeyValue, void, void>;
   /** Yields the history from a revision on, until it ends or the signal fires. */
   changes(from: bigint, signal?: AbortSignal): AsyncGenerator<Changes, void, void>;
-  /** Returns the leases with these IDs, even if they've ended, and all leases without keys. */
+  /** Returns the source's leases with these IDs, even ended ones, plus those that have no keys. */
   leases(ids: readonly bigint[]): Promise<readonly LeaseRecord[]>;
 }
 

@@ -55,7 +55,7 @@ export async function findCluster(
   const current = (): Promise<string> =>
     new Kubectl(given, streams).run("config", "current-context").catch(() => "");
   const context = given.context ?? (await current()).trim();
-  // Inside a pod, kubectl has no current context.
+  // Pin kubectl to its current context, if it has one. Inside a pod, it doesn't.
   const there = context === "" ? given : { ...given, context };
   const found = await getCluster(new Kubectl(there, streams), name);
   const flags = { ...there, namespace: found.namespace };
@@ -67,7 +67,7 @@ export async function findCluster(
   return { cluster: { ...found, hasTls, audience, pausedBy }, shards, flags, kubectl };
 }
 
-/** The pods that requests go to: those of available shards, the named one first. */
+/** Returns the pods to send requests to: those of available shards, the named shard's first. */
 export function entryPods({ cluster, shards }: FoundCluster): readonly string[] {
   const joined = shards.filter(({ isJoined, pods }) => isJoined && pods.length > 0);
   const available = joined.filter(({ isAvailable }) => isAvailable);
@@ -175,17 +175,17 @@ export async function connectToPods(
   pods: readonly string[],
   { forwards }: PluginParts,
 ): Promise<ReachedCluster> {
-  // Confirmations name the store, because a deletion through one shard affects all shards.
+  // Use the whole store's name in prompts, as a delete through one shard affects all shards.
   const { store: name, namespace, hasTls } = cluster;
   const opening = openAny({ ...cluster, pods }, (pod) => forwards.open(kubectl, pod, NODE_PORT));
-  // Defers a connection error, so that an error about missing credentials is reported first.
+  // Ignore a connection error for now, so that missing credentials are reported first.
   opening.catch(() => {});
   const auth = await findAuth(kubectl, cluster, flags);
   const tls = await findTls(kubectl, cluster);
   await opening;
   const ofContext = flags.context === undefined ? "" : ` of ${flags.context}`;
   return {
-    // Names the kubectl context, because other contexts may have a KVCluster of this name.
+    // Include the kubectl context in the name, as other contexts may have a KVCluster so named.
     name: `the KVCluster ${namespace}/${name}${ofContext}`,
     shortName: `${namespace}/${name}`,
     options: {

@@ -27,7 +27,7 @@ function portOf({ url }: Backend): string {
   return new URL(url).port;
 }
 
-test("kubectl kv reaches a store by its name, and leaves no process and no secret", async () => {
+test("kubectl kv finds a store by name, leaves no child process running, and passes no secret as an argument", async () => {
   const { node, tokens } = await startNode();
   const { plugin, calls, running } = fakeKubectl(responsesFor(portOf(node)));
   const flags = ["-n", "shop", "--context", "prod"];
@@ -85,7 +85,7 @@ test("kubectl kv names the kubectl context before it deletes keys or runs a benc
   assert.match(err, /on the KVCluster shop\/store of staging .* through the API server/);
 });
 
-test("kubectl kv doesn't take the namespace from the command that it runs", async () => {
+test("kubectl kv lock asks for -- before the command to run, so that the command's -n isn't taken as its own", async () => {
   const { plugin } = fakeKubectl(responsesFor(1));
   const command = ["kubectl", "delete", "pod", "a", "-n", "test"];
   const { code, err } = await plugin(["lock", "store", "job", ...command]);

@@ -20,14 +20,14 @@ test("a running store isn't promoted, and a promotion that loses writes needs a 
   }
 });
 
-test("a standby that is Ready isn't mistaken for a promoted one", async () => {
+test("kubectl kv promote doesn't report success just because the standby was already Ready before the promotion", async () => {
   const kubectl = standby({ conditions: [{ type: "Ready", status: "True" }] });
   const { err } = await kubectl.plugin(["promote", "store", "--wait=1s"]);
   assert.match(err, /isn't Ready after 1s/);
   assert.match(kubectl.calls().join(), /"promote":"Planned"/);
 });
 
-test("a repeated promotion reports the lost writes, and changes nothing", async () => {
+test("kubectl kv promote on a promoted store changes nothing, and reports how many seconds of writes may be lost", async () => {
   const conditions = [{ type: "Ready", status: "True" }];
   const kubectl = standby({ clusterId: "a", conditions, restore: { lostSecondsMax: 4 } });
   assert.match((await kubectl.plugin(["promote", "store"])).out, /at most 4 s are lost/);
@@ -44,7 +44,7 @@ test("a standby that the operator has blocked isn't changed, and the error says 
   assert.doesNotMatch(kubectl.calls().join(), /patch/);
 });
 
-test("a standby isn't changed while its status describes an earlier spec", async () => {
+test("kubectl kv promote doesn't patch a standby whose status has an outdated observedGeneration", async () => {
   const kubectl = standby({ observedGeneration: -1 });
   assert.match((await kubectl.plugin(["promote", "store", "--wait=1s"])).err, /hasn't reported/);
   assert.doesNotMatch(kubectl.calls().join(), /patch/);
@@ -55,7 +55,7 @@ test("a stalled promotion fails without waiting for the deadline", async () => {
   assert.match((await kubectl.plugin(["promote", "store"])).err, /can't continue: Denied/);
 });
 
-test("a promotion reports that the old primary wasn't fenced", async () => {
+test("kubectl kv promote reports a failure to record in the archive that the old primary must stop writing", async () => {
   const restore = { lostSecondsMax: 4, fenceError: "AccessDenied: no" };
   const kubectl = standby({ clusterId: "a", conditions: ready, restore });
   assert.match((await kubectl.plugin(["promote", "store"])).out, /isn't recorded .*AccessDenied/);
@@ -67,7 +67,7 @@ test("kubectl kv promote fails for a store that was promoted earlier but has sin
   assert.match((await kubectl.plugin(["promote", "store"])).err, /is now demoted/);
 });
 
-test("a planned promotion that can't fence the primary can still be forced", async () => {
+test("kubectl kv promote --force works after a normal promotion has failed to make the old primary read-only", async () => {
   const conditions = [{ type: "Progressing", status: "False", message: "FENCE_FAILED: denied" }];
   const kubectl = standby({ conditions, blocked: ["RestoreBlocked"] });
   await kubectl.plugin(["promote", "store", "--force", "--yes", "--wait=1s"]);

@@ -32,7 +32,7 @@ interface Standby {
   readonly progress: string | undefined;
   /** Why the operator can't continue without manual intervention. */
   readonly obstacle: string | undefined;
-  /** Why the promotion has made no progress for a while. */
+  /** Why the standby's promotion to primary is stalled, or undefined if it isn't. */
   readonly stall: string | undefined;
   /** The most seconds of writes that may have been lost. Set only after a promotion. */
   readonly lostSecondsMax: number | undefined;
@@ -53,7 +53,7 @@ function decodeStandby(document: unknown): Standby {
     ...{ clusterId, follows: archive?.follow === true, mode: archive?.promote },
     isCurrent: status.observedGeneration === metadata.generation,
     isReady: ready.status === "True",
-    // Also looks for "demoted" in the message, as the reason names only the most severe problem.
+    // Search the Degraded condition's message too, as its reason names only the worst problem.
     isDemoted:
       ["Demoted", "Replaced"].includes(degraded.reason) ||
       /\bdemoted\b/.test(degraded.message ?? ""),
@@ -118,7 +118,7 @@ function awaitPromotion(promotion: Promotion): Promise<Standby | null> {
   return awaitStatus(promotion, async (standby) => {
     const { clusterId, lostSecondsMax, obstacle = standby.stall, progress = shown } = standby;
     if (clusterId !== undefined && lostSecondsMax === undefined) throw notStandby(name);
-    // Ignores errors of a planned promotion once it's forced: they stay until the pod is replaced.
+    // After a promotion is forced, ignore leftover errors that block only an unforced one.
     if (obstacle !== undefined && !(standby.mode === "Forced" && PLANNED_ONLY.test(obstacle))) {
       const next = "The operator continues it once that is resolved";
       throw new Error(`the promotion of ${name} can't continue: ${obstacle}\n${next}`);

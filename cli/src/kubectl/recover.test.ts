@@ -86,7 +86,7 @@ test("without a terminal, nothing is created unless --yes is given", async () =>
   assert.equal(calls().filter(isWrite).length, 1);
 });
 
-test("a second run follows the running recovery, and reports why it stalls", async () => {
+test("running kubectl kv recover again attaches to the recovery in progress, and reports why it's stalled", async () => {
   const stalled = restoreIn("Running", "True");
   const { plugin, calls } = fakeKubectl(responses(stalled, [stalled]));
   const { code, err } = await plugin(["recover", "store", "--skip", "store-1", "--yes"]);

@@ -60,7 +60,7 @@ function decodeRestore(document: unknown): Restore {
     skipArchive: spec.salvage?.skipArchive === true,
     phase: String(status.phase ?? "Pending"),
     message: String(stalled.message ?? "waiting for the operator"),
-    // After an edit, the condition describes the former spec until the operator has seen it.
+    // Ignore the Stalled condition if the operator hasn't yet seen the latest edit of the spec.
     isStalled: stalled.status === "True" && status.observedGeneration === metadata.generation,
     status,
   };
@@ -191,7 +191,7 @@ function adviceFor(shards: readonly Shard[]): readonly string[] {
   });
 }
 
-/** Returns the store's other shards, or none if this cluster isn't one of its joined shards. */
+/** Returns the other shards of this KVCluster's store, or none if it hasn't joined the store. */
 function otherShardsOf(shards: readonly Shard[], { name }: KVCluster): readonly Shard[] {
   const joined = shards.filter(({ isJoined }) => isJoined);
   const others = joined.filter((shard) => shard.name !== name);
@@ -229,7 +229,7 @@ async function findUnfinished(kubectl: Kubectl, { name }: KVCluster): Promise<Re
   return items.map(decodeRestore).find(isUnfinished) ?? null;
 }
 
-/** Asks for confirmation. Without a terminal it requires `--yes`, unlike a deletion of keys. */
+/** Asks the user to confirm the recovery. Without a terminal, it requires `--yes`. */
 async function confirm(session: Session, flags: RecoverFlags, question: string): Promise<void> {
   if (flags.yes === true) return;
   if (session.streams.stdin.isTTY !== true) {
@@ -332,7 +332,7 @@ async function follow(recovery: Recovery, name: string, waitMs: number): Promise
 async function printResult({ session, cluster }: Recovery, restore: Restore): Promise<void> {
   const { source, newest, keys, clusterId } = restore.status;
   const { source: kind, reason } = Object(newest);
-  // If the recovery didn't report where its data came from, the archive is a possible source.
+  // If the recovery didn't report its data source, say that it may have been the archive.
   const mayBeArchive = kind === undefined && cluster.hasArchive && !restore.skipArchive;
   const from =
     kind === "Archive" ? "the archive" : `${source}${mayBeArchive ? " or the archive" : ""}`;

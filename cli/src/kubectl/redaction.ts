@@ -11,7 +11,7 @@ const names: readonly (readonly [name: string, charsMin: number])[] = [
   ["(?:secret|access|account|api|private)[-_]?(?:access[-_]?)?key|secret|token|credentials?", 8],
 ];
 
-/** Patterns for those fields' values, bare or quoted. Nested JSON has escaped quotes. */
+/** Patterns that match the values of secret fields, whether bare, quoted or in nested JSON. */
 const named = names.flatMap(([name, charsMin]): (readonly [RegExp, string])[] => {
   const start = `(?:${name})\\\\*["']?[=:] *`;
   const isNoPath = "(?!/[a-z.-]+/)";

@@ -38,7 +38,7 @@ async function replaceKey(
   const reached = await connectToPods(found, entryPods(found), parts);
   const connected = new Session(session.streams, { ...session.flags, reached });
   const { document, text } = await keys.finishReplacement(connected, ring);
-  // The spec is updated last, because that restarts the pods.
+  // Update the recovery keys in the spec last, because that restarts the pods.
   const recoveryKeys = keys.keysInEffect(ring, configured);
   const patch = JSON.stringify({ spec: { backup: { recoveryKeys } } });
   await kubectl.run("patch", RESOURCE, store, "--type=merge", `--patch=${patch}`);

@@ -36,7 +36,7 @@ export function storeRollOf([parent, ...others]: readonly unknown[]): Roll {
   const restartedAt = annotationOf(parent, "kubectl.kubernetes.io/restartedAt");
   return others.reduce<Roll>((sum, statefulSet) => {
     const { pods, restarted, ready, isDone } = rollOf(statefulSet);
-    // A shard whose restart hasn't begun looks up to date, so its annotation is checked too.
+    // Check the annotation to see if the shard's restart has begun. Before that, it looks done.
     const hasBegun = annotationOf(statefulSet, "kvcluster.io/parent-restarted-at") === restartedAt;
     return {
       pods: sum.pods + pods,

@@ -52,7 +52,7 @@ function forwarded(calls: readonly string[]): readonly string[] {
   return [...new Set(calls.flatMap((call) => /pod\/(\S+)/.exec(call)?.[1] ?? []))].sort();
 }
 
-test("requests go through an available shard, with the parent's Secret and CA", async (t) => {
+test("kubectl kv connects to a shard that is available, using the whole store's admin Secret and CA", async (t) => {
   const issuer = await createCa("store", validForDays(1));
   const pair = await issueCertificate(issuer, ["*.store-s1-peers.shop.svc"], validForDays(1));
   const server = createServer(pair, (_, response) => response.end(JSON.stringify(shardsOf({}))));
@@ -83,7 +83,7 @@ test("kubectl kv status queries every shard of the store, or only the named one"
   }
 });
 
-test("with a shard's name, kubectl kv members lists that shard, but kubectl kv delete affects all shards", async () => {
+test("given a shard's name, kubectl kv members lists that shard's members, but kubectl kv delete covers the whole store", async () => {
   const node = await startBackend("store-s1-0");
   const { plugin } = fakeKubectl(sharded(["Serving", "Serving"], new URL(node.url).port));
   await plugin(["members", "store-s1"]);
@@ -99,7 +99,7 @@ function statefulSet(annotations: object): object {
   return { spec, status: { updatedReplicas: 3, readyReplicas: 3 } };
 }
 
-test("kubectl kv restart waits for a shard whose restart hasn't begun yet", async () => {
+test("kubectl kv restart doesn't finish until the pods of every shard have restarted", async () => {
   const sets = (at: string): readonly object[] => [
     statefulSet({ "kubectl.kubernetes.io/restartedAt": "now" }),
     statefulSet({ "kvcluster.io/parent-restarted-at": at }),
@@ -148,7 +148,7 @@ test("an attempt to recover a healthy shard names the shard that is broken", () 
   );
 });
 
-test("a support bundle has all shards, without the copies of their specs", async () => {
+test("a support bundle covers all shards, but omits the copies of their specs that could reveal redacted values", async () => {
   const { plugin, calls } = fakeKubectl({
     ...sharded(["Serving", "Serving", "Starting"]),
     ...NO_PODS,

@@ -88,7 +88,7 @@ function tokensOf(response: oauth.TokenEndpointResponse, before: Tokens | null):
   throw new Error("the provider returned no ID token");
 }
 
-/** Requests a device code. Drops default scopes if the provider denies them to this client. */
+/** Requests an OAuth device code, without the default scopes if the provider denies them. */
 async function requestCode(
   server: oauth.AuthorizationServer,
   registration: Registration,

@@ -70,7 +70,7 @@ export class Prompt implements Disposable {
       completer: (line: string, reply: (error: null, found: [string[], string]) => void) => {
         complete(line).then(
           (words) => reply(null, [[...words], lastWordOf(line)]),
-          // Ignores errors, which would appear in the middle of the user's input.
+          // Offer no completions after an error. Printing it would garble the user's input.
           () => reply(null, [[], line]),
         );
       },

@@ -83,7 +83,7 @@ class Shell {
     const stopped = new AbortController();
     const others = process.listenerCount("SIGINT");
     const stop = (): void => {
-      // If SIGINT has another listener, as in `kv lock`, that listener ends the command.
+      // Abort the command on Ctrl-C, unless it handles SIGINT itself, as `kv lock` does.
       if (process.listenerCount("SIGINT") === others + 1) stopped.abort();
     };
     process.on("SIGINT", stop);

@@ -9,8 +9,8 @@ const OWN_KEY = "job/7";
 const OWN_WATCH = "/v1/watch?key=job%2F7&only=delete&revision=11";
 
 /**
- * Starts a fake node with waiters in a lock's queue. Each leaves as soon as it's watched.
- * @param others the revisions at which they joined
+ * Starts a fake node with clients that wait for a lock. Each gives up as soon as it's watched.
+ * @param others the revisions at which those clients joined the lock's queue
  */
 async function startQueue(...others: readonly number[]): Promise<Backend> {
   const node = await startBackend("a");
@@ -60,7 +60,7 @@ test("the only waiter gets a released lock without another request", async () =>
   ]);
 });
 
-test("a waiter behind several others lists the queue at the revision at which its predecessor left", async () => {
+test("when the lock waiter ahead of it leaves, a client lists the remaining waiters at the revision of that deletion", async () => {
   assert.deepEqual(await takeLock(await startQueue(3, 5)), [
     "GET /v1/kv?prefix=job%2F",
     "GET /v1/watch?key=job%2F5&only=delete&revision=11",

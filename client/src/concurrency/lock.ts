@@ -75,8 +75,8 @@ async function waitUntilFirst(client: Store, name: string, waiter: Waiter): Prom
     );
     const before = earlier.at(-1);
     if (before === undefined) return;
-    // The next waiter in line watches the whole queue. It sees whether its own key was deleted
-    // before the holder's, and so can take the lock without another request.
+    // The waiter that is next for the lock watches the whole queue. It then sees whether its own
+    // key was deleted before the holder's, and so can take the lock without another request.
     const isNext = earlier.length === 1;
     const watched = isNext ? queueRange(name) : { key: before.key };
     const watch = { ...watched, ...resumeAfter(listed), only: "delete", signal } as const;

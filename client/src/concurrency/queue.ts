@@ -15,7 +15,7 @@ import type { Store } from "./store.ts";
 
 /** Pause before a failed request is retried. */
 const RETRY_MS = 100;
-/** Delay before a waiter watches its own key, so that short-lived locks need no watch. */
+/** Delay before a lock client watches its own key for deletion. Brief locks need no watch. */
 const WATCH_DELAY_MS = 250;
 /** Time limit for leaving the queue. */
 const LEAVE_TIMEOUT_MS = 2_000;
@@ -24,7 +24,7 @@ export interface QueueOptions extends LeaseOptions {
   readonly name: string;
   /** The value of this waiter's key, which other clients can read. */
   readonly value?: Bytes;
-  /** Waits for this waiter's turn. Its signal fires if the key is lost or the caller aborts. */
+  /** Waits until this client is first in the queue. `signal` fires on a lost key or an abort. */
   readonly wait: (waiter: Waiter, signal: AbortSignal) => Promise<void>;
 }
 
@@ -97,13 +97,13 @@ async function awaitDeletion(client: Store, { key, token, signal }: Waiter): Pro
       }
     }
     const watch = { key, only: "delete", signal, ...(from && resumeAfter(from)) } as const;
-    // Makes a retry read the key again, because a failed watch may have missed its deletion.
+    // If this watch fails, make the retry reread the key, as its deletion may have been missed.
     from = null;
     for await (const _ of client.watch(watch)) return;
   }, signal);
 }
 
-/** Leaves the queue and ignores errors, which would hide the caller's own result. */
+/** Leaves a lock's queue by revoking the lease. Ignores errors, to keep the caller's result. */
 export async function leave(lease: Lease): Promise<void> {
   // If the revocation fails, the lease expires anyway, because it's no longer renewed.
   await lease.revoke({ timeoutMs: LEAVE_TIMEOUT_MS }).catch(() => undefined);

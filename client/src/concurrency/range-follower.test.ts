@@ -54,7 +54,7 @@ async function startWith(...behaviours: readonly Behaviour[]): Promise<Backend> 
 }
 
 function connect(node: Backend): KVStoreClient {
-  // Long timeouts prevent retries, which would consume the next request's scripted response.
+  // Use long timeouts, because a retry would consume the response scripted for the next request.
   const limits = { readAttemptTimeoutMs: 60_000, timeoutMs: 60_000 };
   const client = new KVStoreClient({ endpoints: node.url, auth: { token: "t" }, limits });
   after(() => client.close());
@@ -127,7 +127,7 @@ test("a cache stops when it's closed or its listener throws", async () => {
   assert.throws(() => broken.get("a"), /a bug in the listener/);
 });
 
-test("a cache lists again when another cluster has replaced its own", async () => {
+test("a client's key cache reloads its keys when the server's cluster ID changes", async () => {
   const node = await startBackend("a");
   let cluster = "old";
   node.behaviour = ({ url = "" }, response) => {

@@ -13,7 +13,7 @@ export interface KeyUse {
 export function keyUses(status: ValueEncryption): readonly KeyUse[] {
   const { encryption, pendingChanges, sealingKey } = status;
   const awaited = pendingChanges.filter(({ change }) => change === "sealingKey");
-  // If the status has no key list, the active key is the only one, and nothing older is needed.
+  // If the status lists no encryption keys, report only the active one.
   const only = sealingKey === null ? [] : [{ id: sealingKey, neededBy: [] }];
   return (encryption?.keys ?? only).map(({ id, neededBy }) => {
     if (id === sealingKey) return { id, use: "active", members: neededBy };

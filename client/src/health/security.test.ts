@@ -58,7 +58,7 @@ test("a member whose clock differs from the others is reported", () => {
   ]);
 });
 
-test("a failing audit log is reported before missing audit entries", () => {
+test("the health report lists an unwritable audit log above the warning about lost audit entries", () => {
   const audit = { entries: 9, lost: 2, isFailing: false, sealed: null };
   assert.deepEqual(messagesOf({ audit }, { name: "n2", audit: { ...audit, isFailing: true } }), [
     "n2 can't write its audit log",

@@ -8,7 +8,7 @@ import type { Operated } from "./operator-managed.ts";
 const LIFETIME_LEFT_MIN = 0.2;
 /** A certificate that is overdue for renewal becomes critical this long before it expires. */
 const CRITICAL_MS = 7 * 86_400_000;
-/** Clock skew that is reported. It's above a response's 2 s, and below the 30 s tokens allow. */
+/** Clock skew to warn about: above the 2 s a response may take, below the 30 s tokens allow. */
 const CLOCK_SKEW_MS_MAX = 10_000;
 
 export interface CertificateHealth {
@@ -149,7 +149,7 @@ function findInAuditLog(member: MemberSecurity, operated: Operated | null): Find
   };
 }
 
-/** Returns the leader's report, the only one that says which member needs which key. */
+/** Returns the leader's security report. Only it says which member needs which encryption key. */
 export function leaderReport({ members }: ClusterSecurity): MemberSecurity | null {
   return members.find(({ values }) => values.encryption !== undefined) ?? null;
 }

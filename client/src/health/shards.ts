@@ -56,7 +56,7 @@ export function findShardProblems({ shards, move, hotspots }: ShardsResponse): r
       runbook: "KVClusterShardUnavailable",
     };
   });
-  // Hotspots get the lowest severity, as one sample may be a burst. An alert covers lasting ones.
+  // Report an overloaded partition only as advice, since the one sample may show a short burst.
   const imbalances = hotspots.map(
     (hotspot): Finding => ({
       severity: "advice",

@@ -138,7 +138,7 @@ function explain(error: Error): Error {
   if (code === "EPROTO" && error.message.includes("wrong version number")) {
     return new Error("no TLS there: an address with http:// may work", { cause: error });
   }
-  // Dates are compared with this machine's clock, which may be what is wrong.
+  // Add the local time to a certificate validity error, since this machine's clock may be wrong.
   if (code !== "CERT_HAS_EXPIRED" && code !== "CERT_NOT_YET_VALID") return error;
   const now = new Date().toISOString();
   return new Error(`${error.message}: this machine's clock says ${now}`, { cause: error });

@@ -69,7 +69,7 @@ export class Picker {
   readonly #clock: PickerClock;
   #leaders: readonly string[] = [];
 
-  /** @throws RangeError when there is no endpoint, one is named twice, or there are too many. */
+  /** Creates a picker. @throws RangeError for no endpoints, duplicates, or too many */
   constructor(urls: readonly string[], settings: PickerSettings, clock: PickerClock) {
     if (urls.length === 0) throw new RangeError("at least one endpoint is needed");
     if (urls.length > settings.endpointsMax) {

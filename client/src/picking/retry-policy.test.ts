@@ -18,7 +18,7 @@ test("a read is retried after any failure except a non-retryable rejection", () 
   assert.equal(judge("read", { type: "final" }), "fail");
 });
 
-test("the back-off doubles up to its maximum, half of it random", () => {
+test("the retry delay doubles up to a maximum, and jitter shortens it by up to half", () => {
   const at = (number: number, random: number): number =>
     backoffMs({ number, retryAfterMs: null }, settings, () => random);
   assert.deepEqual([at(0, 0), at(0, 1), at(1, 0), at(1, 1)], [25, 50, 50, 100]);

@@ -64,8 +64,8 @@ export interface RetryBudgetSettings {
 }
 
 /**
- * Keeps a struggling cluster from being buried under repetitions (gRPC A6, Finagle): each request
- * earns a fraction of a retry, each retry costs one.
+ * Limits retries so that they don't overload a struggling cluster (gRPC A6, Finagle). Each request
+ * adds a fraction of a retry to the budget, and each retry takes one from it.
  */
 export class RetryBudget {
   readonly #settings: RetryBudgetSettings;

@@ -7,7 +7,7 @@ const THANKS_MS = 2_000;
 
 export function CopyButton(props: { text: string; children: ComponentChildren }): JSX.Element {
   const [isCopied, setCopied] = useState(false);
-  // Browsers allow clipboard access only in a secure context.
+  // Show the text without a button outside a secure context, where the clipboard is blocked.
   if (!isSecureContext) return <code>{props.text}</code>;
   const copy = async (): Promise<void> => {
     await navigator.clipboard.writeText(props.text);

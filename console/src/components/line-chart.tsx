@@ -86,7 +86,7 @@ function optionsOf(
     legend: { show: false },
     cursor: {
       sync: { key: "console", setSeries: false },
-      // The crosshair is shared only on the time axis, because the charts' units differ.
+      // Draw no horizontal crosshair line: charts share the crosshair, and their units differ.
       y: false,
       points: { size: 6 },
       drag: { x: false, y: false },

@@ -27,7 +27,7 @@ function dispatchWrite(connection: Client, url: string, source: RequestBody) {
   return { attempt, body, ended };
 }
 
-test("an attempt that ends while it waits for a connection doesn't close that connection", async (t) => {
+test("a forwarded request that is abandoned while it waits for a busy connection doesn't close that connection", async (t) => {
   const node = await startBackend("a");
   const sockets = new Set<unknown>();
   const stall = Promise.withResolvers<void>();

@@ -82,7 +82,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
   /** Drops a request by throwing, because `controller.abort` also closes the connection. */
   onRequestStart(controller: Dispatcher.DispatchController): void {
     if (this.#cancelled !== null) throw this.#cancelled;
-    // Prevents undici from resending a request by itself after its connection has closed.
+    // Fail on a second start, so that undici can't resend a request whose connection closed.
     if (this.#controller !== null) throw new Error("the connection closed before the response");
     const queuedMs = performance.now() - this.#startedMs;
     if (this.#request.kind === "write" && queuedMs > QUEUED_MS_MAX) {

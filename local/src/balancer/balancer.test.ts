@@ -68,7 +68,7 @@ test("reads are spread over the nodes, and writes follow the current leader", as
   const balancer = await startBalancer(nodes);
   for (let i = 0; i < 10; i += 1) await fetch(`${balancer.address}/v1/kv/k`, { method: "PUT" });
   assert.deepEqual([a.received.length, b.received.length, c.received.length], [0, 10, 0]);
-  // The reads are concurrent. Sequential ones might all avoid a node that was slow once.
+  // Send reads concurrently, because sequential ones might all avoid a node that was slow once.
   await Promise.all(Array.from({ length: 60 }, () => fetch(`${balancer.address}/v1/kv/k`)));
   for (const node of nodes) assert.ok(node.received.includes("GET /v1/kv/k"), node.name);
   await fetch(`${balancer.address}/v1/cluster`);
@@ -80,7 +80,7 @@ test("reads are spread over the nodes, and writes follow the current leader", as
   assert.equal(c.received.length - before, 10);
 });
 
-test("with shards, writes are spread over the nodes, and only shard 0 gets requests about members", async () => {
+test("in a sharded store, the balancer spreads writes over all shards, but sends membership requests to shard 0", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   for (const node of [a, b]) lead(node, [node]);
   const balancer = await startBalancer([a, b], { checkTimeoutMs: 30_000 }, [b]);

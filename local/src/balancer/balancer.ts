@@ -92,7 +92,7 @@ export class Balancer {
   #arrivalBeat: NodeJS.Timeout | null = null;
   #requests = 0;
 
-  /** @throws RangeError if a node's URL is invalid */
+  /** Creates a load balancer for the nodes. @throws RangeError if a node's URL is invalid */
   constructor(options: BalancerOptions) {
     this.#options = options;
     this.#limits = { ...defaultBalancerLimits, ...options.limits };
@@ -199,7 +199,7 @@ export class Balancer {
     }
     const coding = request.headers["transfer-encoding"];
     if (coding !== undefined && coding.toLowerCase() !== "chunked") {
-      // Rejects other transfer codings, as the node would store the encoded bytes as the value.
+      // Rejects transfer codings besides chunked, as the node would store the encoded bytes.
       const detail = "Transfer-Encoding other than chunked is not accepted";
       response.shouldKeepAlive = false;
       sendProblem(response, { code: "UNSUPPORTED_ENCODING", detail });

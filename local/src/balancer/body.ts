@@ -10,7 +10,7 @@ export type UpstreamBody = Buffer | Readable | null;
 export interface RequestBody {
   /** Whether the body can still be sent. False once a byte of a streamed body was read. */
   canSend(): boolean;
-  /** Returns the body for one attempt. */
+  /** Returns the request's body for one attempt to forward the request to a node. */
   open(): UpstreamBody;
 }
 
@@ -30,8 +30,8 @@ function shortLength(request: IncomingMessage, bytesMax: number): number | null 
 }
 
 /**
- * Calls `then` with the body: at once for a long one, and after a short one has been buffered. It
- * isn't called if the client disconnects first.
+ * Passes a request's body to the callback: a long one at once as a stream, and a short one after
+ * buffering it. The callback isn't called if the client disconnects first.
  */
 export function takeBody(
   request: IncomingMessage,
@@ -72,7 +72,7 @@ function streamed(request: IncomingMessage): RequestBody {
       request.resume();
     };
     const body = new Readable({
-      // Deferred, because undici calls `read(0)` just before the attempt may drop the request.
+      // Read the client's body later: undici calls `read(0)` even for a request that it then drops.
       read: () => queueMicrotask(pull),
       // The response may come before the body's end (413). The rest is read and discarded, so that
       // the client gets the response and can reuse its connection.

@@ -19,7 +19,7 @@ function healthOf(balancer: Balancer, { url }: Backend): string | undefined {
   return balancer.status().nodes.find((node) => node.url === url)?.health;
 }
 
-test("a node that takes no new connections finishes its requests", async () => {
+test("the balancer lets a request in flight finish on a node that has stopped accepting connections", async () => {
   // Allow many health check timeouts, so a busy machine can't make the node seem unresponsive.
   const { a, b, balancer } = await startPair({ silentChecksMax: 1_000 });
   lead(a, [a, b]);
@@ -35,7 +35,7 @@ test("a node that takes no new connections finishes its requests", async () => {
   assert.equal(await (await write).text(), "PUT /v1/kv/k 1");
 });
 
-test("a node that is about to stop gets no more requests after its first response", async () => {
+test("the balancer stops using a node that is shutting down as soon as one of its responses has Connection: close", async () => {
   const { a, b, balancer } = await startPair({ checkIntervalMs: 60_000, checkTimeoutMs: 60_000 });
   a.readiness = "unready";
   a.behaviour = (request, response, body) => {
@@ -50,7 +50,7 @@ test("a node that is about to stop gets no more requests after its first respons
   assert.deepEqual([a.received.length, b.received.length], [1, before + 10]);
 });
 
-test("a leader that misses a check gets no more writes", async () => {
+test("the balancer stops sending writes to a leader as soon as it misses one health check", async () => {
   const { a, b, balancer } = await startPair({ silentChecksMax: 1_000 });
   lead(a, [a, b]);
   await until("a leads", () => balancer.status().leader === a.url);

@@ -36,7 +36,7 @@ export interface ClientRequest {
   readonly rawHeaders: readonly string[];
   readonly headers: IncomingHttpHeaders;
   readonly remoteAddress: string;
-  /** The longest time since the request's first bytes may have reached this machine. */
+  /** An upper bound on the time since the request's first bytes reached this machine. */
   readonly sinceArrivalMs: number;
 }
 
@@ -55,7 +55,7 @@ export function upstreamHeaders(request: ClientRequest): string[] {
   const chain = forwardedFor === undefined ? remoteAddress : `${forwardedFor}, ${remoteAddress}`;
   passed.push("x-forwarded-for", chain, "x-forwarded-proto", "http");
   const elapsedMs = Number(headers[names.elapsedMs] ?? 0) + sinceArrivalMs;
-  // An invalid number is forwarded as NaN, so that the node rejects it.
+  // Forward the time spent in transit. An invalid value becomes NaN, which the node rejects.
   passed.push(names.elapsedMs, String(Math.ceil(elapsedMs)));
   if (headers.host !== undefined) passed.push("x-forwarded-host", headers.host);
   return passed;

@@ -95,14 +95,14 @@ export class HealthChecker {
       outcome.type === "unreachable" && performance.now() - startedMs >= limits.checkTimeoutMs;
     node.silentChecks = isSilent && !this.#hasResponded(url, node) ? node.silentChecks + 1 : 0;
     if (isSilent && node.silentChecks < limits.silentChecksMax) {
-      // A node that missed a check may be frozen, so others are preferred, even if it's the leader.
+      // Mark a node that missed a health check as unready, even the leader: it may be frozen.
       if (node.silentChecks > 0) picker.report(url, "unready", "did not respond to a check");
       return;
     }
     node.outcome = outcome;
     picker.report(url, outcome.type, describe(outcome));
     picker.setLeaders(leadersAmong(this.findings()));
-    // Only a silent node's requests are ended. One that refuses connections may still finish them.
+    // Abort requests only to a node that hangs. One that refuses connections may finish them.
     if (isSilent) onSilent(url);
   }
 

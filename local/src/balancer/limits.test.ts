@@ -80,7 +80,7 @@ test("invalid HTTP, paths and methods are rejected with a problem document", asy
   assert.deepEqual(a.received, []);
 });
 
-test("a write that is completed after its REQUEST_TIMEOUT isn't forwarded", async () => {
+test("the balancer doesn't forward a write whose last bytes arrive after it has responded with REQUEST_TIMEOUT", async () => {
   const a = await startBackend("a");
   const limits = { clientHeadersTimeoutMs: 200, clientRequestTimeoutMs: 200 };
   const balancer = await startBalancer([a], limits);

@@ -33,7 +33,7 @@ export interface ProxyCounters {
 export interface ProxyParts {
   readonly dispatcher: Dispatcher;
   readonly picker: Picker;
-  /** The nodes that aren't in shard 0. */
+  /** The nodes that belong to shards other than shard 0. */
   readonly otherShards: readonly string[];
   readonly limits: BalancerLimits;
   readonly budget: RetryBudget;
@@ -65,7 +65,7 @@ export class ProxiedRequest implements AttemptOwner {
   /** An upper bound on how long the request waited before the balancer read it. */
   readonly #waitedMs: number;
   readonly #isAboutCluster: boolean;
-  /** The nodes that were tried, and those that must not get the request. */
+  /** The nodes to avoid for this request, including those that were already tried. */
   readonly #avoided: Set<string>;
   #attempts = 0;
   #body: RequestBody | null = null;
@@ -89,7 +89,7 @@ export class ProxiedRequest implements AttemptOwner {
     });
   }
 
-  /** How much of a rejection to buffer: nothing unless the request could be retried elsewhere. */
+  /** Bytes of a node's error response to buffer: 0 unless another node could be tried. */
   get problemBytesMax(): number {
     return this.#mayTryElsewhere() && this.#isYoung() ? this.#parts.limits.problemBytesMax : 0;
   }
@@ -109,7 +109,7 @@ export class ProxiedRequest implements AttemptOwner {
     }
   }
 
-  /** Checks a stopping node at once, as new connections to its closing listener could be lost. */
+  /** Triggers a health check of a node that is closing its connection, as it may be stopping. */
   connectionEnds(attempt: Attempt): void {
     this.#parts.onSuspect(attempt.picked.url);
   }

@@ -52,14 +52,14 @@ export const defaultBalancerLimits: BalancerLimits = {
   clientRequestTimeoutMs: 60_000,
   clientIdleTimeoutMs: 65_000,
   clientStallTimeoutMs: 120_000,
-  // Higher than the nodes' limit, so that the node rejects the request and gives the reason.
+  // Allow larger headers than the nodes do, so that a node rejects them and gives the reason.
   headerBytesMax: 49_152,
   closeGraceMs: 5_000,
 };
 
 /** Connections to the nodes. The response timeout exceeds a node's longest deadline, 60 s. */
 export const upstreamConnections: ConnectionSettings = {
-  // Leave room above the 1,024 connections that a node's delayed rejections can occupy.
+  // Allow more than the 1,024 connections that a node can tie up by delaying error responses.
   connectionsPerEndpointMax: 1_536,
   connectTimeoutMs: 1_000,
   idleTimeoutMs: 20_000,

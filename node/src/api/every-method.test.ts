@@ -142,7 +142,7 @@ test("unfinished calls without permissions leave memory for logins and writes", 
   const credentials = { name: "app", password };
   for (const endpoint of endpoints.filter(({ rules }) => /public|token/.test(rules.access))) {
     const token = endpoint.rules.access === "public" ? null : node.bearer([]);
-    // Together, the calls exceed the 64 KiB that clients without permissions can hold.
+    // 70 unfinished calls exceed the 64 KiB of memory allowed for clients without permissions.
     const calls = Array.from({ length: 70 }, () =>
       node.open(endpoint, token, unfinished).begin(999),
     );
@@ -314,7 +314,7 @@ test("only a few connections can leave a request with many headers unfinished", 
   }
 });
 
-test("tokens without permissions have a limited number of calls, including abandoned ones", async () => {
+test("tokens without permissions share one limit on concurrent calls, which also counts calls that were abandoned", async () => {
   await using node = await start({});
   const gate = Promise.withResolvers<void>();
   node.node.memory.gate = gate.promise;
@@ -344,7 +344,7 @@ test("a queued HTTP request is dropped when its client disconnects", async () =>
   assert.equal(node.node.memory.proposals, 1);
 });
 
-test("a stream's last decoded request is limited in size and counts against the memory budget", async () => {
+test("a watch stream's request is limited in size, and counts against the memory budget until the stream closes", async () => {
   await using node = await start({});
   const [watch = assert.fail()] = named("/Watch");
   const filters = Array.from({ length: 100 }, () => 0 as const);
@@ -363,7 +363,7 @@ const VALUES = 40;
 /** The largest message of a stream, in base64. */
 const MESSAGE_BYTES_MAX = 2 * 2 ** 20;
 
-/** Requests that make each streaming method send all of `big/`. null if it can't be made to. */
+/** For each streaming method, a request for all keys under `big/`, or null if none exists. */
 const streamSamples: Readonly<Record<string, Sample | null>> = {
   Watch: { message: watchOf("big/", "big0", { startRevision: 1n }) },
   RangeStream: { message: { key: bytes("big/"), rangeEnd: bytes("big0") } },
@@ -390,7 +390,7 @@ async function fill(node: TestNode, keyOf = (at: number) => `big/${at}`): Promis
     await put(node, keyOf(at), `${at}`.padEnd(VALUE_BYTES, "v"));
 }
 
-/** Rewrites the leader's value, so that an Observe stream sends as much as the other streams. */
+/** Rewrites an election leader's value, so that an `Observe` stream has large responses too. */
 async function proclaim(node: TestNode, { name }: Endpoint): Promise<void> {
   if (name.endsWith("/Observe")) await fill(node, () => "big/0");
 }
@@ -438,7 +438,7 @@ test("requests on streams are served at their client's rate, however many it ope
     const calls = [token, token, token].map((one) => node.open(endpoint, one));
     for (const call of calls) for (let count = 0; count < 3; count += 1) call.send({ message: {} });
     await Promise.all(calls.map((call) => call.end().read()));
-    // Of the ten requests, including the login, four exceed the rate limit's burst and must wait.
+    // Four of the ten requests exceed the rate limit's burst, so they must have been delayed.
     assert.ok(performance.now() - startedMs > 750, endpoint.title);
   }
 });
@@ -447,7 +447,7 @@ for (const [change, after] of [
   ["removed", {}],
   ["limited to other keys", { app: { grants: [{ prefix: "other/", verbs: ["read"] }] } }],
 ] as const) {
-  test(`a user that was ${change} gets no further values from its streams`, async () => {
+  test(`once a user is ${change}, the user's open streams deliver no newly written values`, async () => {
     await using node = await start({ app: {} });
     await fill(node);
     const token = await node.logIn("app");

@@ -64,7 +64,7 @@ export async function* walk(
 ): AsyncGenerator<{ readonly path: string; readonly bytes: number }, void> {
   const { objects, directories } = await store.list(directory);
   for (const { name, bytes } of objects) yield { path: `${directory}/${name}`, bytes };
-  // In name order, backup manifests (full/) are deleted first and shard lists (states/) last.
+  // Sort by name, so that a deletion removes backup manifests first and shard lists last.
   for (const name of directories.toSorted()) yield* walk(store, `${directory}/${name}`);
 }
 
@@ -73,8 +73,8 @@ export function idsMarked(markers: readonly Marker[], type: "damaged" | "expired
 }
 
 /**
- * Reports whether a log segment was uploaded by a copy of the cluster after another copy had taken
- * over the archive. A copy notices that only after an upload, so it can leave one such segment.
+ * Reports whether a log segment was uploaded by one clone of the cluster after another clone had
+ * taken over the archive. A clone notices a takeover only after an upload, so it can leave one.
  */
 export function isForeign(markers: readonly Marker[], { writer, last }: Segment): boolean {
   return markers.some(
@@ -98,7 +98,7 @@ export async function listHour(
 }
 
 /**
- * Finds the segment with the highest index in a few requests, however large the archive is.
+ * Finds the last archived log segment in a few requests, however large the archive is.
  * @param known an archived point whose hour is searched too, in case a clock was wrong
  */
 export async function findLastSegment(
@@ -125,7 +125,7 @@ export function lastIndexOf({ logDirectories, manifests }: Catalog): number {
   );
 }
 
-/** Number of recent hours that are always relisted, as a leader may add to the previous hour. */
+/** How many of the newest hourly log directories are always listed anew, as they may grow. */
 const OPEN_DIRECTORIES = 2;
 
 /** Lists a shard's archive. It caches what no longer changes, so repeated listings are cheap. */
@@ -133,14 +133,14 @@ export class CatalogReader {
   readonly #store: ObjectStore;
   readonly #directory: string;
   readonly #isCautious: boolean;
-  /** Cached directories of past hours. null marks an empty one, which some servers still list. */
+  /** Cached listings of the archived log's directories for past hours. Null if one is empty. */
   #closed = new Map<string, LogDirectory | null>();
   #completeIds = new Set<string>();
   /** A fingerprint of which log segments are excluded from listings, to detect when it changes. */
   #hidden = "";
   #reads = 0;
 
-  /** @param isCautious omits log segments that a clone's unfinished takeover could invalidate */
+  /** Creates a reader. With `isCautious`, it omits log segments that a clone may invalidate. */
   constructor(store: ObjectStore, directory: string, isCautious = false) {
     this.#isCautious = isCautious;
     this.#store = store;
@@ -157,12 +157,12 @@ export class CatalogReader {
     this.#closed = new Map([...this.#closed].filter(([, known]) => known === null));
   }
 
-  /** Makes the next `read` list a new segment, whatever its time is. */
+  /** Makes the next `read` list the log directory of this segment's hour, even if it's old. */
   reopen(range: LogRange): void {
     this.#closed.delete(hourOf(range));
   }
 
-  /** Lists a shard's archive in reverse upload order, so no object's prerequisite is missed. */
+  /** Lists a shard's backup objects in reverse upload order, so none lacks one that it needs. */
   async read(): Promise<Catalog> {
     const [store, directory] = [this.#store, this.#directory];
     const markers = (await listMarkers(store, directory)).map(
@@ -208,7 +208,7 @@ export class CatalogReader {
     markers: readonly Marker[],
     isUsable: (segment: Segment) => boolean,
   ): Promise<readonly LogDirectory[]> {
-    // A leader with a wrong clock may add to any hour, so each read rechecks one cached directory.
+    // Relist one cached hourly directory per read: a leader with a wrong clock may add to any.
     this.#reads += 1;
     this.#closed.delete([...this.#closed.keys()][this.#reads % this.#closed.size] ?? "");
     const { directories } = await this.#store.list(`${this.#directory}/log`);

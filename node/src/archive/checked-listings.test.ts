@@ -10,7 +10,7 @@ function blindStore(): MemoryStore {
   return Object.assign(new MemoryStore(), { list: async () => ({ objects: [], directories: [] }) });
 }
 
-test("a listing that omits an upload, or the directory that leads to it, is an error", async () => {
+test("listing the bucket fails if the result omits an object that was just uploaded, or its parent directory", async () => {
   const store = withCheckedListings(blindStore());
   await store.put("a/log/1/segment", BYTES);
   for (const directory of ["a/log/1", "a/log", "a", ""])
@@ -32,7 +32,7 @@ test("a listing may omit an upload that finishes during the listing, without an 
   await Promise.all([store.list("a"), store.put("a/b", BYTES)]);
 });
 
-test("the record of recent uploads evicts old log directories, but never the directory of backup manifests", async () => {
+test("the cache of uploads that listings are checked against evicts old log directories, but keeps backup manifests", async () => {
   const store = withCheckedListings(blindStore());
   await store.put("a/full/manifest", BYTES);
   for (let hour = 0; hour < REMEMBERED_MAX.directories; hour += 1)

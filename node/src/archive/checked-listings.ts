@@ -22,7 +22,7 @@ function isListed({ objects, directories }: Listing, relativePath: string): bool
   return rest.length > 0 ? directories.includes(name) : objects.some((one) => one.name === name);
 }
 
-/** Wraps a store so that `list` fails with ARCHIVE_LISTING_INCOMPLETE if it omits an upload. */
+/** Wraps an object store: a listing without a recent upload throws ARCHIVE_LISTING_INCOMPLETE. */
 export function withCheckedListings(store: ObjectStore): ObjectStore {
   /** The recently uploaded paths by directory. Directories and paths are both in upload order. */
   const uploads = new Map<string, readonly string[]>();

@@ -13,7 +13,7 @@ const NOW_MS = 1_800_000_000_000;
 const CLOCK = NOW_MS * 1000;
 const FENCE: Marker = { type: "promoted", timeMs: 1, id: "west", index: 0 };
 
-/** Returns the archiving decision for a leader at log entry 20, whose predecessor ended at 10. */
+/** Returns whether and how a leader at log index 20 may continue an archive that ends at 10. */
 function decideLeader(tail: Partial<Tail>, change: Partial<ArchiveState & LeaderPosition> = {}) {
   const archive: ArchiveState = {
     ...{ clusterId: "a", timeline: timelineAt("a", 1), inheritedShards: [], restored: null },
@@ -74,13 +74,13 @@ test("a leader continues an archive that is a prefix of its log", () => {
     {},
     { lastSegment: segmentOf(1, 10), markers: [claim("1.w"), claim("2.x")] },
     { lastSegment: { ...segmentOf(11, 20), writer: "2.x" }, lastIndex: 20 },
-    // An upload claim by a leader so old that the cluster has forgotten it isn't a conflict.
+    // The archive names an uploader that the cluster no longer remembers, which isn't a conflict.
     { lastSegment: segmentOf(1, 10), markers: [claim("0.v")] },
   ])
     assert.deepEqual(decideLeader(tail), { type: "continue", revisionMin: 0 });
 });
 
-test("a leader starts a new timeline if the archive has diverged, even if its own log is longer", () => {
+test("a leader starts a new history in the archive if the archived log differs from its own, even if its own is longer", () => {
   for (const tail of [
     { lastSegment: segmentOf(1, 11) },
     { lastSegment: { ...segmentOf(11, 12), writer: "2.y" } },
@@ -90,7 +90,7 @@ test("a leader starts a new timeline if the archive has diverged, even if its ow
     assert.partialDeepStrictEqual(decideLeader(tail), { type: "branch", firstRevision: CLOCK });
 });
 
-test("an outdated copy of a demoted or replaced primary doesn't start a new timeline", () => {
+test("an outdated copy of a demoted or replaced primary becomes read-only, and starts no new history in the archive", () => {
   const lastSegment = { ...segmentOf(1, 11), demotedAt: 11 };
   assert.deepEqual(decideLeader({ lastSegment }), { type: "demote", isReplaced: false });
   assert.equal(outcomeOf(decideLeader({ lastSegment }, { isDemoted: true })), "TIMELINE_DEMOTED");
@@ -99,7 +99,7 @@ test("an outdated copy of a demoted or replaced primary doesn't start a new time
   assert.equal(outcomeOf(decideLeader(fenced, { isReplaced: true })), "TIMELINE_REPLACED");
 });
 
-test("a standby's takeover marker with an unknown key makes only an outdated or restored cluster read-only", () => {
+test("an unverifiable takeover notice in the archive makes a cluster read-only only if it's outdated or restored", () => {
   const fenced = { hasUnknownFence: true };
   const begun = (origin: NamedTimeline["origin"]) => ({
     writers: [],
@@ -117,7 +117,7 @@ test("a standby's takeover marker with an unknown key makes only an outdated or 
   assert.equal(decideLeader(fenced, begun("branch")).type, "continue");
 });
 
-test("a cluster rolled back to the same disk twice becomes read-only if a standby took over in between", async () => {
+test("a cluster whose disk is rolled back a second time becomes read-only if a standby took over since the first", async () => {
   const outdated = { lastSegment: segmentOf(1, 11), isBranchFenced: true };
   assert.deepEqual(decideLeader(outdated), { type: "demote", isReplaced: true });
   assert.equal(decideLeader({ isBranchFenced: true }).type, "continue");
@@ -136,7 +136,7 @@ test("a restored cluster raises its revision above those of the other histories 
   assert.deepEqual(decideLeader({ timelines }, restored), { type: "continue", revisionMin });
 });
 
-test("a restore starts above every timeline's revisions, but ignores an impossibly high one", async () => {
+test("a restored cluster starts at a revision above all those in the archive, ignoring an impossibly high one", async () => {
   const store = new MemoryStore();
   const first = begin(store, ["a", 1]);
   const early = { target: { type: "revision", revision: 3 } } as const;
@@ -147,7 +147,7 @@ test("a restore starts above every timeline's revisions, but ignores an impossib
   assert.partialDeepStrictEqual(decision, { firstRevision: CLOCK + 7 + 2 ** 32 });
 });
 
-test("a restored cluster's first revision is the clock's time, even if an archived revision is just below it", async () => {
+test("a restored cluster's first revision is derived from the clock, even if a backup's revision is almost as high", async () => {
   const store = new MemoryStore();
   begin(store, ["a", 1]);
   begin(store, ["b", 20], { parent: "a" }).log(30, 30, { revision: CLOCK - 1000 });
@@ -155,7 +155,7 @@ test("a restored cluster's first revision is the clock's time, even if an archiv
   assert.partialDeepStrictEqual(decision, { firstRevision: CLOCK });
 });
 
-test("a demoted or replaced timeline is restored only on request, and read-only", async () => {
+test("backups of a store that was demoted or replaced are restored only on explicit request, and as read-only", async () => {
   const resuming = { name: "", namespace: "" };
   const archive = begin(new MemoryStore(), ["a", 1]);
   const outcomes = async () =>
@@ -173,7 +173,7 @@ test("a demoted or replaced timeline is restored only on request, and read-only"
   assert.deepEqual(await outcomes(), ["branch", "branch"]);
 });
 
-test("after a switchover, the old site doesn't automatically restore the new primary's backups", async () => {
+test("after a standby was promoted, the former primary doesn't automatically restore from the new primary's backups", async () => {
   const resume = async (names: readonly string[], name: string, nowMs = NOW_MS) => {
     const [store, [east = "", west = ""]] = [new MemoryStore(), names];
     begin(store, ["a", 1], { name: east }).mark(FENCE);
@@ -186,7 +186,7 @@ test("after a switchover, the old site doesn't automatically restore the new pri
   assert.equal(await resume(["store", "store"], "store"), "branch");
 });
 
-test("a planned promotion keeps waiting if the primary cancels its demotion before the fence", async () => {
+test("a standby's planned promotion keeps waiting if the primary resumes writing before the standby takes over", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]);
   await assert.rejects(promoteAs(archive, "west"), /waiting for `kv demote`/);
   archive.log(11, 11, { demotedAt: 11 });
@@ -196,7 +196,7 @@ test("a planned promotion keeps waiting if the primary cancels its demotion befo
   assert.partialDeepStrictEqual(await promoteAs(archive, "west"), { isLossless: true });
 });
 
-test("a promotion that can't write the marker that stops the old primary never reports itself as lossless", async () => {
+test("a standby that can't tell the old primary to stop fails its promotion or, if forced, reports possible loss", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 11, { demotedAt: 11 });
   archive.store.put = () => Promise.reject(new ArchiveError("AccessDenied", "no"));
   await assert.rejects(promoteAs(archive, "west"), { code: "FENCE_FAILED" });
@@ -217,13 +217,13 @@ test("two standbys that are promoted at once both fail, and either can retry", a
   await assert.rejects(promoteAs(archive, "west", { isForced: true }), replaced);
 });
 
-test("a planned promotion fails if the demoted primary has continued in another timeline", async () => {
+test("a standby's planned promotion fails if the demoted primary has since started a new history in the archive", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 11, { demotedAt: 11 });
   begin(archive.store, ["b", 20], { parent: "a", origin: "recovery" });
   await assert.rejects(promoteAs(archive, "west", { timeline: "a" }), /continued as timeline b/);
 });
 
-test("a recovery prefers the archive if its log is more up to date than the survivor's", async () => {
+test("a quorum recovery uses the archive if the archived log is ahead of the surviving member's log", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 12, { term: 2 });
   const recover = async (lastTerm: number, lastIndex: number) => {
     const survivor = { clusterId: "a", timeline: "a", lastTerm, lastIndex, revision: 1 };
@@ -239,14 +239,14 @@ test("a recovery prefers the archive if its log is more up to date than the surv
   assert.equal(await recover(2, 12), "branch b");
 });
 
-test("if two copies of a cluster share an archive, the last upload of the one that lost it is ignored", async () => {
+test("after a copy of a cluster takes over its archive, the original's late upload of a log segment is ignored", async () => {
   const archive = new SampleArchive().fulls(1).log(2, 10).log(11, 30);
   archive.mark({ type: "confirmed", timeMs: 1, id: "2.x", index: 10 });
   const { ranges } = await archive.log(11, 12, { writer: "2.x" }).catalog();
   assert.partialDeepStrictEqual(ranges, [{ first: 2, last: 12 }]);
 });
 
-test("a log segment isn't listed as restorable while a clone's unfinished takeover could invalidate it", async () => {
+test("archived log entries aren't reported as restorable while a cloned cluster's pending takeover could discard them", async () => {
   const archive = begin(new MemoryStore(), ["a", 1]).log(11, 30);
   const timelines = new Timelines(archive.store);
   const store = await timelines.select(null, { type: "latest" });
@@ -256,7 +256,7 @@ test("a log segment isn't listed as restorable while a clone's unfinished takeov
   assert.equal(await endOf(), 10);
 });
 
-test("a primary that resumes writing while a standby is promoted is restored only on request, and read-only", async () => {
+test("if the old primary kept writing during a failover, its data is restored only on request, and as read-only", async () => {
   const { store } = begin(new MemoryStore(), ["a", 1]).mark(FENCE);
   begin(store, ["b", 20], { parent: "a", origin: "promotion" });
   begin(store, ["c", 21], { parent: "a", origin: "resume" });

@@ -32,31 +32,31 @@ import {
 
 const NAMED_MAX = 10;
 const LATEST = { type: "latest" } as const;
-/** A margin that exceeds the revisions that a cluster can have written without archiving them. */
+/** More revisions than a cluster can plausibly have written without backing them up. */
 const UNARCHIVED_REVISIONS = 2 ** 32;
-/** Largest plausible clock error. It keeps a forged object name from using up the revisions. */
+/** Largest plausible clock error. It stops a forged archive time from causing a huge revision. */
 const CLOCK_ERROR_MS_MAX = 20 * 365 * 86_400_000;
 
 /** All timelines of an archive, oldest first. */
 export type History = readonly StoreCatalog[];
 
-/** The part of an archive's history that a leader needs. Listing it takes a few requests. */
+/** The newest part of a backup archive, which a leader lists before it continues archiving. */
 export interface Tail {
   readonly timelines: readonly Timeline[];
-  /** The marker objects, such as upload claims and takeovers, in this shard's archive directory. */
+  /** The small files in this shard's archive that record events, such as a standby's takeover. */
   readonly markers: readonly Marker[];
   readonly lastSegment: Segment | undefined;
   /** The highest index in any object that was listed. */
   readonly lastIndex: number;
-  /** Whether a standby has written a verified takeover marker, so the store must stay read-only. */
+  /** Whether a standby has verifiably taken over from this store, which must stay read-only. */
   readonly isFenced: boolean;
-  /** Whether a standby's verified takeover marker would apply if the cluster forked its history. */
+  /** Whether a standby's takeover marker exists that would make a fork of this store read-only. */
   readonly isBranchFenced: boolean;
   /** Whether a standby's takeover marker can't be verified, as the cluster lacks its key. */
   readonly hasUnknownFence: boolean;
 }
 
-/** The state of a running shard's leader. It must be read after the archive was listed. */
+/** A shard leader's state, to compare with the archive. Read it after listing the archive. */
 export interface LeaderPosition {
   readonly type: "leader";
   readonly archive: ArchiveState;
@@ -71,7 +71,7 @@ export interface RestorePosition {
   /** The ID of the timeline to restore, or null to choose one automatically. */
   readonly timeline: string | null;
   readonly target: RestoreTarget;
-  /** The name of a store that started without data and restores itself; null if a user restores. */
+  /** The store's name if it restores itself after losing its data. Null for a manual restore. */
   readonly resuming: StoreName | null;
   readonly nowMs: number;
 }
@@ -89,9 +89,9 @@ export interface PromotionPosition {
 export interface RecoveryPosition {
   readonly type: "recovery";
   readonly clusterId: string;
-  /** `timeline.id` in the survivor's state, or null if it has none. */
+  /** The backup history ID stored by the member that survived the quorum loss, or null. */
   readonly timeline: string | null;
-  /** The term and index of the survivor's last log entry. */
+  /** The term and index of the last log entry of the member that the cluster is recovered from. */
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly revision: number;
@@ -104,7 +104,7 @@ export interface Rejection {
 }
 
 export type LeaderDecision =
-  /** Keep archiving to the same history. The store must raise its revision to `revisionMin`. */
+  /** Keep using the same backup history, after raising the store's revision to `revisionMin`. */
   | { readonly type: "continue"; readonly revisionMin: number }
   | { readonly type: "branch"; readonly firstRevision: number; readonly reason: string }
   | { readonly type: "demote"; readonly isReplaced: boolean }
@@ -113,21 +113,21 @@ export type LeaderDecision =
 /** The point in an archive at which a new cluster begins. */
 export interface Branch {
   readonly store: StoreCatalog;
-  /** The point to restore, which is the same for all shards. */
+  /** The point in the backup history to which all shards are restored. */
   readonly target: RestoreTarget;
   readonly firstRevision: number;
 }
 
 export type RestoreDecision =
   | ({ readonly type: "branch" } & Branch)
-  /** Restore the data as a new history, but keep the cluster read-only. */
+  /** Restore the data and start a new backup history, but keep the cluster read-only. */
   | ({ readonly type: "demote"; readonly reason: string } & Branch)
   | Rejection;
 
 export type PromotionDecision =
-  /** Keep following the archive until the event that `awaited` describes. */
+  /** Don't promote the standby yet. `awaited` describes what must first reach the archive. */
   | { readonly type: "continue"; readonly awaited: string }
-  /** Promote the standby, once a takeover marker is written for each shard in `unfenced`. */
+  /** Promote the standby, after marking the old primary's `unfenced` shards as taken over. */
   | ({
       readonly type: "branch";
       readonly unfenced: readonly Catalog[];
@@ -138,7 +138,7 @@ export type PromotionDecision =
 export interface RecoveryDecision {
   /** "continue" recovers from the surviving member's data, and "branch" from the archive. */
   readonly type: "continue" | "branch";
-  /** The shard's latest directory; null if the archive has none. */
+  /** The contents of the shard's latest archive directory, or null if the archive has none. */
   readonly catalog: Catalog | null;
   readonly firstRevision: number;
 }
@@ -171,8 +171,8 @@ function decideLeader(tail: Tail, position: LeaderPosition): LeaderDecision {
   const isFenced = tail.isFenced || (reason !== null && tail.isBranchFenced);
   if (isFenced && !archive.isReplaced) return { type: "demote", isReplaced: true };
   const isRestored = archive.writers.length === 0 && archive.timeline.origin !== "branch";
-  // If a standby's takeover marker has an unknown key, an outdated or restored cluster becomes
-  // read-only. The marker may be forged, so `kv promote --force` overrides this.
+  // An outdated or restored cluster becomes read-only if the archive says a standby took over, even
+  // if it lacks the encryption key to verify that. `kv promote --force` overrides this.
   if (tail.hasUnknownFence && !archive.isReplaced && (reason !== null || isRestored)) {
     const why = "a standby seems to have taken over: its fence has a key that this cluster lacks";
     return demoteUntilForced(position, why);
@@ -242,17 +242,17 @@ function revisionsOf(history: History): readonly number[] {
   ]);
 }
 
-/** Whether a standby's takeover of the parent history (timeline) makes this one read-only too. */
+/** Whether this backup history becomes read-only if a standby takes over its parent history. */
 function isBound(timeline: Timeline): boolean {
   return continuesPrimary(timeline) || timeline.origin === "snapshot";
 }
 
-/** Whether a backup history (timeline) was begun by the same primary as its parent history. */
+/** Whether a backup history (timeline) continues the same store as its parent, not a copy. */
 function continuesPrimary({ origin }: Timeline): boolean {
   return origin === "branch" || origin === "recovery" || origin === "resume";
 }
 
-/** Returns a backup history and its ancestors, newest first, following parents while `ascends`. */
+/** Returns a backup history and its ancestors, newest first, up to one where `ascends` is false. */
 function lineageOf<T extends Timeline>(
   all: readonly T[],
   timeline: T,
@@ -269,8 +269,8 @@ function lineageOf<T extends Timeline>(
 }
 
 /**
- * Returns the same primary's earlier backup histories (timelines), including those that a disk
- * rollback made it forget. If a standby took over any of them, this one must be read-only.
+ * Returns the backup histories that this primary wrote before `timeline`, even ones it forgot in a
+ * disk rollback. If a standby took over any of them, the primary must be read-only.
  */
 export function predecessorsOf<T extends Timeline>(all: readonly T[], timeline: Timeline): T[] {
   const lineage = lineageOf<Timeline>(all, timeline, isBound);
@@ -286,7 +286,7 @@ export function predecessorsOf<T extends Timeline>(all: readonly T[], timeline: 
   return all.filter((one) => one.id !== timeline.id && (lineage.includes(one) || isSkipped(one)));
 }
 
-/** The timeline that a cluster would begin if it branched now. */
+/** Returns the child timeline (backup history) that a cluster would start if it diverged now. */
 export function branchOf(timeline: Timeline): Timeline {
   const beganAtMs = Number.MAX_SAFE_INTEGER;
   return { ...timeline, id: "", parent: timeline.id, origin: "branch", beganAtMs };
@@ -334,8 +334,8 @@ function decideRestore(history: History, position: RestorePosition): RestoreDeci
 }
 
 /**
- * Rejects an automatic restore at the old site after a switchover in a shared archive, where the
- * latest timeline belongs to the new primary. @throws ArchiveError
+ * Keeps a former primary from automatically restoring the backups of the promoted standby that
+ * replaced it, if both share an archive. @throws ArchiveError
  */
 function checkSite(
   history: History,
@@ -362,7 +362,7 @@ function checkSite(
 function decidePromotion(history: History, position: PromotionPosition): PromotionDecision {
   const { timeline, standby, isForced, nowMs } = position;
   const store = chooseTimeline(history, timeline, LATEST);
-  // Find later backup histories of the same primary, since a standby may have taken over one.
+  // Look for takeover markers in the primary's later backup histories too, not only this one.
   const successors = history.filter((one) => predecessorsOf(history, one).includes(store));
   const fences = [store, ...successors].flatMap((one) => fencesOver(history, one));
   if (fences.some(({ id }) => id !== standby))
@@ -393,7 +393,7 @@ function decideRecovery(history: History, position: RecoveryPosition): RecoveryD
   const chain = catalog && chainsOf(catalog).at(-1);
   if (!chain) return { type: "continue", catalog, firstRevision };
   const term = catalog.ranges.find(({ last }) => last === chain.last)?.term ?? lastTerm;
-  // Compare logs as in an election (Raft §5.4.1). Archived entries are committed, and so final.
+  // Use the archive if its log is more up to date than the member's, as in Raft §5.4.1.
   const isAhead = term === lastTerm ? chain.last > lastIndex : term > lastTerm;
   return { type: isAhead ? "branch" : "continue", catalog, firstRevision };
 }
@@ -445,7 +445,7 @@ export function chooseTimeline(
   throw new ArchiveError("TIMELINE_NOT_FOUND", message);
 }
 
-/** Whether an old primary continued in this timeline after a standby had replaced it. */
+/** Whether a primary kept writing this backup history after a standby had replaced it. */
 function hasLostToStandby(all: History, store: StoreCatalog): boolean {
   const promotedFrom = all.flatMap(({ origin, parent }) => (origin === "promotion" ? parent : []));
   return predecessorsOf(all, store).some(({ id }) => promotedFrom.includes(id));

@@ -1,4 +1,4 @@
-/** Pure functions that interpret the markers in an archive's directory. */
+/** Pure functions that interpret an archive's markers: objects whose names record events. */
 import type { RestoreTestSummary } from "@kvcluster/protocol";
 import type { Marker } from "./names.ts";
 

@@ -36,7 +36,7 @@ test("archive object names keep their format, and unrecognized names are ignored
   check(markerName, { type: "promoted", ...subject }, "promoted-1-2.f-3");
 });
 
-test("the archive object name that lists a store's shards fits in a file name, even with the most shards", () => {
+test("an archive object's name, which includes all shard IDs, fits in 255 bytes even with the most shards allowed", () => {
   const shards = Array.from({ length: SHARDS_MAX - 1 }, () => "12345678");
   assert.ok(sampleName.write({ ...pointAt(1), since: pointAt(0), shards }).length <= 255);
 });

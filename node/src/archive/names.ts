@@ -26,14 +26,14 @@ export interface NamedTimeline extends Timeline, StoreName {}
 export interface LogRange extends RestorePoint {
   readonly first: number;
   readonly last: number;
-  /** The term of the last entry. */
+  /** The Raft term of the last log entry that the archive object covers. */
   readonly term: number;
-  /** The revision at which the shard became read-only, or 0 if it's writable at the range's end. */
+  /** The revision at which the shard was made read-only, or 0 if it's writable after this range. */
   readonly demotedAt: number;
 }
 
 export interface Segment extends LogRange {
-  /** The ID with which the leader claimed the timeline. It begins with the leader's term. */
+  /** The ID of the leader that uploaded the object. It begins with that leader's Raft term. */
   readonly writer: string;
   readonly id: string;
 }
@@ -47,7 +47,7 @@ export interface FullBackup extends RestorePoint {
   readonly id: string;
 }
 
-/** A shard's state at one point. Any change from the previous sample happened after `since`. */
+/** An archived sample of a shard's state. Changes from the previous sample came after `since`. */
 export interface StateSample extends RestorePoint {
   readonly index: number;
   readonly since: RestorePoint & { readonly index: number };
@@ -56,12 +56,12 @@ export interface StateSample extends RestorePoint {
 }
 
 /**
- * An archive object whose name states a fact. Only `promoted` has contents, which authenticate it.
+ * A small archive object whose file name records an event. These types track who may upload:
  *
- * - `claimed`: the writer `id` wants to upload. The previous writer's term ended at `index`.
- * - `confirmed`: the writer found no rival after its claim, and uploads.
- * - `promoted`: the standby `id` takes over, so the primary must stay read-only.
- * - `withdrawn`: cancels the `promoted` marker with the same ID and time.
+ * - "claimed": the leader `id` wants to upload. The previous uploader's term ended at `index`.
+ * - "confirmed": that leader found no competing claim, and uploads.
+ * - "promoted": standby `id` takes over, so the primary stays read-only. Its body authenticates it.
+ * - "withdrawn": cancels the "promoted" marker with the same ID and time.
  */
 export type Marker = { readonly timeMs: number } & Subject &
   (({ readonly type: "tested" } & RestoreTestSummary) | { readonly type: PlainMarkerType });
@@ -76,13 +76,13 @@ const PLAIN_MARKER_TYPES = [
   "withdrawn",
 ] as const;
 
-/** What a marker refers to: a full backup, segment, writer or standby, and a log index. */
+/** The ID and log index of the backup, log segment, leader or standby that a marker file names. */
 export interface Subject {
   readonly id: string;
   readonly index: number;
 }
 
-/** The ID that makes an "expired" marker apply to log segments instead of a full backup. */
+/** Used in place of a full backup's ID, in the archive object that marks log as expired. */
 export const LOG_ID = "log";
 
 /** Returns an ID's last 8 characters, which name its archive directory and keep names short. */
@@ -112,7 +112,7 @@ export function createId(timeMs: number, random: () => number): string {
   return `${Math.floor(timeMs)}.${Math.floor(random() * 2 ** 48).toString(36)}`;
 }
 
-/** Returns the term in a writer's ID, or NaN if the text isn't such an ID. */
+/** Returns the Raft term in the ID of a leader that writes backups, or NaN for an invalid ID. */
 export function termOfWriter(id: string): number {
   return timeOfId(id);
 }
@@ -155,7 +155,7 @@ class Fields {
 
 export interface NameFormat<T> {
   write(value: T): string;
-  /** Parses a name. Returns null if `write` can't have produced it. */
+  /** Parses the name of an archive object. Returns null if it isn't exactly in this format. */
   read(name: string): T | null;
 }
 

@@ -26,13 +26,13 @@ test("the latest restorable time doesn't move back when a new leader uploads the
   assert.equal(mergeRanges([segmentOf(1, 6), repeated])[0]?.timeMs, 60);
 });
 
-test("a backup from a clock that was ahead doesn't hide its restorable period", () => {
+test("a full backup with a timestamp in the future doesn't hide the time span that can be restored from it", () => {
   const fulls = [{ ...fullAt(2), timeMs: 5000 }, fullAt(4)];
   const periods = advertised(periodsOf({ ranges: [segmentOf(1, 9)], fulls }));
   assert.deepEqual(periods, [{ ...period(2, 9), from: { revision: 2, timeMs: 40 } }]);
 });
 
-test("an additional shard limits the restorable periods only while it's part of the store", () => {
+test("gaps in one shard's backups limit the store's restorable periods only while that shard belonged to the store", () => {
   const periods = restrict([period(1, 99)], [period(25, 30), period(40, 70)], period(20, 60));
   assert.deepEqual(
     periods.map(({ from, to }) => `${from.revision}-${to.revision}`),
@@ -48,7 +48,7 @@ test("the error for an unrestorable target names the nearest restorable points",
   assert.match(at(10), /after the end.* revision 9 .*pass 9 or "latest"/);
 });
 
-test("times before a shard joined stay restorable, even if it joined while the store was at revision 1", () => {
+test("backups from before a shard was added stay restorable, even if it was added at the store's revision 1", () => {
   const between = (fromMs: number, toMs: number): RestorablePeriod => ({
     from: { revision: 1, timeMs: fromMs },
     to: { revision: 9, timeMs: toMs },

@@ -1,4 +1,4 @@
-/** Which points can be restored, given the names in an archive. Pure. */
+/** Pure functions that compute the restorable points from the object names in a backup archive. */
 
 import type { RestorablePeriod, RestorePoint, RestoreTarget } from "@kvcluster/protocol";
 import { describePoint } from "@kvcluster/protocol";
@@ -17,7 +17,7 @@ export interface Coverage {
 /** A restorable chain: full backups, and all log entries from the first of them up to `last`. */
 export interface Chain extends RestorablePeriod {
   readonly fulls: readonly FullBackup[];
-  /** The index just before the chain's first log entry: the oldest state that can replay them. */
+  /** The index before a gapless run of archived entries. Replay needs a state at least this new. */
   readonly base: number;
   readonly last: number;
 }
@@ -38,8 +38,8 @@ export function mergeRanges(ranges: readonly LogRange[]): readonly LogRange[] {
     const { first, revision } = previous ?? range;
     const { last, term, timeMs, demotedAt } =
       previous && previous.last > range.last ? previous : range;
-    // If the two ranges' end times differ by 1 ms, keep the later one. A leader that re-uploads
-    // entries can't know that their last millisecond was complete, and reports 1 ms less.
+    // If the ranges' end times differ by 1 ms, keep the later one. A leader that uploads the same
+    // entries again reports 1 ms less, as it can't rule out further entries in that millisecond.
     const isClosed = previous?.timeMs === timeMs + 1 || range.timeMs === timeMs + 1;
     merged.push({
       first,
@@ -103,14 +103,14 @@ export function membershipsOf(samples: readonly StateSample[]): Map<string, Rest
   return memberships;
 }
 
-/** Reports whether a shard is still a member, as no state sample shows that it has left. */
+/** Reports whether a shard's period of membership in the store has no end yet. */
 export function isOngoing({ to }: RestorablePeriod): boolean {
   return to.revision === END.revision;
 }
 
 /**
- * Limits a store's restorable periods to those in which one shard is restorable or not in the
- * store. A result that is restorable only by revision has its end time before its start time.
+ * Cuts from a store's restorable periods the parts in which one shard belonged to the store but
+ * can't be restored. A period that is restorable only by revision ends before it starts in time.
  */
 export function restrict(
   periods: readonly RestorablePeriod[],

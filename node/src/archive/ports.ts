@@ -54,13 +54,13 @@ export interface ObjectCipher {
   open(path: string, sealed: Uint8Array): Promise<Uint8Array>;
 }
 
-/** An archive, and the keys for its objects. */
+/** A backup archive: its object store, and the cipher that encrypts its objects. */
 export interface Archive {
   readonly store: ObjectStore;
   readonly cipher: ObjectCipher;
 }
 
-/** An encryption key in a form that can be recovered after the key ring is lost. */
+/** An encrypted copy of an encryption key, archived in case the key ring is lost. */
 export interface RecoverableKey {
   /** The key's object name. It changes if the key changes, or who can decrypt it. */
   readonly name: string;

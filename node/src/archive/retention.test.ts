@@ -35,7 +35,7 @@ async function pass(archive: SampleArchive, timeMs: number, fullBackupsMin = 1) 
   return [periods.map(({ from, to }) => `${from.revision}-${to.revision}`).join(), deleted];
 }
 
-test("retention keeps the newest backup before its period, and expires older ones before deleting", async () => {
+test("retention keeps the last backup before the retention window, and deletes older ones after a grace period", async () => {
   const archive = fourBackups();
   assert.deepEqual(await pass(archive, 400), ["20-44", 0]);
   assert.deepEqual(await pass(archive, 419), ["20-44", 0]);
@@ -48,7 +48,7 @@ test("only usable backups count toward the minimum number that retention keeps",
   assert.equal(await pass(new SampleArchive().log(1, 5), 9000), null);
 });
 
-test("retention keeps the backup and log that the last restore test used, but not the old log after them", async () => {
+test("retention keeps the backup and log files that last passed a restore test, but deletes expired ones after them", async () => {
   const tested = {
     type: "tested",
     timeMs: 1,
@@ -65,7 +65,7 @@ test("retention keeps the backup and log that the last restore test used, but no
   assert.deepEqual(await pass(archive, 9040), ["10-16,40-44", 0]);
 });
 
-test("parts without a manifest are deleted after the grace period, unless their name is unknown", async () => {
+test("files of an unfinished backup are deleted after a grace period, but unrecognized files are kept", async () => {
   const archive = fourBackups().add("a/parts/100.x/0").add("a/parts/mine/0");
   assert.deepEqual(await pass(archive, 119), ["10-44", 0]);
   assert.deepEqual(await pass(archive, 120), ["10-44", 1]);

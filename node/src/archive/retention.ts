@@ -40,7 +40,7 @@ export interface RetentionPlan {
   readonly obsoleteMarkers: readonly Marker[];
   /** The IDs of the full backups whose parts are to be deleted. */
   readonly obsoleteParts: readonly string[];
-  /** The directories of shards that had left the store by `oldestIndex`. */
+  /** The archive directories of shards that were removed before the oldest retained log entry. */
   readonly obsoleteShards: readonly string[];
 }
 
@@ -49,7 +49,7 @@ export interface RetentionFacts extends Catalog {
   readonly partIds: readonly string[];
   /** Whether this is shard 0, which also cleans up for former shards, as they have no leader. */
   readonly isHome?: boolean;
-  /** Whether the bucket is full, so old objects are deleted at once, without a grace period. */
+  /** Whether the bucket is full. If so, expired backups are deleted without a grace period. */
   readonly isFull?: boolean;
 }
 
@@ -91,7 +91,7 @@ export function planRetention(
     oldest.index,
   );
   const oldestIndex = Math.min(keptFrom, testedFull?.index ?? keptFrom);
-  // Keep the markers of the last leader that uploaded: they show a stale clone that it diverged.
+  // Keep the last uploading leader's claim markers, so that a stale clone sees it has diverged.
   const oldestTerm = markers
     .filter(({ type, index }) => type === "confirmed" && index < oldestIndex)
     .reduce((most, { id }) => Math.max(most, termOfWriter(id)), 0);
@@ -139,7 +139,7 @@ function formerShards(samples: Catalog["samples"], oldestIndex: number): readonl
   return [...new Set(obsolete.flatMap(({ shards }) => shards))].filter((one) => !kept.has(one));
 }
 
-/** Marks the plan's full backups as expired. That hides them even if deletes are denied. */
+/** Uploads an "expired" marker for old full backups, which hides them even if undeletable. */
 export async function expire(
   store: ObjectStore,
   { directory }: Catalog,
@@ -149,7 +149,7 @@ export async function expire(
     await store.put(markerPath(directory, { type: "expired", timeMs, id, index }), NO_BYTES);
 }
 
-/** Yields the paths to delete, in order: manifests, the data they needed, and their markers. */
+/** Yields the archive paths to delete: first backup manifests, then their data, then markers. */
 export async function* obsoletePaths(
   store: ObjectStore,
   catalog: Catalog,

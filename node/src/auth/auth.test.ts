@@ -168,7 +168,7 @@ test("policies and keys are reloaded without a restart, and apply to tokens alre
   assert.equal(mayDo(opened, {}, read), "TOKEN_INVALID", "the old secret is worth nothing");
 });
 
-test("an idle node drops its most recently received tokens from memory", async (t) => {
+test("an idle node clears its cache of recent Authorization headers, so that raw tokens don't stay in memory", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   using directory = makeDirectory();
   const signer = makeSecret();

@@ -101,7 +101,7 @@ interface SourceOptions<T> {
   readonly name: string;
   readonly log: AuthLog;
   readonly nowMs: () => number;
-  /** Finishes loading a certificate. @throws Error if it can't be used for this purpose */
+  /** Builds the final value from a parsed certificate. @throws Error if that is unsuitable */
   readonly complete: (certificate: ServerCertificate) => T;
 }
 

@@ -107,7 +107,7 @@ test("the symlink swap of a Kubernetes volume is detected", async () => {
   watch.close();
 });
 
-test("content that is still being written is left for the next poll", async () => {
+test("a changed file is reloaded only once two reads return the same content, in case it's still being written", async () => {
   let reads = 0;
   const source: WatchedSource<number> = {
     name: "growing",

@@ -28,7 +28,7 @@ async function read(address: string, options: Partial<DownloadOptions> = {}): Pr
   return Buffer.concat(chunks);
 }
 
-test("an interrupted download continues where it stopped, with and without ranges", async () => {
+test("an interrupted download is resumed, whether or not the server supports HTTP Range requests", async () => {
   for (const knowsRanges of [true, false]) {
     const ranges: (string | undefined)[] = [];
     const listener: RequestListener = ({ headers }, response) => {

@@ -1,4 +1,4 @@
-/** Opens key rings for the backup tool, and waits for the key service if it's asked to. */
+/** Loads encryption keys for the backup tool, optionally waiting until the KMS is reachable. */
 import { setTimeout as sleep } from "node:timers/promises";
 import {
   CryptoError,

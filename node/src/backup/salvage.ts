@@ -30,12 +30,12 @@ interface Salvage {
   readonly found: Salvaged | { readonly members: Readonly<Record<number, Salvaged>> };
 }
 
-/** Encodes the survivors' data. @throws Error unless there is one for each shard of one store */
+/** Encodes recovered shards as a backup. @throws Error unless they're all shards of one store */
 function encode(survivors: readonly Survivor[]): Salvage {
   const [only, ...others] = survivors;
   const salvage = {
     firstRevision: Math.max(...survivors.map(({ found }) => found.firstRevision ?? 0)),
-    // A demotion applies to the whole store, and some survivors may have missed it.
+    // The recovered store is read-only if any survivor was, as others may have missed the switch.
     isReadOnly: survivors.some(({ found, isDemoted }) => isDemoted || found.isReadOnly),
   };
   if (only !== undefined && others.length === 0 && !isSharded(only.sharding))
@@ -66,7 +66,7 @@ function encode(survivors: readonly Survivor[]): Salvage {
   return { bytes, found: { members } };
 }
 
-/** Returns the cluster ID of a shard that is in the shard map but has no survivor. */
+/** Returns the cluster ID of a shard for which no surviving member's data was given. */
 function missingShard(survivors: readonly Survivor[]): string | undefined {
   const maps = survivors.flatMap(
     ({ sharding }) => (isSharded(sharding) ? sharding?.map : []) ?? [],

@@ -2,7 +2,7 @@
 import type { Config } from "../config/index.ts";
 import type { ShardChoice } from "./restore/restore-shard.ts";
 
-/** `--restore-time` may be 5 minutes ahead or a day old. An older one could reuse cluster IDs. */
+/** Allowed age of `--restore-time`. New cluster IDs derive from it, so an old one risks reuse. */
 const AGE_MS = { min: -300_000, max: 86_400_000 };
 
 /** Parses the shard flags. @returns null if unsharded, or an error message if they're wrong */

@@ -56,7 +56,7 @@ import { type FlagsOf, flag, readFlags, text, UsageError } from "./tool-flags.ts
 const options = {
   "key-ring": text,
   "key-service": text,
-  // The tool's callers always pass `--progress`, but these commands report none.
+  // Accept `--progress`, which callers always pass, although these commands report none.
   progress: flag,
   // Flags of `salvage` and `restore-snapshot`.
   archive: text,
@@ -151,7 +151,7 @@ async function openBackup(
   { authorizationFile, shards }: { authorizationFile: string | undefined; shards: number },
 ): Promise<AsyncIterable<Uint8Array>> {
   const { bavail, bsize } = await statfs(dataDir);
-  // Multiply the size limit by the number of shards, since each stores only its part of the file.
+  // Allow a backup file of the free space times the shard count: a shard stores only its part.
   const bytesMax = shards * Math.max(0, bavail * bsize - storage.freeBytesMin);
   if (isWebAddress(source)) {
     const authorization = authorizationFile ? readText(authorizationFile).trim() : null;

@@ -108,7 +108,7 @@ function readTarget(given: string): RestoreTarget {
   return target;
 }
 
-/** Selects the timeline that the flags name, and waits until it covers the target time. */
+/** Selects the backup history that the flags name, and waits until it reaches the target time. */
 async function reach(opened: Reader, flags: Flags): Promise<Reader> {
   const own = flags["own-timeline"] ?? flags["optional-own-timeline"];
   const isOptional = flags["own-timeline"] === undefined;
@@ -283,7 +283,7 @@ async function run(
   subject: string,
   { flags, rest: settings }: { flags: Flags; rest: readonly string[] },
 ): Promise<unknown> {
-  // Reject `--dry-run` and `--to` where unsupported: ignoring them would do more than was asked.
+  // Reject `--dry-run` and `--to` where unsupported, since ignoring them could destroy data.
   if (flags["dry-run"] && name !== "prune") throw new UsageError(`${name} has no --dry-run`);
   if ((flags.to ?? "latest") !== "latest" && (name === "prune" || flags.promote !== undefined))
     throw new UsageError("--to can't be combined with prune or --promote");
@@ -298,13 +298,13 @@ async function run(
   const loadRing = async () =>
     flags["key-ring"] === undefined ? null : await load(flags["key-ring"]);
   const reader = openReader(subject, flags, { unwrapRing, loadRing });
-  // `changes` doesn't wait for its target time, because it reports where the archive ends.
+  // The "changes" command never waits for more backups. It reports where the archive ends.
   const waiting = name === "changes" ? { ...flags, "no-wait": true } : flags;
   return await command(await reach(reader, waiting), flags, subject);
 }
 
 async function runArchiveCommand(name: string, [subject, ...words]: readonly string[]) {
-  // Exit on these signals, which PID 1 would ignore, so that the scratch space is removed.
+  // Exit on these signals so that temporary files are removed. As PID 1, Node ignores them.
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const)
     process.on(signal, () => process.exit(128 + constants.signals[signal]));
   const given = readFlags(words, options);

@@ -27,7 +27,7 @@ function print(words: string): void {
   process.stderr.write(`pre-stop: ${words}\n`);
 }
 
-/** The URL at which this machine reaches its node. */
+/** Returns the URL of the node that runs in this pod. */
 function ownUrl({ listen, tls }: Config): string {
   const scheme = tls.certificateFile === "" ? "http" : "https";
   const { host, port } = listenAddress(listen.http);
@@ -79,7 +79,7 @@ async function main(): Promise<void> {
     await pause(NOTICE_MS);
   } catch (error) {
     print(`couldn't drain the node: ${describe(error)}`);
-    // Wait even if the drain failed: load balancers drop a pod once its termination begins.
+    // Even if the drain failed, wait for load balancers to notice that the pod is terminating.
     await pause(NOTICE_MS - performance.now());
   }
 }

@@ -18,7 +18,7 @@ export class DecodeError extends Error {
 export class NewerVersionError extends DecodeError {
   override readonly name = "NewerVersionError";
 
-  /** @param what the kind of version that is too new, such as `feature version` */
+  /** Builds the error for too new data. @param what the kind of version, like "feature version" */
   constructor(what: string, needed: number, supported: number) {
     super(`needs ${what} ${needed}, this version supports ${supported}: upgrade this node`);
   }

@@ -42,7 +42,7 @@ test("pooled writers share a buffer without overwriting each other's bytes", () 
   assert.equal(second.finish().buffer, third.finish().buffer);
 });
 
-test("a pooled result stays unchanged while many more are written", () => {
+test("bytes that a writer returned from the shared buffer pool aren't overwritten by later writers", () => {
   const kept = Array.from({ length: 500 }, (_, n) => new ByteWriter(300, "pooled").u32(n).finish());
   assert.deepEqual(
     kept.map((bytes) => new ByteReader(bytes).u32()),
@@ -50,7 +50,7 @@ test("a pooled result stays unchanged while many more are written", () => {
   );
 });
 
-test("a large writer gets its own buffer, even if it's pooled", () => {
+test("a ByteWriter for a large message allocates its own buffer, even if it was asked to use the shared pool", () => {
   const bytes = new ByteWriter(100_000, "pooled").raw(new Uint8Array(100_000)).finish();
   assert.equal(bytes.buffer.byteLength, bytes.length);
 });

@@ -33,7 +33,7 @@ let slab = new Slab();
 export class ByteWriter {
   #bytes: Uint8Array;
   #view: DataView;
-  /** Where this writer's part of `#bytes` begins and ends, and where it writes next. */
+  /** The start and end of this writer's part of the buffer, and the offset of its next write. */
   #start = 0;
   #end: number;
   #at = 0;

@@ -11,7 +11,7 @@ export interface Format<T> {
   readonly read: (reader: ByteReader) => T;
 }
 
-/** Encodes one value. @param writer an empty one, to choose its capacity or its memory */
+/** Encodes one value. Pass an empty `writer` to choose the buffer that it's written to. */
 export function encode<T>(
   format: Format<T>,
   value: NoInfer<T>,

@@ -120,7 +120,7 @@ test("an etcd flag or a misspelled section gets the nearest setting as a suggest
   assert.doesNotMatch(rejection({ argv: ["--log-level", "info"] }), /not a flag/);
 });
 
-test("no source can set a tuning value, and the error names the nearest setting", () => {
+test("internal tuning values can't be set by file, flag or variable, and the error suggests a public setting", () => {
   for (const [path, { nearest }] of tuningRules) {
     assert.ok(settingAt(nearest) !== undefined && settingAt(path) === undefined, path);
     const attempts: readonly (readonly [Given, string])[] = [
@@ -134,7 +134,7 @@ test("no source can set a tuning value, and the error names the nearest setting"
   }
 });
 
-test("only the flag for tests overrides tuning values", () => {
+test("internal tuning values can be overridden only by a test-only flag, not by the config file or the environment", () => {
   const flag = (text: string): Given => ({ argv: [`--${TUNING_FLAG}`, text] });
   const json = '{"log.trimEntries":0}';
   const tuned = effectiveTuning(load(flag(json)));
@@ -147,7 +147,7 @@ test("only the flag for tests overrides tuning values", () => {
   assert.ok(!renderConfigReference().includes(TUNING_FLAG));
 });
 
-test("tuning values are derived from the settings that they depend on", () => {
+test("internal limits and timeouts are derived from the user's settings, such as the maximum key size", () => {
   const file = `
     limits: { keyBytesMax: 65535, pageItemsMax: 7, bodyBytesMax: 100000000 }
     timeouts: { bodyMs: 500 }
@@ -319,7 +319,7 @@ test("an address with credentials is rejected", () => {
   assert.match(rejection({ argv }), /advertise\.clientAddress/);
 });
 
-test("the reference names every setting with its default and environment name", () => {
+test("the configuration reference lists every setting with its environment variable and a description", () => {
   const page = renderConfigReference();
   for (const row of settings) {
     assert.ok(page.includes(`| \`${row.path}\` |`), row.path);
@@ -353,7 +353,7 @@ test("with little memory, the default queues and caches shrink to fit", () => {
   assert.equal(chosen.limits.memoryBudgetBytes, 200 * mebibyte, "what was set is taken");
 });
 
-test("with TLS, fewer connections are accepted by default", () => {
+test("the default connection limit is lower with TLS than without it", () => {
   const memoryBytes = 512 * 1_048_576;
   const env = { KVCLUSTER_TLS_CERTIFICATE_FILE: "cert.pem", KVCLUSTER_TLS_KEY_FILE: "key.pem" };
   const secure = load({ memoryBytes, env });

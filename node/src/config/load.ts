@@ -119,7 +119,7 @@ function nest(schema: TSchema, prefix: string, merged: ReadonlyMap<string, Given
   );
 }
 
-/** Reports whether others could connect to an address: no wildcard host, and no port 0. */
+/** Reports whether an address can be advertised: it has no wildcard host, and its port isn't 0. */
 function isReachable(hostPort: string): boolean {
   return !/^(0\.0\.0\.0|\[::\]|\[0*(:0*)+\]):/.test(hostPort) && !hostPort.endsWith(":0");
 }

@@ -9,7 +9,7 @@ import { mebibyte } from "./fields.ts";
 interface MemoryPart {
   /** The setting's default is the memory limit divided by this number. */
   readonly divisor: number;
-  /** If set and clients use TLS, the setting's default is the memory limit divided by this. */
+  /** If set and clients use TLS, the setting defaults to the memory limit divided by this. */
   readonly divisorWithTls?: number;
   /** The lowest value that the setting defaults to, however little memory there is. */
   readonly min: number;
@@ -17,7 +17,7 @@ interface MemoryPart {
 
 const parts: Readonly<Record<string, MemoryPart>> = {
   "limits.memoryBudgetBytes": { divisor: 4, min: 64 * mebibyte },
-  // An unauthenticated TLS handshake can take 250 KB, and a plain connection 20 KB.
+  // Allow fewer connections with TLS: a handshake can take 250 KB, and a plain connection 20 KB.
   "limits.connectionsMax": { divisor: mebibyte / 4, divisorWithTls: mebibyte, min: 256 },
   "storage.blockCacheBytes": { divisor: 32, min: 4 * mebibyte },
   "storage.writeBufferBytes": { divisor: 16, min: 8 * mebibyte },
@@ -33,7 +33,7 @@ export const memorySettings: readonly string[] = Object.keys(parts);
 export interface MemoryUse {
   /** The node's memory limit. */
   readonly memoryBytes: number;
-  /** Whether clients use TLS. */
+  /** Whether the node serves clients over TLS, which affects its memory defaults. */
   readonly isSecure: boolean;
 }
 

@@ -453,7 +453,7 @@ const backupSchema = section({
   }),
 });
 
-/** All settings of a node. */
+/** The schema of all of a node's settings. */
 export const configSchema = Type.Object(
   {
     name: text("Name of this node: a DNS label that is unique in the cluster.", {

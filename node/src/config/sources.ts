@@ -56,7 +56,7 @@ function flattenFile(
   }
 }
 
-/** Detects a misspelled section. Its keys are reported one by one, for better suggestions. */
+/** Whether an unknown setting looks like a misspelled section, whose keys are then reported. */
 function isUnknownSection(path: string, value: object): boolean {
   return path.split(".").length < 3 && Object.keys(value).length > 0;
 }
@@ -100,7 +100,7 @@ function parseText(setting: Setting, value: string): unknown {
   }
 }
 
-/** Returns invalid JSON as it is, so that validation reports it with its source. */
+/** Parses JSON. Invalid text is returned unchanged, so that validation reports it later. */
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -40,7 +40,7 @@ function memoryShare(divisor: number, minMiB: number, maxMiB: number): Rule {
   };
 }
 
-/** The size of a queue that writes pass through. It always holds the largest request. */
+/** Derives a write queue's size from the memory limit. It's at least the largest request. */
 function writeQueue(divisor: number): Rule {
   const share = memoryShare(divisor, 16, 64);
   return {
@@ -113,7 +113,7 @@ const rules = {
   backup: {
     /** Target size of an archive object: a log segment, or a part of a full backup. */
     objectBytes: memoryShare(128, 2, 4),
-    /** How often the leader replicates how far it has archived, and checks for new markers. */
+    /** How often the leader logs its backup progress, and checks the archive for takeovers. */
     checkpointMs: fixed(60_000, "backup.intervalMs"),
     /** How often the leader lists the whole archive, and deletes what has expired. */
     scanMs: fixed(3_600_000, "backup.retentionMs"),
@@ -152,7 +152,7 @@ const rules = {
     snapshotCatchupEntriesMax: derived("log.snapshotCatchupEntries", ({ log }) =>
       Math.max(100_000, log.snapshotCatchupEntries),
     ),
-    /** Size of the entries kept in case a follower falls behind. A restart reads them all. */
+    /** Bytes of Raft log kept for followers that fall behind. A restart reads all of it. */
     snapshotCatchupBytes: derived("log.snapshotCatchupEntries", ({ log }) =>
       Math.ceil(256 * MIB * Math.max(1, log.snapshotCatchupEntries / 10_000)),
     ),

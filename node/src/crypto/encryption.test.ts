@@ -58,7 +58,7 @@ function write(path: string, active: string, keys: Record<string, number>): void
   writeFileSync(path, JSON.stringify(content), { mode: 0o600 });
 }
 
-/** Starts encryption. @param sealingKey the cluster's key; default: the ring's active key */
+/** Starts encryption with `sealingKey`, or by default with the key ring's active key. */
 function start(
   { ring, use, logs }: Fixture,
   sealingKey?: SealingKey,
@@ -95,7 +95,7 @@ function rejects(act: () => unknown, code: CryptoErrorCode, message: RegExp): vo
   });
 }
 
-test("a key is durably recorded before it encrypts anything", (t) => {
+test("an encryption key's ID is recorded on disk at startup, before the key encrypts anything", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1, k2: 2 });
   start(at);
@@ -122,7 +122,7 @@ test("startup fails and names a missing key, and succeeds once the key is back",
   rejects(() => start(at), "KEY_MISSING", /lacks keys k1, k3, /);
 });
 
-test("a different ring, or a different key under a known ID, is rejected at startup", (t) => {
+test("a node doesn't start if its key ring was swapped for another, or an encryption key changed under the same ID", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   start(at);
@@ -218,7 +218,7 @@ test("retired keys may be removed from the ring, before and after a restart", (t
   rejects(() => start(at), "KEY_MISSING", /k1/);
 });
 
-test("a retired key is required again once the cluster encrypts with it", (t) => {
+test("an encryption key that was no longer needed is required at startup again once the cluster reuses it", (t) => {
   const [at, other] = [makeFixture(t), makeFixture(t)];
   write(at.ring, "k1", { k1: 1, k2: 2 });
   write(other.ring, "k2", { k2: 2 });
@@ -260,7 +260,7 @@ test("the key-use file is recreated if a crash interrupted its creation", (t) =>
   assert.equal(existsSync(`${at.use}.new`), false);
 });
 
-test("a value is re-encrypted only once, and a decryption failure is logged only once", (t) => {
+test("a value that already uses the current key isn't re-encrypted, and repeated decryption failures log once", (t) => {
   const at = makeFixture(t);
   write(at.ring, "k1", { k1: 1 });
   const encryption = start(at);
@@ -292,7 +292,7 @@ test("a node encrypts nothing until it has the cluster's exact encryption key", 
   assert.match(encryption.problem(), message, "another key with the same id");
 });
 
-test("a node that gets the cluster's key late encrypts with it, even if it isn't active", (t) => {
+test("a node switches to the cluster's encryption key once its key file has it, even if the file prefers another", (t) => {
   const [at, other] = [makeFixture(t), makeFixture(t)];
   write(at.ring, "k1", { k1: 1 });
   write(other.ring, "k2", { k1: 1, k2: 2 });
@@ -304,7 +304,7 @@ test("a node that gets the cluster's key late encrypts with it, even if it isn't
   assert.equal(keyIdOf(encryption.seal(bytes("a"), bytes("v"))), "k2");
 });
 
-test("a node that joined with the wrong ring encrypts nothing, and accepts the right one", (t) => {
+test("a node that joined with the wrong key ring refuses to encrypt values until it gets the cluster's key ring", (t) => {
   const cluster = makeFixture(t);
   write(cluster.ring, "k1", { k1: 1 });
   const leader = start(cluster);

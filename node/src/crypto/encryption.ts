@@ -69,7 +69,7 @@ export interface EncryptionStats extends Omit<CipherStats, "sealingKey"> {
   /** The ID of the key that encrypts new values, or null while this node can't encrypt. */
   readonly sealingKey: string | null;
   readonly ringId: string;
-  /** Id of the key that the ring names as active. */
+  /** The ID of the encryption key that the key ring file marks as active. */
   readonly activeKey: string;
   /** The IDs of the other keys that this node's stored values may need. */
   readonly olderKeys: readonly string[];
@@ -96,7 +96,7 @@ export class Encryption implements SealingKeys {
   #reloadFailures = 0;
   #reloadProblem: CryptoError | null = null;
   #olderKeys: readonly string[] = [];
-  /** Why a value could not be encrypted with the new key. */
+  /** The last error from re-encrypting a value during a key rotation. */
   #stuck = "";
 
   /**
@@ -134,13 +134,13 @@ export class Encryption implements SealingKeys {
     return this.#problem;
   }
 
-  /** Encrypts a value; see ValueCipher.seal. @throws CryptoError SEALING_KEY_MISSING */
+  /** Encrypts the value of the data key `keyName`. @throws CryptoError SEALING_KEY_MISSING */
   seal(keyName: Uint8Array, value: Uint8Array): Uint8Array {
     if (this.#problem !== "") throw new CryptoError("SEALING_KEY_MISSING", this.#problem);
     return this.#cipher.seal(keyName, value);
   }
 
-  /** Decrypts a value; see ValueCipher.open. */
+  /** Decrypts the stored value of the data key `keyName`. */
   open(keyName: Uint8Array, sealed: Uint8Array, scratch?: ArrayBuffer): Uint8Array {
     return this.#cipher.open(keyName, sealed, scratch);
   }
@@ -152,7 +152,7 @@ export class Encryption implements SealingKeys {
     return this.#fingerprints.make(this.#ring, keyId, { parameters, body });
   }
 
-  /** Reports whether a fingerprint belongs to a request; see RequestFingerprints.matches. */
+  /** Whether a request matches a stored keyed hash. Null if the hash's secret key was deleted. */
   isFingerprintOf(fingerprint: Uint8Array, parameters: string, body: Uint8Array): boolean | null {
     return this.#fingerprints.matches(this.#ring, fingerprint, { parameters, body });
   }
@@ -163,7 +163,7 @@ export class Encryption implements SealingKeys {
       if (privateFileVersion(this.#options.keyRingPath) !== this.#version) this.#reload();
     } catch (error) {
       if (!(error instanceof CryptoError)) throw error;
-      // A wrapped key isn't an error: the next poll picks up the key service's response.
+      // A key that the KMS hasn't decrypted yet isn't an error: the next poll tries again.
       if (error.code !== "KEY_WRAPPED") this.#reject(error);
     }
   }
@@ -230,7 +230,7 @@ export class Encryption implements SealingKeys {
     this.#keyUse.note(ring);
     if (this.#keyUse.isConfirmed) this.#cipher.replaceRing(ring);
     else {
-      // The previous ring may have been the wrong one, so discard everything derived from it.
+      // The previous key ring was never confirmed as correct, so discard what came from it.
       this.#cipher = new ValueCipher(ring);
       this.#fingerprints = new RequestFingerprints();
     }
@@ -247,11 +247,11 @@ export class Encryption implements SealingKeys {
     );
   }
 
-  /** Starts to encrypt with the cluster's key, if the ring has exactly that key. */
+  /** Switches to the encryption key that the cluster chose, if this node's key ring has it. */
   #follow(key: SealingKey): void {
     const isKnown = this.#ring.keys.has(key.id) && isSameKey(keyOf(this.#ring, key.id), key);
     if (isKnown) {
-      // Record the cluster's key as in use, in case it was marked as retired on this node.
+      // Record the cluster's encryption key as in use, in case this node had marked it retired.
       this.#keyUse.note(this.#ring, key.id);
       this.#keyUse.confirm();
       this.#cipher.sealWith(key.id);

@@ -8,8 +8,8 @@ const ALGORITHM = "aes-256-gcm";
 const TAG_LENGTH = { authTagLength: TAG_BYTES };
 
 /**
- * `header` is the nonce, followed by the additional data. `record` ends with a ciphertext as long
- * as `plain`, and its tag.
+ * An AES-GCM cipher. In its methods, `header` is the nonce followed by the additional data, and
+ * `record` ends with a ciphertext as long as `plain`, followed by its tag.
  */
 export interface Gcm {
   /** Encrypts `plain`, and writes the ciphertext and the tag to the end of `record`. */

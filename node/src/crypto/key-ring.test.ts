@@ -93,7 +93,7 @@ test("each mistake in a key ring is reported without revealing a key", () => {
   );
 });
 
-test("a key ring with a syntax error is rejected with the line number, but no quote", () => {
+test("the error for a key ring with bad syntax gives the line number, but none of the file's contents", () => {
   const broken = `version: 1\nkeys:\n  k1: "${KEY_1}\n`;
   rejects(() => parseKeyRing(broken, "f"), "KEY_RING_INVALID", /not JSON or YAML: \w+ in line \d/);
   const twice = `version: 1\nid: r\nactive: k1\nkeys:\n  k1: ${KEY_1}\n  k1: ${KEY_2}\n`;

@@ -44,7 +44,7 @@ export class KeyUse {
     if (existsSync(path)) this.#read();
   }
 
-  /** Records the ring of a restored node, which then never starts with another one. */
+  /** Records which encryption keys a restored node uses, so that it can't start with others. */
   static record(path: string, ring: KeyRing): void {
     const keyUse = new KeyUse(path);
     keyUse.note(ring);
@@ -59,7 +59,7 @@ export class KeyUse {
     return this.#isConfirmed;
   }
 
-  /** Durably records that the recorded ring is confirmed to be the cluster's. */
+  /** Durably records that this node's key ring has been confirmed to be the cluster's. */
   confirm(): void {
     if (this.#isConfirmed) return;
     this.#append(line(CONFIRMED));
@@ -91,9 +91,9 @@ export class KeyUse {
   }
 
   /**
-   * Durably records all keys of a ring that aren't recorded yet.
+   * Durably records the IDs of a key ring's encryption keys that aren't recorded yet.
    * @param sealing the key of the ring that encrypts values from now on
-   * @throws CryptoError KEY_RING_CHANGED, or KEY_MISSING with all IDs, once the ring is confirmed
+   * @throws CryptoError KEY_RING_CHANGED or KEY_MISSING, if it differs from the cluster's ring
    */
   note(ring: KeyRing, sealing: string = ring.active): void {
     const mismatch = this.#mismatch(ring);

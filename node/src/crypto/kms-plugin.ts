@@ -40,7 +40,7 @@ const UID = 2;
 export class KmsPlugin implements KeyService {
   readonly #socket: string;
 
-  /** @param socket the path of the plugin's Unix socket */
+  /** Creates a client of the KMS plugin that listens on the Unix socket at this path. */
   constructor(socket: string) {
     this.#socket = socket;
   }

@@ -19,7 +19,7 @@ import { CryptoError } from "./crypto-error.ts";
 
 const FILE_BYTES_MAX = 256 * 1024;
 const GROUP_AND_OTHERS = 0o077;
-/** A Secret mounted for a group (fsGroup) belongs to root and is readable by that group. */
+/** Permission bits forbidden on root's files. The group may read, as with a Secret's fsGroup. */
 const ROOT_FILE_FORBIDDEN = 0o037;
 
 /** A token that stays equal exactly as long as a path names the same, unchanged file. */

@@ -11,7 +11,7 @@ function ringOf(...names: readonly string[]): KeyRing {
 
 const content = { parameters: '["PUT"]', body: Buffer.from("value") };
 
-test("a fingerprint still matches after a key rotation, and matches only its own request", () => {
+test("a request's fingerprint still matches that request after an encryption key rotation, and matches no other", () => {
   const fingerprints = new RequestFingerprints();
   const made = fingerprints.make(ringOf("old"), "old", content);
   assert.equal(made.length, 16);

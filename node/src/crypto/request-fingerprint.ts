@@ -34,7 +34,7 @@ export class RequestFingerprints {
     return made;
   }
 
-  /** Whether a fingerprint matches a request, or null if its key is no longer in the ring. */
+  /** Whether a stored fingerprint is this request's. Null if its encryption key is gone. */
   matches(ring: KeyRing, made: Uint8Array, content: RequestContent): boolean | null {
     const tag = made.subarray(0, TAG_BYTES);
     const keyId = [...ring.keys.keys()].find((id) => this.#secretOf(ring, id).tag.equals(tag));

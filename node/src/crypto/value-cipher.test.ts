@@ -128,7 +128,7 @@ test("an unusually long key name is authenticated in full", () => {
   rejects(() => cipher.open(long, sealed), "RECORD_REJECTED");
 });
 
-test("a record from another ring is rejected, even if the key and its ID are the same", () => {
+test("a value can't be decrypted with a key ring that has a different ID, even if it contains the same key", () => {
   const sealed = new ValueCipher(ringOf("k1", { k1: 1 })).seal(bytes("a"), bytes("value"));
   const other = new ValueCipher(ringOf("k1", { k1: 1 }, "ring-2"));
   rejects(() => other.open(bytes("a"), sealed), "RECORD_REJECTED");

@@ -23,7 +23,7 @@ const SEALS_PER_SUBKEY_MAX = 2 ** 32;
 const TWO_POW_32 = 2 ** 32;
 /** Maximum number of cached subkeys for decryption. Each start of a node creates one. */
 const SUBKEYS_CACHED_MAX = 4096;
-/** Size of a fast subkey cache that needs no string key: about one entry for each member. */
+/** How many recently used decryption subkeys are cached for fast lookup: about one per member. */
 const SUBKEYS_RECENT_MAX = 8;
 
 /** The cipher's statistics since startup, for metrics. */
@@ -68,7 +68,7 @@ export class ValueCipher {
   #opened = 0;
   #rejected = 0;
 
-  /** Encrypts with the ring's active key until `sealWith` selects another. */
+  /** Creates a cipher that encrypts with the key ring's active key until `sealWith` is called. */
   constructor(ring: KeyRing, options: ValueCipherOptions = {}) {
     this.#sealsPerSubkeyMax = options.sealsPerSubkeyMax ?? SEALS_PER_SUBKEY_MAX;
     this.#ring = ring;

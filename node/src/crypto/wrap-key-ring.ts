@@ -37,7 +37,7 @@ export async function wrapKeyRing(path: string, service: KeyService): Promise<Ke
     keys,
     ...(replacedRecoveryKeys && { replacedRecoveryKeys }),
   } as const;
-  // Check the result by parsing it as the nodes will.
+  // Check the encrypted key ring by parsing it as the nodes will.
   await wrapped.whenOpened(() => parseKeyRing(JSON.stringify(ring), path, wrapped));
   return ring;
 }

@@ -151,7 +151,7 @@ test("a wrapped key is rejected under another ID, if damaged, or without a KMS",
   assert.throws(() => loadKeyRing(path), none);
 });
 
-test("a wrong response of the key service isn't cached", async () => {
+test("if the key service unwraps the wrong encryption key, the result isn't cached and the next attempt asks again", async () => {
   const responses = ["another key", "r\0k\0key"].map(text);
   const wrapped = new WrappedKeys({
     wrap: async (plain) => plain,

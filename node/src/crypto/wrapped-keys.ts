@@ -25,7 +25,7 @@ export class WrappedKeys {
   /** Why the last request to the service failed, and for which key. */
   #failure: { readonly text: string; readonly error: CryptoError } | null = null;
 
-  /** @param service the key service, or null if none is configured */
+  /** Decrypts keys with a key management service. @param service null if none is configured */
   constructor(service: KeyService | null) {
     this.#service = service;
   }
@@ -72,7 +72,7 @@ export class WrappedKeys {
   async #decrypt(service: KeyService, ref: KeyRef, text: string): Promise<void> {
     try {
       const plain = await service.unwrap(Buffer.from(text.slice(WRAPPED.length), "base64"));
-      // Validate the response before caching it, because a retry may return the right one.
+      // Validate the decrypted key before caching it, so that a bad KMS response can be retried.
       unbind(ref, Buffer.from(plain));
       const [oldest] = this.#opened.keys();
       if (this.#opened.size >= OPENED_MAX && oldest !== undefined) this.#opened.delete(oldest);

@@ -141,8 +141,8 @@ function demotionAfter(
 }
 
 /**
- * Records where the term of the last archiving leader ended, so that entries archived by a copy of
- * the cluster can be detected. Returns the new settings, or null if they don't change.
+ * Records the last log index of the term of the leader that last uploaded backups. Later entries
+ * uploaded in its name reveal a copy of the cluster. Returns null if the settings don't change.
  * @param end the last entry of the previous term
  */
 export function settingsAfterTerm(settings: ClusterSettings, end: number): ClusterSettings | null {
@@ -155,7 +155,7 @@ export function settingsAfterTerm(settings: ClusterSettings, end: number): Clust
   };
 }
 
-/** Whether a command may change keys or leases. A demoted store rejects those. */
+/** Whether a command may change keys or leases, so that a read-only store must reject it. */
 export function changesData(command: Command): boolean {
   switch (command.type) {
     case "idempotent":

@@ -69,7 +69,7 @@ test("a settings change that needs a newer version is rejected before it's appli
   assert.throws(() => decodeCommand(encoded), isFromTheFuture);
 });
 
-test("a settings change is ignored if the membership changed since the leader's check", () => {
+test("a change of cluster settings is ignored if the membership changed after the leader checked the members' support", () => {
   const present = { featureVersion: 2, sealingKey: null };
   const wanted = { featureVersion: 3, sealingKey };
   const view = viewOf(present);
@@ -78,7 +78,7 @@ test("a settings change is ignored if the membership changed since the leader's 
   assert.equal(settingsAfter(view, changeTo({ featureVersion: 1, sealingKey }, 5), 5), null);
 });
 
-test("an empty store that gets its first key needs no re-encryption", () => {
+test("setting the first encryption key of an empty store marks re-encryption as already finished", () => {
   const wanted = { featureVersion: 1, sealingKey };
   const empty = { ...viewOf({ featureVersion: 1, sealingKey: null }), revision: toRevision(1) };
   const done = { startedAt: 9, keysDone: 0, next: null, revision: 0, endedAtMs: 80 };

@@ -18,7 +18,7 @@ const FIRST_REVISION = 1;
 /** The settings of a new cluster. */
 export const FIRST_SETTINGS: ClusterSettings = { featureVersion: 1, sealingKey: null };
 
-/** @throws NewerVersionError when this binary doesn't support `needed` */
+/** Throws NewerVersionError if this binary doesn't support the feature version `needed`. */
 export function checkFeatureVersion(needed: number): void {
   if (needed > FEATURE_VERSION) {
     throw new NewerVersionError("feature version", needed, FEATURE_VERSION);
@@ -66,7 +66,7 @@ function changedSettings(
   const { reencryption, sealingKey } = view.settings;
   const isSame = isSameKey(sealingKey, settings.sealingKey);
   if (isSame && reencryption !== undefined) return { ...settings, reencryption };
-  // An empty store that gets its first key has no value to encrypt again.
+  // If an empty store gets its first encryption key, skip re-encryption: there are no values.
   const isFirstKey = sealingKey === null && settings.sealingKey !== null;
   if (isFirstKey && view.revision <= FIRST_REVISION) {
     return { ...settings, reencryption: nothingToReencrypt(view) };

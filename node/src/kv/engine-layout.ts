@@ -30,7 +30,7 @@ export const TAG_LEASE = 0x07;
 const TAG_LEASED_KEY = 0x08;
 export const TAG_IDEMPOTENCY = 0x09;
 export const TAG_PACKED_HISTORY = 0x0a;
-/** The first row tag that this version doesn't know. */
+/** One more than the highest row type (tag byte) that this version knows. */
 export const TAG_END = 0x0b;
 
 export const EVENT_KEY_BYTES = 13;
@@ -123,7 +123,7 @@ export function valueOwner(stored: Uint8Array): Uint8Array {
   return stored.subarray(1 + REVISION_BYTES);
 }
 
-/** Returns the key of a row that marks a large value for deletion with a history segment. */
+/** Returns the key of a row that has a large old value deleted when its history segment is. */
 export function supersededValueKey(segment: Revision, stored: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(HISTORY_SEGMENT_END + stored.length - 1);
   bytes.set(stored, HISTORY_SEGMENT_END - 1);
@@ -166,7 +166,7 @@ export interface HistoryPosition {
   /** The segment in which the record was superseded or the key was deleted. */
   readonly segment: Revision;
   readonly key: Uint8Array;
-  /** The revision that wrote the record or deleted the key. */
+  /** The revision at which this version of the key was written or deleted. */
   readonly revision: Revision;
 }
 

@@ -18,7 +18,7 @@ const ID_AT = 2;
 
 export type ReencryptCommand = Extract<Command, { readonly type: "reencrypt" }>;
 
-/** The log entry that is being applied, and the state before it. */
+/** What a re-encryption command reads: its log entry's index and time, and the current state. */
 export interface ReencryptionView {
   readonly index: number;
   readonly timestampMs: number;
@@ -63,14 +63,14 @@ export function reencryptionAfter(
   command: ReencryptCommand | { readonly type: "beginReencryption" },
 ): Reencryption | undefined {
   if (command.type === "beginReencryption") {
-    // Ignore the command if there is no key, or re-encryption with this key has already begun.
+    // Don't begin re-encryption if it has already begun, or the cluster has no encryption key.
     if (settings.reencryption !== undefined || settings.sealingKey === null) return undefined;
     const next = new Uint8Array(0);
     return { startedAt: index, keysDone: 0, next, revision: toRevision(0), endedAtMs: 0 };
   }
   const { reencryption } = settings;
   if (reencryption === undefined || !isNext(settings, command)) return undefined;
-  // Copy the key, because the command is a view that would keep a whole log block in memory.
+  // Copy the next key's bytes, because they're a view that keeps a whole log block in memory.
   const next = command.next === null ? null : new Uint8Array(command.next);
   const keysDone = reencryption.keysDone + command.keys;
   const isDone = next === null;

@@ -47,11 +47,11 @@ export function allPuts<C, R>(transaction: Transaction<C, R>): readonly Transact
   return allOperations(transaction).filter((one) => one.type === "put");
 }
 
-/** How `toLogged` converts the parts of a transaction. */
+/** Functions that convert each part of a transaction to its form in the Raft log. */
 interface Conversions<C, R> {
   readonly comparison: (comparison: C) => Transaction["comparisons"][number];
   readonly put: (put: TransactionPut) => TransactionOperation;
-  /** Converts a read. Returns null to leave it out of the log. */
+  /** Converts a transaction's read operation. Returns null to omit it from the Raft log entry. */
   readonly range: (read: R) => TransactionOperation | null;
 }
 

@@ -76,9 +76,9 @@ export interface Growth {
   readonly bytes: number;
 }
 
-/** A limit on a write's growth, which is set when the write comes close to a quota. */
+/** Limits how much a write may add to the store. It's set if a quota is nearly used up. */
 export interface LimitedGrowth {
-  /** Per-prefix limits. The write fails with CONFLICT if it would add more than these. */
+  /** The most that the write may add under each key prefix. Beyond it, it fails with CONFLICT. */
   readonly growthMax?: readonly Growth[];
 }
 
@@ -94,11 +94,11 @@ export type LeaseEnd = "expired" | "revoked";
 
 /** A lease in its stored form. */
 export interface StoredLease extends Lease {
-  /** Upper bound on the bytes written by deleting the lease's keys (`deletionBytesMax`). */
+  /** An upper bound on the bytes that deleting all of the lease's keys writes to the engine. */
   readonly keyBytes: number;
   /** The log index of the grant. It distinguishes the lease from an earlier one with this ID. */
   readonly grantedAt: number;
-  /** The lease clock time, in ms, since which the lease wasn't renewed, or null if unknown. */
+  /** Since when the lease wasn't renewed, in ms on the replicated clock. Null if unknown. */
   readonly idleSinceMs: number | null;
   /** In a sharded store, an interval around all keys that were ever attached to the lease. */
   readonly span?: Interval;
@@ -127,8 +127,8 @@ export interface MetadataComparison {
 }
 
 /**
- * The result of a comparison of values. The state machine can't decrypt, so the proposer compares.
- * The transaction fails with CONFLICT if the range has changed since then.
+ * The result of a transaction's value comparison, computed by the proposer as the state machine
+ * can't decrypt. The transaction fails with CONFLICT if the compared keys have changed since then.
  */
 export interface ComparedValues {
   readonly range: KeySpan;
@@ -142,8 +142,8 @@ export interface ComparedValues {
 export type Comparison = MetadataComparison | ComparedValues;
 
 /**
- * The log's form of a read at an explicit revision. It only makes the transaction fail if that
- * revision is compacted or in the future. Other reads aren't in the log.
+ * How a transaction's read at a given revision is stored in the Raft log. Applying it only fails
+ * the transaction if the revision is compacted or in the future. Other reads aren't logged.
  */
 export interface PastRead {
   readonly revision: Revision;
@@ -164,7 +164,7 @@ export interface TransactionPut extends PutOperation {
   readonly returnsPrevious: boolean;
   /** The transaction fails with KEY_NOT_FOUND if the key doesn't exist. */
   readonly mustExist?: boolean;
-  /** The key, which must exist, keeps its value (etcd's `ignore_value`). */
+  /** Whether the put leaves the existing key's value unchanged (etcd's `ignore_value`). */
   readonly keepsValue?: boolean;
   /**
    * For a put that keeps its value: `value` is a re-encrypted copy of the value at this
@@ -180,10 +180,10 @@ export type TransactionOperation<C = Comparison, R = PastRead> =
   | { readonly type: "delete"; readonly range: KeySpan; readonly returnsPrevious: boolean }
   | ({ readonly type: "range" } & R)
   | ({ readonly type: "transaction" } & Transaction<C, R>)
-  /** Fails the transaction if this branch runs. Replaces a put that the proposer has denied. */
+  /** Fails the transaction if this branch runs. It replaces a put that was denied in advance. */
   | { readonly type: "reject"; readonly code: CommandFailure };
 
-/** Limits on the ranges of a command. They're in the log so that all members use the same. */
+/** Size limits for a command's key ranges. They're in the log entry, so all members agree. */
 export interface RangeLimits {
   /** Maximum number of keys that are compared or deleted. */
   readonly keysMax: number;
@@ -217,8 +217,8 @@ export interface ClusterSettings {
 }
 
 /**
- * How a timeline began. `resume`: a store restored itself after it had lost its data. `snapshot`:
- * from a backup file. `branch`: from an outdated disk.
+ * How a backup history began. "resume": a store restored itself after it had lost its data.
+ * "snapshot": from a backup file. "branch": from an outdated disk.
  */
 export type TimelineOrigin =
   | "blank"
@@ -229,15 +229,15 @@ export type TimelineOrigin =
   | "recovery"
   | "branch";
 
-/** One history of a store in an archive. */
+/** A backup history: one unbranched sequence of a store's changes in the backup archive. */
 export interface Timeline {
-  /** The timeline's ID: shard 0's cluster ID, unless it has branched. Other shards have theirs. */
+  /** The ID of this backup history. It's shard 0's cluster ID, unless the history branched. */
   readonly id: string;
   readonly beganAtMs: number;
   /** The ID of the timeline that this one's data came from, or empty if there is none. */
   readonly parent: string;
   readonly origin: TimelineOrigin;
-  /** The last revision that this timeline has in common with its parent. */
+  /** The last revision that this backup history shares with the one it branched from. */
   readonly parentRevision: number;
   readonly firstRevision: number;
 }
@@ -249,9 +249,9 @@ export interface ArchiveProgress {
   /** The latest archived revision and time. */
   readonly revision: number;
   readonly timeMs: number;
-  /** The encryption keys that the archive needs, each with the index at which its use ended. */
+  /** The encryption keys that backups need, each with the log index at which it was retired. */
   readonly keys: readonly { readonly id: string; readonly until: number | null }[];
-  /** The encryption keys that earlier timelines may need. */
+  /** The encryption keys that backups from before a restore or a fork may need. */
   readonly inheritedKeys: readonly string[];
 }
 
@@ -260,23 +260,23 @@ export interface ArchiveState extends ArchiveProgress {
   /** The archiving cluster's ID. After a restore, it's the old ID until archiving begins. */
   readonly clusterId: string;
   readonly timeline: Timeline;
-  /** On shard 0: the cluster IDs of the other shards that archived to the parent timeline. */
+  /** On shard 0: the cluster IDs of the other shards in the backup history that this continues. */
   readonly inheritedShards: readonly string[];
-  /** The latest leaders that could upload, oldest first, and the last entry of each one's term. */
+  /** The recent leaders that could upload backups, oldest first, with each term's last index. */
   readonly writers: readonly { readonly id: string; readonly end: number | null }[];
-  /** The term of the last leader that has compared the cluster with its archive, or has tried. */
+  /** The last Raft term whose leader has tried to check the cluster against its backups. */
   readonly checkedTerm: number;
   /** Whether a standby was promoted in this cluster's place. */
   readonly isReplaced: boolean;
   /** The ID of a pending request to make a read-only store writable again, or empty if none. */
   readonly cancellation: string;
-  /** The origin and parent revision that a restore sets for the new cluster's timeline. */
+  /** Where a restored cluster's data came from, to be recorded in its new backup history. */
   readonly restored: Pick<Timeline, "origin" | "parentRevision"> | null;
 }
 
-/** A change of the backup state. A step with a `term` is ignored in any other term. */
+/** A command that changes the backup state. If it names a Raft term, it applies only in that. */
 export type ArchiveStep =
-  /** Begins a new backup history, unless the history that it continues is no longer current. */
+  /** Begins a new backup history, unless the cluster has already left the one that it follows. */
   | {
       readonly type: "begin";
       readonly term: number;
@@ -302,11 +302,11 @@ export type ArchiveStep =
   | { readonly type: "demote" }
   /** Makes a store read-only because a standby has replaced it. */
   | { readonly type: "fence" }
-  /** Requests the end of a demotion. The store stays read-only until `resume`. */
+  /** Requests that a demoted (read-only) store become writable. `resume` completes it. */
   | { readonly type: "cancel"; readonly cancellation: string }
-  /** Makes the store writable again, if the request with this ID is still pending. */
+  /** Makes a read-only store writable, if the request for that with this ID is still pending. */
   | { readonly type: "resume"; readonly cancellation: string }
-  /** Makes the store writable at once. If a standby has replaced it, `clearsFence` must be set. */
+  /** Makes the store writable at once. This needs `clearsFence` if a standby has taken over. */
   | { readonly type: "promote"; readonly clearsFence: boolean };
 
 /** The progress of an import from etcd (apply/import.ts). */
@@ -318,14 +318,14 @@ export interface ImportState {
   readonly sequence: number;
   /** Whether the import is running. Meanwhile, other writes fail and leases don't expire. */
   readonly isActive: boolean;
-  /** Whether the records at the `base` revision are still being loaded. */
+  /** Whether the import is still loading the keys as of its first revision, `base`. */
   readonly isLoading: boolean;
-  /** The latest imported revision, and how many of its changes have been replayed. */
+  /** The latest revision imported from etcd, and how many of its changes have been replayed. */
   readonly revision: Revision;
   readonly changes: number;
   /** The revision at which the imported history starts. */
   readonly base: Revision;
-  /** When an import reloads its keys, the last revision fully imported. Records must be newer. */
+  /** The last fully imported revision before keys were reloaded. Reloaded keys must be newer. */
   readonly floor: Revision;
 }
 
@@ -345,9 +345,9 @@ export interface ImportedLease {
 export type ImportStep =
   /** Starts an import. The store must have had no writes, except imports from `source`. */
   | { readonly type: "begin"; readonly source: string }
-  /** Skips the import ahead to a later revision and compacts there. The keys are loaded next. */
+  /** Skips the import ahead to a later revision and compacts there, before keys are reloaded. */
   | { readonly type: "rebase"; readonly revision: Revision }
-  /** Sets records as of the base revision, without events. */
+  /** An import step that stores keys as of the import's first revision, without watch events. */
   | { readonly type: "load"; readonly changes: readonly ImportedChange[] }
   /** Replays etcd's changes, each at its original revision, up to `revision`. */
   | {
@@ -361,7 +361,7 @@ export type ImportStep =
 /** One step of an import. It takes effect only directly after the step `sequence - 1`. */
 export interface ImportCommand {
   readonly type: "import";
-  /** Identifies the sender, to distinguish its retry from the step of a second sender. */
+  /** Identifies the importing process, to tell its retries from another importer's steps. */
   readonly run: string;
   readonly sequence: number;
   readonly step: ImportStep;
@@ -369,9 +369,9 @@ export interface ImportCommand {
 
 /** The data that one copy step of a move has read from the source shard. */
 export interface CopiedBatch {
-  /** The position at which the next copy step starts. */
+  /** Where the next batch resumes copying a key range from one shard to another. */
   readonly cursor: CopyCursor;
-  /** The current records, one for each key. Version 0 means that the key no longer exists. */
+  /** The copied keys' current records, one for each key. Version 0 marks a deleted key. */
   readonly changes: readonly ImportedChange[];
   readonly records: readonly IdempotencyRecord[];
 }
@@ -382,12 +382,12 @@ export type ShardStep =
   | { readonly type: "configure"; readonly shard: number; readonly map: ShardMap }
   /** Raises the shard's revision, so that all of its later writes are above `revision`. */
   | { readonly type: "advance"; readonly revision: number }
-  /** Compacts the history, and drops past ownerships of ranges that have no history left. */
+  /** Compacts the history, and forgets formerly owned key ranges whose history is all gone. */
   | { readonly type: "forget"; readonly revision: number }
   /** In a recovery, drops the shard's history and moves, and makes it own exactly `ranges`. */
   | {
       readonly type: "reset";
-      /** The fingerprint of the shard state that the reset was planned for. */
+      /** A hash of the shard's state when the reset was planned, to detect later changes. */
       readonly expected: string;
       readonly ranges: readonly Interval[];
       readonly revision: number;
@@ -397,7 +397,7 @@ export type ShardStep =
     }
   /** On the target shard: starts to copy the moving range. */
   | { readonly type: "begin"; readonly move: Move }
-  /** On the target shard: stores a copied batch that follows `steps` earlier ones. */
+  /** A range move's step on the target shard: stores a batch of keys, after `steps` others. */
   | {
       readonly type: "copy";
       readonly move: number;
@@ -406,11 +406,11 @@ export type ShardStep =
     }
   /** On the source shard: starts to reject writes to the moving range. */
   | { readonly type: "freeze"; readonly move: Move }
-  /** On the source shard: accepts writes to the moving range again, if blocked at `revision`. */
+  /** Unblocks writes to a moving range on its source shard, if they were blocked at `revision`. */
   | { readonly type: "thaw"; readonly revision: number }
   /** On the source shard: cancels the move for good. */
   | { readonly type: "cancel"; readonly move: number }
-  /** On the source shard: gives up the range, if the copy has all writes before the freeze. */
+  /** On the source shard: hands over a moving range, if the target has copied all its writes. */
   | {
       readonly type: "release";
       readonly move: Move;
@@ -428,22 +428,20 @@ export type ShardStep =
   | { readonly type: "pause" }
   /** Ends the backup pause that began at `revision`. Fails if it has already ended. */
   | { readonly type: "resume"; readonly revision: number }
-  /** On shard 0: records that the lease may get keys in `span`. */
+  /** On shard 0: records that keys in the range `span` may be attached to the lease. */
   | { readonly type: "widenLease"; readonly lease: bigint; readonly span: Interval }
-  /** Deletes an ended lease's keys on this shard, unless one was attached after `grantedAt`. */
+  /** Deletes this shard's keys of an ended lease, unless one was attached after `grantedAt`. */
   | { readonly type: "endGuest"; readonly lease: bigint; readonly grantedAt: number };
 
 /** The progress of re-encrypting all values with the cluster's current encryption key. */
 export interface Reencryption {
-  /** The log index at which it began. Later entries store values only with the current key. */
+  /** The log index at which re-encryption began. Later entries use only the current key. */
   readonly startedAt: number;
   /** Number of keys processed so far. */
   readonly keysDone: number;
   /** The first key whose current value isn't re-encrypted yet, or null when all are done. */
   readonly next: Uint8Array | null;
-  /**
-   * The store's revision at completion. Values that were superseded by then weren't re-encrypted.
-   */
+  /** The revision when re-encryption ended. Versions superseded by then keep the old key. */
   readonly revision: Revision;
   /** The leader's time at completion, in ms since 1970. */
   readonly endedAtMs: number;
@@ -461,11 +459,11 @@ export interface ReencryptedValue {
 export interface IdempotencyMark {
   /** 16 bytes, derived from the idempotency key and the caller's identity. */
   readonly id: Uint8Array;
-  /** A 16-byte fingerprint that only an identical request has. Not interpreted here. */
+  /** A 16-byte hash of the request, to detect the reuse of an idempotency key for another one. */
   readonly fingerprint: Uint8Array;
   /**
-   * One of the request's keys, so that the idempotency record moves between shards with that key.
-   * The special value `LAST` means that it never moves. If absent, every move copies the record.
+   * A data key of the request. When that key moves to another shard, so does the idempotency
+   * record. With `LAST`, the record never moves. If absent, every range move copies it.
    */
   readonly key?: string;
 }
@@ -531,7 +529,7 @@ export type Command =
   | {
       readonly type: "revokeLease";
       readonly lease: bigint;
-      /** If set, it's not empty, and each key needs one of these prefixes (CONDITION_FAILED). */
+      /** Prefixes (one or more) that must cover all of the lease's keys, or CONDITION_FAILED. */
       readonly prefixes?: readonly Uint8Array[];
     }
   /**
@@ -546,8 +544,8 @@ export type Command =
       readonly grantedAt: number;
     }
   /**
-   * Advances the lease clock to `clockMs`, marks some leases as idle since then, and removes that
-   * mark from others (replica/leases/lessor.ts). Does nothing in an entry of another term.
+   * Advances the replicated lease clock to `clockMs`, and records which leases are idle (not
+   * renewed) or were renewed (replica/leases/lessor.ts). Ignored unless the entry has `term`.
    */
   | {
       readonly type: "checkpointLeases";
@@ -562,7 +560,7 @@ export type Command =
       readonly mark: IdempotencyMark;
       readonly command: RetryableCommand;
     }
-  /** Always fails. Inside `idempotent`, it keeps retries of a rejected request from applying. */
+  /** A command that always fails. Stored under an idempotency key, it makes retries fail too. */
   | { readonly type: "reject"; readonly code: CommandFailure }
   /** Discards the history before `revision`. Reads there then fail with REVISION_COMPACTED. */
   | { readonly type: "compact"; readonly revision: Revision }
@@ -590,14 +588,14 @@ export type Command =
       readonly from: Uint8Array;
       /** The key at which the next part starts, or null if this part reaches the last key. */
       readonly next: Uint8Array | null;
-      /** The number of keys between `from` and `next`. */
+      /** The number of keys that this re-encryption step has scanned. */
       readonly keys: number;
       readonly values: readonly ReencryptedValue[];
     };
 
 /** Who proposed a command, so that the proposing node can respond to its client after apply. */
 export interface CommandHeader {
-  /** A random 48-bit number for each run of a process, so that results never reach a later run. */
+  /** A random 48-bit ID of the proposing process, so that a restarted one ignores old results. */
   readonly origin: number;
   /** Numbers a process's proposals. It has 64 bits, because 32 would overflow within days. */
   readonly sequence: number;
@@ -659,7 +657,7 @@ export type CommandFailure =
   /** The lease is full: it has as many keys as one command can delete. */
   | "LEASE_FULL"
   | "TOO_MANY_LEASES"
-  /** A quota is exceeded. A node decides this before proposing, so only `reject` carries it. */
+  /** A quota is exceeded. It's checked before proposing, so only `reject` commands have it. */
   | "QUOTA_EXCEEDED"
   /** A value is encrypted with a key that the cluster has replaced. */
   | "SEALING_KEY_REPLACED"
@@ -668,7 +666,7 @@ export type CommandFailure =
   | "IMPORT_IN_PROGRESS"
   | "IMPORT_CONFLICT"
   | "IMPORT_INVALID"
-  /** This shard doesn't own the keys, or has frozen them. The router retries. */
+  /** This shard doesn't own the keys, or blocks writes to them for now. The router retries. */
   | "WRONG_SHARD"
   | "REVISION_COMPACTED"
   | "REVISION_IN_FUTURE";

@@ -78,7 +78,7 @@ function subtract(range: KeySpan, writes: readonly Written[]): readonly KeySpan[
   return [...gaps, { start, end: range.end }];
 }
 
-/** Whether `key` sorts after every key of the span. */
+/** Whether `key` sorts after every key of the given single key or key range. */
 export function endsBefore({ start, end }: KeySpan, key: Uint8Array): boolean {
   return end === null ? compareKeys(start, key) < 0 : end.length > 0 && compareKeys(end, key) <= 0;
 }

@@ -15,7 +15,7 @@ const REPORTER = "Only the leader reports it.";
 
 type Read = (status: ShardBackupStatus) => number | null | undefined;
 
-/** Wraps a metric so that a new leader omits it until it has listed the archive. */
+/** Wraps a backup metric so that it's omitted until the leader has listed the archive. */
 function listed(read: Read): PulledMetric["read"] {
   return ({ backup }) => single(backup?.status?.isListed ? read(backup.status) : null);
 }

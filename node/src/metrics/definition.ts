@@ -92,7 +92,7 @@ function inUnit(unit: MetricUnit) {
   };
 }
 
-/** These helpers define a metric in a unit: a counter if named `…_total`, or else a gauge. */
+/** Metric constructors, one per unit. A name ending in `_total` makes a counter, others a gauge. */
 export const items: ReturnType<typeof inUnit> = inUnit("items");
 export const entries: typeof items = inUnit("entries");
 export const bytes: typeof items = inUnit("bytes");

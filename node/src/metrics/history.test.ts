@@ -53,7 +53,7 @@ test("the metric history has a rate for each interval, and keeps an hour of them
   assert.equal(history.read(60_000, 0).everyMs, spanLengthsMs[1]);
 });
 
-test("totals are read only when an interval ends, and a clock set back does no harm", () => {
+test("the metric history samples its counters once per interval, and records nothing when the clock goes back", () => {
   const history = new MetricHistory();
   let reads = 0;
   const read = (): Totals => {
@@ -68,7 +68,7 @@ test("totals are read only when an interval ends, and a clock set back does no h
   assert.deepEqual(history.read(0, 0).at, [5_000, 6_000]);
 });
 
-test("the leader log records only changes, up to its size limit", () => {
+test("the history of leaders gets an entry only when the leader changes, and has a maximum length", () => {
   const log = new LeaderLog();
   log.tick({ at: 1, term: 1, leader: "node-1" });
   log.tick({ at: 2, term: 1, leader: "node-1" });

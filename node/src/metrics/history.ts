@@ -152,7 +152,7 @@ class Ring {
 export class MetricHistory {
   readonly #rings: readonly Ring[] = spanLengthsMs.map((everyMs) => new Ring(everyMs));
 
-  /** Records the intervals that have ended. @param read called only if one has ended */
+  /** Stores a metrics sample for each interval that has ended. Calls `read` only if one has. */
   tick(nowMs: number, read: () => Totals): void {
     const due = this.#rings.filter((ring) => ring.isDue(nowMs));
     if (due.length === 0) return;

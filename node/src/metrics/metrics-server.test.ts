@@ -55,7 +55,7 @@ test("the health check endpoints respond with the status that the node reports",
   assert.deepEqual([ready.status, await ready.json()], [503, { path: "/readyz", verbose: false }]);
 });
 
-test("the metrics port rejects other paths and methods, and closes after a body", async () => {
+test("the metrics port rejects other paths and methods, and closes the connection if a request has a body", async () => {
   await using running = await start();
   assert.equal((await fetch(`${running.url}/v1/kv/a`)).status, 404);
   assert.equal((await fetch(`${running.url}/metrics/`)).status, 404);

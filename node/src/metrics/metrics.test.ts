@@ -40,7 +40,7 @@ test("each metric has its documented labels, with only a few values", async () =
   }
 });
 
-test("metrics report the values of the node's components, in their named units", async () => {
+test("each Prometheus metric reports the node's current value, in the unit that the metric's name states", async () => {
   const page = parseExposition(await createMetrics(makeSources(() => leaderStatus)).render());
   const value = (name: string, labels = ""): number | undefined =>
     page.get(name)?.samples.get(name + labels);

@@ -143,7 +143,7 @@ function register(registry: Registry, doc: MetricDoc, read: () => readonly Sampl
       ...shared,
       collect: () => {
         counter.reset();
-        // `reset` leaves an unlabeled counter at zero, which would look like a real value.
+        // Remove the zero that `reset` leaves in an unlabeled counter. It would look like data.
         if (doc.labels.length === 0) counter.remove();
         for (const { labels, value } of read()) counter.inc({ ...labels }, value);
       },

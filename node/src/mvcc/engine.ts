@@ -42,9 +42,9 @@ export interface EngineIterator {
   /** Skips up to `rowsMax` rows, and returns how many it skipped. */
   skip(rowsMax: number): number;
   /**
-   * Skips at most a few thousand deleted rows, and returns false if more follow. `next` would block
-   * until it has skipped them all, which takes seconds after a large delete. RocksDB can only pause
-   * with the native add-on, in a forward iterator with `sharesMemory`.
+   * Advances the iterator past at most a few thousand deleted rows, and returns false if more
+   * follow. This avoids blocking for seconds after a large delete. With RocksDB, the limit works
+   * only with the native add-on, in a forward iterator with `sharesMemory`.
    */
   skipDeleted(): boolean;
   /**
@@ -65,8 +65,8 @@ export interface EngineBatch {
   /** Adds a range tombstone for [start, end) to the batch. `start` must be before `end`. */
   deleteRange(start: Uint8Array, end: Uint8Array): void;
   /**
-   * Adds one to a counter (64 bits, little-endian) without reading it. Unlike a put of the total,
-   * this reveals an earlier batch that was lost.
+   * Adds one to a counter (64 bits, little-endian) without reading it. If an earlier write batch
+   * was lost, the counter ends up too low, which reveals the loss.
    */
   increment(key: Uint8Array): void;
   /** The number of puts, deletes and increments in the batch. */
@@ -75,7 +75,7 @@ export interface EngineBatch {
   readonly bytes: number;
 }
 
-/** Fills an empty engine. Until `finish`, any of the rows may be missing. */
+/** Bulk-loads rows into an empty database. They may not be visible until the load finishes. */
 export interface EngineLoader {
   /** Adds a row, and copies its bytes at once. Keys must be in ascending order. */
   put(key: Uint8Array, value: Uint8Array): void;

@@ -5,7 +5,7 @@
 import { DecodeError, NewerVersionError } from "../codec/index.ts";
 import { RAFT_GROUP } from "../raft/index.ts";
 
-/** Determines the exit code of the process and its last log line. */
+/** The kinds of storage error. The kind decides the process's exit code and last log line. */
 export type StorageErrorCode =
   /** Data on disk is damaged. The message names the file and, if known, the offset. */
   | "CORRUPT"

@@ -62,7 +62,7 @@ function name(text: string): Uint8Array {
 }
 
 export const STATS_KEY: Uint8Array = name("s");
-/** The key of the batch counter. A smaller count than in the stats means a batch was lost. */
+/** The row that counts write batches. If it's below the count in the stats, a batch was lost. */
 export const BATCHES_KEY: Uint8Array = name("n");
 export const HISTORY_SIZES_KEY: Uint8Array = name("e");
 export const CONFIGURATION_KEY: Uint8Array = name("c");
@@ -71,7 +71,7 @@ export const SETTINGS_KEY: Uint8Array = name("f");
 export const IDEMPOTENCY_KEY: Uint8Array = name("t");
 const CHECKPOINT_PREFIX: Uint8Array = name("h");
 
-/** The storage range of the hash checkpoints. It's a ring, so new ones overwrite old ones. */
+/** The storage keys of the recorded state hashes. New hashes overwrite the oldest ones. */
 const CHECKPOINT_RANGE: { readonly start: Uint8Array; readonly end: Uint8Array } = {
   start: CHECKPOINT_PREFIX,
   end: name("i"),
@@ -189,7 +189,7 @@ export function decodeSettings(bytes: Uint8Array): ClusterSettings {
   return decode(settingsFormat, bytes);
 }
 
-/** The replicated clock, and the range of idempotency records that exist. */
+/** The clock that expires idempotency records, and the numbers of the records that exist. */
 export interface IdempotencyStats {
   /** The latest leader time at which a record was created. It never goes backwards. */
   clockMs: number;
@@ -235,7 +235,7 @@ export class HashCheckpoints {
     return checkpoints;
   }
 
-  /** The newest checkpoint; null before the first. */
+  /** The most recently recorded state hash with its log index, or null if there is none yet. */
   get latest(): HashCheckpoint | null {
     return this.#latest;
   }
@@ -245,7 +245,7 @@ export class HashCheckpoints {
     return this.#hashes.get(index);
   }
 
-  /** Records the hash after `index` if that is a checkpoint. @returns the row to write, or null */
+  /** Records the state hash at every checkpoint index. Returns the row to write, or null. */
   maybeNote(
     index: LogIndex,
     hash: number,
@@ -257,7 +257,7 @@ export class HashCheckpoints {
     return { key: checkpointKey(index), value: encode(checkpointFormat, checkpoint) };
   }
 
-  /** Rejects a checkpoint after `appliedIndex`, which means that two states' rows were mixed. */
+  /** Reports corruption if a stored state hash is for a log index beyond `appliedIndex`. */
   assertNotAfter(appliedIndex: LogIndex, path: string): void {
     if (this.#latest === null || this.#latest.index <= appliedIndex) return;
     throw corrupt(path, `hash at entry ${this.#latest.index}, but applied only ${appliedIndex}`);

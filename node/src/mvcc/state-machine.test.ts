@@ -67,7 +67,7 @@ test("entries must follow the applied index without a gap, a repeat or an older 
   assert.throws(() => state.apply([older], ORIGIN), /term 1 cannot follow/);
 });
 
-test("results are returned only for commands that this process proposed", () => {
+test("applying log entries returns results only for the commands that this process proposed", () => {
   const { state } = open();
   const { proposalResults } = state.apply(
     [commandEntry(1, put("a", "1"), ORIGIN), commandEntry(2, put("a", "2"), ORIGIN + 1)],
@@ -199,7 +199,7 @@ test("a state with rows but no metadata is rejected as an unfinished import", ()
   assert.throws(() => StateMachine.open(engine), isCorrupt(/has data but no applied index/));
 });
 
-test("a background sync is due after enough bytes, and any sync resets the count", () => {
+test("the state machine asks for a background disk sync after a set number of bytes written since the last sync", () => {
   const engine = new MemoryEngine();
   const options = { ...STATE_MACHINE_DEFAULTS, writeBackBytes: 10_000 };
   const state = StateMachine.open(engine, options);
@@ -240,13 +240,13 @@ function reloaded(): ReturnType<typeof open> {
   return { engine, state };
 }
 
-test("a record that an import reloads stays in the history after its deletion", () => {
+test("a key that an import wrote a second time is still readable at a past revision after it's deleted", () => {
   const { engine, state } = reloaded();
   applyAll(state, remove("a"));
   assert.equal(readerOf(engine).getAt(bytes("a"), toRevision(10)).type, "found");
 });
 
-test("a compaction keeps a large value that an import stored, deleted and stored again", () => {
+test("a compaction keeps the current value of a key that an import wrote, deleted and wrote again", () => {
   const { engine, state } = reloaded();
   while (state.isCompactionPending) state.removeCompacted();
   assert.equal(readerOf(engine).getAt(bytes("a"), null).type, "found");

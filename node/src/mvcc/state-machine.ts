@@ -76,7 +76,7 @@ export interface StateMachineOptions extends EffectsOptions {
    * A step takes a few milliseconds.
    */
   readonly valuesPerStep: number;
-  /** A compaction that removes this much history frees its disk space at once. */
+  /** A compaction that removes at least this many bytes reclaims their disk space at once. */
   readonly largeCompactionBytes: number;
   /** Maximum payload of a snapshot chunk. */
   readonly snapshotPayloadBytes: number;
@@ -255,7 +255,7 @@ export class StateMachine {
     this.#bytesAhead = 0;
   }
 
-  /** Whether so much is unsynced that `sync` would be slow. */
+  /** Whether enough unsynced data has piled up that a background sync should start. */
   get isWriteBackDue(): boolean {
     return this.#bytesAhead >= this.#options.writeBackBytes;
   }
@@ -274,7 +274,7 @@ export class StateMachine {
     return this.#effects.historyBeyond(bytesMax);
   }
 
-  /** Everything that was superseded before this revision has been deleted from disk. */
+  /** Key versions that were overwritten before this revision have been deleted from disk. */
   get removedRevision(): number {
     return this.#effects.stats.removedRevision;
   }
@@ -450,7 +450,7 @@ function* prefetchGroups(entries: Iterable<Entry>, keysMax: number) {
     group.push({ entry, decoded });
     if (decoded === null) continue;
     for (const key of keysRead(decoded.command)) keys.push(key);
-    // Also limit the number of commands, because those without keys take memory too.
+    // End a group at a maximum number of keys or of commands, as keyless commands use memory too.
     if (Math.max(keys.length, group.length) < keysMax && !readsRange(decoded.command)) continue;
     yield { group, keys };
     group = [];
@@ -478,12 +478,12 @@ function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
   }
 }
 
-/** An origin that matches no command's header, so that `apply` collects no results. */
+/** A proposer ID that no command has. Applying entries with it collects no results. */
 export const NO_ORIGIN = -1;
 
 /**
- * Returns the entries after the applied index of `state`, as many as fit in memory at once, or null
- * to end the replay.
+ * Supplies log entries for an offline replay: those after the applied index of `state`, as many as
+ * fit in memory at once, or null to end the replay.
  */
 export type NextEntries = (
   state: StateSummary,
@@ -507,7 +507,7 @@ export async function replay(engine: Engine, next: NextEntries): Promise<StateSu
         `the state diverged from the other members at entry ${divergence.index}`,
       );
     }
-    // Native buffers are freed, and signals are handled, only between turns of the event loop.
+    // Yield to the event loop, so that Node can free native buffers and handle signals.
     await nextTurn();
   }
   state.sync();

@@ -83,7 +83,7 @@ class Call {
     return *static_cast<T*>(object);
   }
 
-  // Hands an object to the garbage collector.
+  // Wraps a C++ object in a JavaScript value, and deletes it when that value is garbage collected.
   template <typename T>
   napi_value Wrap(std::unique_ptr<T> object) const {
     napi_value result;
@@ -131,7 +131,7 @@ napi_property_descriptor Export(const char* name) {
   return {name, nullptr, callback, nullptr, nullptr, nullptr, napi_enumerable, nullptr};
 }
 
-// AES-256-GCM
+// Encryption and decryption with AES-256-GCM.
 
 constexpr size_t kKeyBytes = 32, kNonceBytes = 12, kTagBytes = 16;
 
@@ -278,7 +278,7 @@ struct Lookups {
       }
       return count;
     };
-    // If no thread can be started, std::async defers the work instead.
+    // Run the work on several threads. If one can't start, std::async runs its share in get().
     std::vector<std::future<long>> others;
     while (others.size() + 1 < threads) others.push_back(std::async(work));
     long count = work();
@@ -321,7 +321,7 @@ struct Scan final : Closable {
   // The scan's database. The pointer is valid while the iterator exists.
   Database* database = nullptr;
   std::unique_ptr<rocksdb::Iterator> iterator;
-  // The iterator advances as late as possible, because it may have to skip many tombstones.
+  // Whether the current row was returned. Advancing is deferred, as tombstones make it slow.
   bool is_row_returned = false;
 
   ~Scan() { Close(); }
@@ -340,7 +340,7 @@ struct Scan final : Closable {
     return *iterator;
   }
 
-  // Moves towards the next row. Returns false if it has paused among tombstones.
+  // Advances the iterator. Returns false if it paused among tombstones before finding a row.
   bool Step() {
     if (std::exchange(is_row_returned, false)) {
       Rows().Next();
@@ -354,7 +354,7 @@ struct Scan final : Closable {
 
   bool IsPaused() const { return !Rows().Valid() && iterator->status().IsIncomplete(); }
 
-  // Moves to the next row. False at the end or, except for the first row, at a pause in tombstones.
+  // Moves to the next row. False at the end, or if a later row is behind too many tombstones.
   bool Advance(bool is_first) {
     while (!Step()) {
       if (!is_first) return false;

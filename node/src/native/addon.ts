@@ -28,7 +28,7 @@ export interface CipherAddon {
  * open. In a packed list, each item has a length prefix (int32, little-endian; -1: missing).
  */
 export interface StorageAddon {
-  /** Returns the packed values of packed keys. It stops early after `msMax` (0: no limit). */
+  /** Reads many keys, packed in one buffer like the result. Stops after `msMax`, unless 0. */
   getMany(database: bigint, keys: Uint8Array, msMax: number): Buffer;
   /** Creates an iterator that stops before `end`. */
   openScan(database: bigint, end: Uint8Array, fillsCache: 0 | 1): Scan;
@@ -51,7 +51,7 @@ export interface StorageAddon {
   ingestTable(database: bigint, table: Table): void;
   /** Waits for the thread that writes the table file, and ignores its result. */
   closeTable(table: Table): void;
-  /** Flushes the memtables in the background. With `waits` 1, it returns when that is done. */
+  /** Starts flushing the memtables. If `waits` is 1, it blocks until the flush is done. */
   startFlush(database: bigint, waits: 0 | 1): void;
   /** Changes options (`name=value;name=value`) of a database that nothing has used yet. */
   reopen(database: bigint, options: Uint8Array): void;

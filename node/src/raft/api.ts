@@ -67,7 +67,7 @@ export type Input =
   | {
       readonly type: "message";
       readonly message: Message;
-      /** If set, an invalid message is ignored. Otherwise it fails an assertion. */
+      /** If true, an invalid message is ignored. If false, it fails an assertion. */
       readonly isUntrusted?: boolean;
     }
   /**
@@ -114,7 +114,7 @@ export type Input =
   | { readonly type: "entriesRead"; readonly to: NodeId; readonly entries: readonly Entry[] }
   /** The connection to a peer broke: go back to probing it. */
   | { readonly type: "unreachable"; readonly nodeId: NodeId }
-  /** This node's state has diverged. It keeps voting and acknowledging, but never leads. */
+  /** Bars this node from leading because its data has diverged. It still votes and replicates. */
   | { readonly type: "barFromLeading" };
 
 /** Data to write in one durable step, in this order, before `messagesAfterWrite` are sent. */
@@ -154,7 +154,7 @@ export interface EntriesToRead {
   readonly bytesMax: number;
 }
 
-/** What the driver must do after a step. All lists are in order and may be empty. */
+/** The I/O that the Raft core's caller must do after a step, like `Ready` in etcd-io/raft. */
 export interface Effects {
   readonly write: LogWrite | null;
   /** Messages that may be sent at once, in parallel with the write (thesis §10.2.1). */
@@ -167,7 +167,7 @@ export interface Effects {
   readonly rejected: readonly Rejection[];
   readonly reads: readonly ReadGrant[];
   readonly entriesToRead: readonly EntriesToRead[];
-  /** Followers that need a snapshot. The driver opens one and streams it. */
+  /** The followers to which the caller of the Raft core must stream a snapshot. */
   readonly snapshotsToSend: readonly NodeId[];
   /** IDs of the leadership transfers that succeeded, which means that another leader is known. */
   readonly transferred: readonly number[];

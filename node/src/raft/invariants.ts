@@ -62,7 +62,7 @@ export class ClusterInvariants {
   readonly #members = new Map<NodeId, ObservedMember>();
 
   /**
-   * @returns the status that was checked
+   * Checks a member against Raft's safety properties, and returns its status.
    * @throws InvariantViolation naming the property of Figure 3 that does not hold.
    */
   observe(view: RaftView): RaftStatus {
@@ -75,7 +75,7 @@ export class ClusterInvariants {
     this.#checkCommitted(view, status, before?.status.commitIndex ?? 0);
     if (status.role === "leader" && isElectionDurable(view, status))
       this.#checkLeader(view, status);
-    // Any change to a log changes its last index or term, so an unchanged end needs no check.
+    // Skip the Log Matching check if the log's last index and term show that it hasn't changed.
     if (before?.lastRun === lastRun && before?.status.lastIndex === status.lastIndex) return status;
     for (const other of this.#members.values()) {
       if (other !== member) checkLogMatching(member, other);
@@ -172,7 +172,7 @@ function lastAgreement(a: readonly TermRun[], b: readonly TermRun[], upper: numb
     const right = b.findLast((run) => run.index <= at);
     if (left === undefined || right === undefined) return 0;
     if (left.term === right.term) return at;
-    // Terms never decrease along a log, so continue just before the run with the higher term.
+    // The logs differ here, so search on from just before the higher term's first entry.
     at = (left.term > right.term ? left.index : right.index) - 1;
   }
 }

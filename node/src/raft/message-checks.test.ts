@@ -62,7 +62,7 @@ test("a member at the highest possible term keeps running, and never campaigns",
   assert.deepEqual([raft.status().role, raft.status().lastIndex], ["follower", at(3)]);
 });
 
-test("forged messages for the next term don't crash a node that wins that term in the same step", () => {
+test("a candidate doesn't crash on forged messages for the new term that arrive together with its winning vote", () => {
   const raft = loneMember();
   raft.step(ticks(T));
   const term = inTerm(raft.status().term + 1);

@@ -52,8 +52,8 @@ export function whyImpossible(
 }
 
 /**
- * Reports whether no correct member could have sent an untrusted message. It's checked on arrival
- * and again here, because this node may have become the leader in between.
+ * Reports whether an untrusted message is one that no correct Raft member could have sent. The
+ * check on arrival is repeated here, because this node may have become the leader since.
  */
 export function isImpossible(
   node: NodeState,
@@ -63,7 +63,7 @@ export function isImpossible(
   return isUntrusted && whyImpossible({ role, term, lastIndex: log.lastIndex }, message) !== null;
 }
 
-/** @returns whether to handle the message, after adopting its term if necessary */
+/** Reports whether to handle a Raft message. Adopts the message's term first if necessary. */
 export function admit(node: NodeState, message: Message): boolean {
   // A wiped node rejoins with a new ID, and must ignore messages addressed to its old ID.
   if (message.to !== node.id || message.from === node.id) return false;
@@ -73,9 +73,9 @@ export function admit(node: NodeState, message: Message): boolean {
 }
 
 /**
- * Reports whether to accept messages from a sender. An apparent non-member may have joined after
- * the end of this log, and may even lead. A live leader would announce such a member, so unknown
- * senders are accepted only while there's none. A leader knows all members, even leaving ones.
+ * Reports whether to accept Raft messages from a sender. One that isn't a known member may have
+ * joined later than this node's log shows. A follower accepts it only while it has no live leader,
+ * which would have announced it. A leader accepts only the members that it replicates to.
  */
 function isHeard(node: NodeState, from: NodeId): boolean {
   if (node.configurations.member(from) !== undefined || node.leader === from) return true;
@@ -94,7 +94,7 @@ function admitLater(node: NodeState, message: Message): boolean {
     case "requestPreVote":
       return true;
     case "requestPreVoteResponse":
-      // A granted pre-vote carries the proposed term, which no member has entered yet.
+      // Don't adopt the term of a granted pre-vote: it's only proposed, and no member is in it.
       if (message.voteGranted) return true;
       break;
     case "requestVote":

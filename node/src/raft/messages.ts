@@ -75,7 +75,7 @@ export interface TimeoutNow extends MessageBase {
 }
 export interface ReadIndexRequest extends MessageBase {
   readonly type: "readIndexRequest";
-  /** The follower's ID for a batch of reads. The leader only echoes it. */
+  /** The follower's ID for a batch of reads. The leader copies it into its response. */
   readonly batch: number;
 }
 export interface ReadIndexResponse extends MessageBase {

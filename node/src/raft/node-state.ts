@@ -32,14 +32,14 @@ export interface Leadership {
   readonly peers: Map<NodeId, PeerProgress>;
   readonly uncommitted: UncommittedBytes;
   /**
-   * False while a node that won with only its own vote hasn't made that vote durable. After a crash
-   * it could win the same term again, so it must send nothing in the term until then.
+   * False while a leader that was elected by its own vote alone hasn't synced that vote. It must
+   * send nothing until then, because after a crash it could win the same term again.
    */
   isVoteDurable: boolean;
   heartbeatElapsedTicks: number;
   /** Whether a match index changed in this step, so that the commit index may advance. */
   isCommitDue: boolean;
-  /** The number of the step in which the current batch of uncommitted proposals began. */
+  /** The Raft core's step counter when the current batch of uncommitted proposals began. */
   batchStep: number;
   waitingReads: WaitingRead[];
   readRound: ReadRound | null;

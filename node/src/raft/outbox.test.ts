@@ -37,7 +37,7 @@ test("acknowledgements for different leaders or terms aren't merged", () => {
   assert.equal(outbox.take(null, at(0)).messagesAfterWrite.length, 3);
 });
 
-test("entries overwritten within a step are not written", () => {
+test("log entries that are overwritten before Raft emits its next disk write are left out of that write", () => {
   const outbox = new Outbox();
   for (const index of [5, 6, 7]) outbox.write(entry(index, 1));
   outbox.write(entry(6, 2));

@@ -213,7 +213,7 @@ test("§5.3: a follower replaces entries that conflict, and only those", () => {
 test("§5.3: a follower commits min(leaderCommit, last new entry), though its log is longer", () => {
   const raft = loneMember();
   raft.step([received(append(2, [3, 1], { entries: [entry(4, 2), entry(5, 2), entry(6, 2)] }))]);
-  // Entries 5 and 6 are not confirmed by this append: another leader might have others.
+  // The new leader's append ends at entry 4, so the follower must not commit its own 5 and 6.
   raft.step([received(append(3, [3, 1], { entries: [entry(4, 2)], commit: 6 }))]);
   assert.equal(raft.status().commitIndex, 4);
 });

@@ -49,7 +49,7 @@ function entriesTo(to: number, { messages }: Effects): number[] {
   );
 }
 
-/** A leader whose followers have its noop, entry 4. */
+/** Returns a leader whose followers have acknowledged its initial no-op entry, at index 4. */
 function replicatingLeader(): Raft {
   const raft = loneMember({ appendBytesMax: 1000, appendsAheadMax: 2 });
   elect(raft);
@@ -68,7 +68,7 @@ test("with two appends in flight, new entries are batched until a response arriv
   assert.deepEqual(entriesTo(3, responded), [], "its own two have no response");
 });
 
-test("batched entries are sent once the first is durable on the leader, without a response", () => {
+test("the leader sends queued entries once the first is on its own disk, without waiting for the follower's reply", () => {
   const raft = replicatingLeader();
   raft.step(proposals(1, 10));
   raft.step(proposals(1, 10));
@@ -89,7 +89,7 @@ test("new entries are also batched while one large append is in flight", () => {
   assert.deepEqual(entriesTo(2, raft.step([received(acknowledgement(2, 2, 5))])), [2]);
 });
 
-test("a full append is sent without waiting for a response", () => {
+test("the leader sends queued entries as soon as they fill an append message, without waiting for a response", () => {
   const raft = replicatingLeader();
   raft.step(proposals(1, 10));
   raft.step(proposals(1, 10));
@@ -97,7 +97,7 @@ test("a full append is sent without waiting for a response", () => {
   assert.deepEqual(entriesTo(2, raft.step(proposals(1, 600))), [2], "400 and 600 bytes fill it");
 });
 
-test("a commit index is sent at once, or with the entries that are being batched", () => {
+test("the leader sends a new commit index at once, unless it can go with entries that are waiting to be sent", () => {
   const raft = replicatingLeader();
   raft.step(proposals(1, 10));
   raft.step(proposals(1, 10));

@@ -32,7 +32,7 @@ export function appendConfiguration(
   const entry = appendOwn(node, "configuration", encodeConfiguration(configuration));
   node.configurations.append(entry.index, configuration);
   refreshPeers(node, leadership, indexAfter(entry.index));
-  // If the quorum shrank, more entries may now be committed.
+  // Recompute the commit index, because the new configuration may have a smaller quorum.
   leadership.isCommitDue = true;
   return entry;
 }

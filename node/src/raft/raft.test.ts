@@ -103,7 +103,7 @@ test("a conflicting append never replaces a committed entry", () => {
   // Entries up to the commit index are known to match, so they aren't compared.
   raft.step([received(append(2, [3, 1], { entries: [entry(4, 2)] }))]);
   assert.equal(raft.term(at(4)), 1);
-  // An entry after the commit index can be replaced.
+  // A new leader may overwrite an entry that isn't committed.
   const effects = raft.step([received(append(2, [4, 1], { entries: [entry(5, 2)] }))]);
   assert.deepEqual(
     effects.write?.entries.map((one) => [one.index, one.term]),
@@ -178,7 +178,7 @@ test("entries read from storage for a follower are sent only if it still needs t
   assert.deepEqual(unasked.messages, []);
 });
 
-test("an empty read from storage is retried only after the follower responds", () => {
+test("if storage returns no entries for a lagging follower, the leader rereads only after that follower responds", () => {
   const raft = loneMember({ cacheBytesMax: 1 });
   elect(raft);
   raft.step(proposals(3, 100));
@@ -268,7 +268,7 @@ test("a node doesn't campaign until it has applied a committed membership change
   );
 });
 
-test("a TimeoutNow that arrives with a change's commit is handled after the change is applied", () => {
+test("a TimeoutNow that arrives together with a committed membership change waits until the change is applied", () => {
   const raft = loneMember();
   const data = encodeConfiguration({ members: [testMember(1), testMember(3)] });
   const change = { ...entry(4, 1), type: "configuration", data } as const;
@@ -291,7 +291,7 @@ test("a TimeoutNow that arrives with a change's commit is handled after the chan
   assert.ok(vote?.type === "requestVote" && vote.leadershipTransfer);
 });
 
-test("a TimeoutNow waits until the last of several committed changes is applied", () => {
+test("a follower that receives TimeoutNow campaigns only after it has applied all committed membership changes", () => {
   const raft = loneMember();
   const changes = [2, 1].map((learners, n) => {
     const others = [testMember(1), testMember(2), testMember(3)].slice(0, 1 + learners);

@@ -213,7 +213,7 @@ function handle(node: NodeState, message: Message): void {
   }
 }
 
-/** The leader counts itself only for what is durable here (thesis §10.2.1). */
+/** Handles a finished log write. Only durable entries count as the leader's (thesis §10.2.1). */
 function persisted(node: NodeState, index: LogIndex, term: Term): void {
   node.log.writePersisted(index, term);
   const { leadership } = node;

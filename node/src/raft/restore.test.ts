@@ -42,7 +42,7 @@ test("a restored member is a follower that kept its term and vote", () => {
   );
 });
 
-test("a configuration that is in the log but not applied is in force", () => {
+test("after a restart, the latest membership in the log takes effect even if it hasn't been applied yet", () => {
   const data = encodeConfiguration({ members: [testMember(1), testMember(16)] });
   const entry = { index: at(16), term: inTerm(3), type: "configuration", data } as const;
   const { configuration, configurationIndex } = restored({
@@ -61,7 +61,7 @@ test("an inconsistent state on disk is rejected", () => {
   assert.throws(() => createRaft(options, restore, () => 0), InvariantViolation);
 });
 
-test("a voter that removed itself campaigns, even if its applied state predates its promotion", () => {
+test("a restarted node whose log has its promotion and its removal, both unapplied, still starts an election", () => {
   const configurationAt = (index: number, ids: readonly number[]) => {
     const data = encodeConfiguration({ members: ids.map((id) => testMember(id)) });
     return { index: at(index), term: inTerm(3), type: "configuration", data } as const;

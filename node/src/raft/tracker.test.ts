@@ -16,7 +16,7 @@ import {
   SNAPSHOT_PAUSE_ELECTION_TIMEOUTS_MAX,
 } from "./tracker.ts";
 
-test("the in-flight window fills by count, and an acknowledgement frees all up to its index", () => {
+test("the window of in-flight appends is full at its count limit, and an acknowledgement frees all up to its index", () => {
   const window = new InflightWindow(3, 1000);
   for (const index of [1, 2, 3]) window.add(at(index), 10);
   assert.ok(window.isFull);

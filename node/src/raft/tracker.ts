@@ -21,7 +21,7 @@ import {
 interface CatchUpRound {
   readonly endIndex: LogIndex;
   readonly startedAtTick: number;
-  /** The duration of the previous catch-up round, in ticks. */
+  /** How many ticks the member took for its previous round of catching up with the log. */
   readonly previousTicks: number;
 }
 
@@ -35,7 +35,7 @@ export interface PeerProgress {
   isPaused: boolean;
   /** Whether to send an append even if it's empty. The response reveals a lost earlier append. */
   isAppendDue: boolean;
-  /** State of the log read for this follower: "asked" is running, "rejected" found nothing. */
+  /** Disk read of entries for this follower: "asked" if running, "rejected" if it found none. */
   reading: "idle" | "asked" | "rejected";
   /** The number of consecutive snapshots that this follower failed to install. */
   snapshotFailures: number;
@@ -84,7 +84,7 @@ export function newProgress(id: NodeId, nextIndex: LogIndex, options: RaftOption
   };
 }
 
-/** Begins the next round of catching up if the last one has ended. */
+/** Starts a follower's next catch-up round once it has the last round's entries (thesis §4.2.1). */
 export function noteRound(peer: PeerProgress, lastIndex: LogIndex, tick: number): void {
   if (peer.matchIndex < peer.round.endIndex) return;
   const previousTicks = tick - peer.round.startedAtTick;

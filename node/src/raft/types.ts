@@ -83,7 +83,7 @@ export type MemberRole = "voter" | "learner";
 /** A member of the cluster, as the replicated configuration records it. */
 export interface Member {
   readonly id: NodeId;
-  /** Peers reject connections from and to any other incarnation of this member. */
+  /** The random ID of the member's data directory. Peers reject its connections with any other. */
   readonly incarnation: Incarnation;
   /** Unique among the members: the pod or process name, 1–63 characters. */
   readonly name: string;

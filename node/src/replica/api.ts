@@ -57,7 +57,7 @@ export type ReplicaErrorCode =
   | "ALREADY_BOOTSTRAPPED"
   /** The join request is for another node, or for an earlier incarnation of this node. */
   | "STALE_ADMISSION"
-  /** A shard that the request needs has no leader or can't be reached; nothing was proposed. */
+  /** Nothing was proposed, because a shard that the request needs is leaderless or unreachable. */
   | "SHARD_UNAVAILABLE"
   /** An atomic request touches several partitions; nothing was proposed. */
   | "CROSS_PARTITION"
@@ -86,14 +86,14 @@ export class ReplicaError extends Error {
   }
 }
 
-/** Creates an OUTCOME_UNKNOWN error whose outcome may become known later. */
+/** Creates an OUTCOME_UNKNOWN error. `late` resolves if the write's outcome is learned later. */
 export function unknownOutcome(detail: string, late: LateOutcome | null): ReplicaError {
   const error = new ReplicaError("OUTCOME_UNKNOWN", detail);
   error.late = late;
   return error;
 }
 
-/** Returns the promise of an error's eventual outcome, or null if the error has none. */
+/** Returns a promise of what finally became of a write that failed with `error`, or null. */
 export function lateOutcomeOf(error: unknown): LateOutcome | null {
   return error instanceof ReplicaError ? error.late : null;
 }
@@ -155,7 +155,7 @@ export interface ReplicaStatus {
   readonly pendingChanges: readonly PendingChange[];
   /** Which members need each encryption key. Only the leader knows this. */
   readonly keyNeeds: readonly KeyNeed[];
-  /** The value that blocks re-encryption; known to the leader only. */
+  /** An undecryptable value that blocks key rotation. Only the leader knows this. */
   readonly unreadable: UnreadableValue | null;
 }
 
@@ -193,11 +193,11 @@ export interface ReplicaService {
    * leader. It's null until the first barrier after the start.
    */
   stalenessMs(): number | null;
-  /** Whether the applied state has an active import. Cheaper than `status`. */
+  /** Whether an import from etcd is in progress. It's cheaper than reading the full status. */
   isImporting(): boolean;
   /**
-   * Reports that a request is still reading a revision. If it was compacted meanwhile, that delays
-   * the deletion of its history by another grace period, unless disk space is short.
+   * Notes that a request is still reading a revision. If that revision was compacted meanwhile, its
+   * history is kept on disk for another grace period, unless disk space is short.
    */
   touchHistory(revision: number): void;
   /**
@@ -226,7 +226,7 @@ export type NodePhase =
   | "draining"
   | "removed"
   | "corrupt"
-  /** This binary is older than its data. */
+  /** The node's data was written by a newer version, which this binary can't read. */
   | "incompatible";
 
 /** What a blank node needs to join the cluster that has added it as a learner. */
@@ -234,7 +234,7 @@ export interface JoinRequest {
   readonly clusterId: ClusterId;
   /** The new member's ID, from the leader's response to `addLearner`. */
   readonly nodeId: NodeId;
-  /** The cluster's members when it admitted this node, including the node and its incarnation. */
+  /** The cluster's members at the time when it added this node, including this node itself. */
   readonly members: readonly Member[];
 }
 
@@ -258,7 +258,7 @@ export interface NodeService {
   /** Returns the replica, or null if the node is blank, starting, incompatible or damaged. */
   replica(): ReplicaService | null;
   /**
-   * Returns the checks for clients' writes, if the node has any.
+   * Returns the checks, such as for disk space, that a client's write must pass, if any.
    * @param writer the client whose disk allowance the proposals count against
    */
   writeGuard?(writer: ClientIdentity | null): WriteGuard | undefined;
@@ -292,7 +292,7 @@ export interface NodeService {
 
 /** The checks that a client's write must pass before it's proposed. */
 export interface WriteGuard {
-  /** Delays writes until a leader has compared the cluster with its archive. */
+  /** Delays writes until a leader has checked that the backup archive has no newer data. */
   readonly hold: {
     isHolding(): boolean;
     after<T>(deadlineMs: number, write: (leftMs: number) => Promise<T>): Promise<T>;

@@ -29,7 +29,7 @@ function createApplier() {
   return { storage, applier, asked, applied, complete };
 }
 
-test("the applier requests only new indexes, and limits the requests in flight", () => {
+test("the applier asks storage to apply each commit index at most once, and limits how many requests are pending", () => {
   const { applier, asked, complete } = createApplier();
   for (const index of [10, 11, 11, 12, 13, 14, 15, 16]) applier.request(at(index));
   assert.deepEqual(asked, [11, 12, 13, 14]);
@@ -37,7 +37,7 @@ test("the applier requests only new indexes, and limits the requests in flight",
   assert.deepEqual(asked, [11, 12, 13, 14, 16]);
 });
 
-test("the applier's stats reflect the completed applies", () => {
+test("the applied index and the count of applied entries advance only once storage has finished applying", () => {
   const { applier, applied, complete } = createApplier();
   applier.request(at(12));
   assert.equal(applier.summary.appliedIndex, 10);

@@ -57,7 +57,7 @@ export class Applier {
     if (summary.appliedIndex > this.#wanted) this.#wanted = summary.appliedIndex;
   }
 
-  /** Resumes applying entries after a snapshot install has succeeded or failed. */
+  /** Resumes applying log entries, which is paused while a snapshot is being installed. */
   resume(): void {
     this.request(this.#wanted);
   }

@@ -105,7 +105,7 @@ export interface CoreLoopHooks {
   beforeStep(): void;
   /** Called when entries up to `index` are committed and passed to storage, so can be applied. */
   committed(index: LogIndex): void;
-  /** Called after a step has started its writes and sent its messages. */
+  /** Called after a step of the Raft core has started its log writes and sent its messages. */
   afterStep(effects: Effects, before: RaftStatus): void;
 }
 
@@ -167,8 +167,8 @@ export class CoreLoop {
   }
 
   /**
-   * Queues an input ahead of all others. After a snapshot install, storage has already reset its
-   * log, so the core must learn of that before it handles any message.
+   * Queues a Raft input ahead of all others. It's used after a snapshot install, because the core
+   * must learn that the log was reset before it handles any message.
    */
   inputFirst(input: Input): void {
     this.#inbox.pushFirst(input);

@@ -38,11 +38,11 @@ export interface StaleLimit {
 export interface Consistency {
   /** The revision to read at. null: the latest. */
   readonly revision: number | null;
-  /** The limit for a stale read, or null for a linearizable read. */
+  /** How outdated the data of a stale read may be, or null for a linearizable read. */
   readonly stale: StaleLimit | null;
   /**
-   * For a read of one key: the returned revision must cover all writes under that key as a prefix,
-   * even on other shards. Kubernetes reads such a key to get a resource's revision.
+   * If true, a read of one key returns a revision that covers all writes with that key as their
+   * prefix, even on other shards. Kubernetes gets a resource type's latest revision this way.
    */
   readonly coversDirectory?: boolean;
 }
@@ -144,7 +144,7 @@ export interface ReplicaPort {
    */
   events(from: EventPosition, bytesMax: number): Promise<EventsResult>;
 
-  /** Reports how far the state has advanced. */
+  /** Returns a summary of the replica's applied state, such as its current revision. */
   summary(): Promise<ReplicaSummary>;
 
   /** Reads leases, in the order of `ids`; undefined where a lease doesn't exist. */

@@ -98,7 +98,7 @@ test("the log is trimmed on every node, one trim at a time", () => {
   assert.deepEqual(world.trims, [30, 30]);
 });
 
-test("a leader runs one corruption check per checkpoint, one at a time", async () => {
+test("the leader proposes one state hash check for each hash checkpoint, and never runs two checks at once", async () => {
   const { world, housekeeping } = createBench();
   world.state = checkpointAt(64);
   housekeeping.tick();
@@ -181,7 +181,7 @@ test("compacted history stays for its grace period, unless space is short", () =
   assert.equal(retainedAt(2250, 30), 30);
 });
 
-test("a long read keeps compacted history for up to 24 grace periods", () => {
+test("a running read delays the removal of compacted history, but by at most 24 times the usual grace period", () => {
   const { world, housekeeping } = createBench();
   world.role = "follower";
   housekeeping.tick();
@@ -201,7 +201,7 @@ test("the log isn't trimmed while a snapshot replaces it", () => {
   assert.deepEqual(world.trims, []);
 });
 
-test("a large store keeps its log for a member that is down, until a snapshot costs less", () => {
+test("the log isn't trimmed past a member that is down until it's so large that sending a snapshot is cheaper", () => {
   const { world, housekeeping } = createBench();
   world.state = summaryAt(5000);
   world.progress = [{ id: node(2), matchIndex: 40, recentActive: false }];

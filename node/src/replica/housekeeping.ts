@@ -13,7 +13,7 @@ import {
   trimTarget,
 } from "./snapshots/log-trimming.ts";
 
-/** Long reads can keep compacted history for this many grace periods. */
+/** How long a running read may delay deleting compacted history, in `historyGraceMs` units. */
 const GRACE_PERIODS_MAX = 24;
 
 export interface HousekeepingLimits extends TrimLimits {
@@ -33,7 +33,7 @@ export interface HousekeepingPorts extends HashCheckPorts {
   oldestWriteMs(): number;
   archivedIndex?(): number | undefined;
   snapshotInFlight(): LogIndex | null;
-  /** Reports whether storage is installing a snapshot, which may replace the log. */
+  /** Reports whether storage is installing a snapshot, which may replace the Raft log. */
   isInstalling(): boolean;
   compacted(at: { readonly index: LogIndex; readonly term: Term }): void;
   handOver(): Promise<unknown>;
@@ -85,9 +85,9 @@ export class Housekeeping {
   readonly #handOver: Chore;
   readonly #catchingUp: CatchingUp;
   #trimming = false;
-  /** Storage keeps the history from this revision on. null before the first tick. */
+  /** The oldest revision whose history storage must keep. Null before the first tick. */
   #retainedRevision: number | null = null;
-  /** A compaction whose history is still kept, until its grace period ends. */
+  /** A compaction whose old revisions stay on disk until a grace period for readers ends. */
   #compaction: { readonly revision: number; readonly seenMs: number; dueMs: number } | null = null;
 
   constructor(limits: HousekeepingLimits, ports: HousekeepingPorts) {
@@ -160,7 +160,7 @@ export class Housekeeping {
     this.#compaction.dueMs = Math.min(latestMs, this.#ports.monotonicMs() + historyGraceMs);
   }
 
-  /** Lets storage remove compacted history, after a grace period unless space is short. */
+  /** Lets storage delete compacted history after a grace period, or at once if space is low. */
   #releaseHistory(): void {
     const { compactRevision } = this.#ports.state();
     if (compactRevision === this.#retainedRevision) return;

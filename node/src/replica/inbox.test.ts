@@ -38,7 +38,7 @@ test("the inbox drops messages above its byte limit, but accepts a single one of
   assert.ok(!inbox.offer(append(60)));
 });
 
-test("a full inbox still accepts inputs that must not be dropped, and pushFirst jumps the queue", () => {
+test("a full Raft inbox still accepts inputs that must not be dropped, and can put an input at the front", () => {
   const inbox = new Inbox({ itemsMax: 1, bytesMax: 100 });
   inbox.offer(append(1));
   inbox.push({ type: "tick" });

@@ -1,6 +1,6 @@
 /**
- * The replica driver. It runs one member of a Raft group: it connects the pure Raft core to storage
- * and the transport (ports.ts), and offers proposals and read barriers to the service (service.ts).
+ * Exports of the replica, which runs one member of a Raft group. It connects the pure Raft core to
+ * storage and the network (ports.ts), and offers proposals and read barriers (service.ts).
  */
 
 export type {

@@ -35,7 +35,7 @@ function createWriter() {
   return { writer, events, clock, complete: () => pending.shift()?.() };
 }
 
-test("messages are sent once their write is durable, and before the core is notified", () => {
+test("Raft messages that depend on a log write are sent once it's durable, before Raft is told that it's durable", () => {
   const { writer, events, complete } = createWriter();
   writer.submit(write(1), [vote(2)]);
   assert.deepEqual(events, []);
@@ -43,7 +43,7 @@ test("messages are sent once their write is durable, and before the core is noti
   assert.deepEqual(events, ["send to 2", "persisted 1"]);
 });
 
-test("messages without a write wait for all earlier writes, if there are any", () => {
+test("Raft messages that need no log write of their own are sent only after all earlier log writes have completed", () => {
   const { writer, events, complete } = createWriter();
   writer.submit(null, [vote(2)]);
   assert.deepEqual(events, ["send to 2"]);

@@ -1,6 +1,6 @@
 /**
- * Whether this member may serve requests and is ready. It rejects requests once it's shutting down,
- * was removed or has diverged.
+ * Tracks whether this member may serve requests, and whether it's ready. It rejects requests once
+ * it's shutting down, was removed, or its data differs from the other replicas'.
  */
 import type { NodeId, RaftStatus } from "../raft/index.ts";
 import { ReplicaError } from "./api.ts";
@@ -18,7 +18,7 @@ export class MemberState {
   readonly #health: Health;
   #removed = false;
   #divergence: Divergence | null = null;
-  /** Monotonic ms until which readiness fails. */
+  /** The monotonic time, in ms, until which the node is drained and reports not ready. */
   #drainsUntilMs = Number.NEGATIVE_INFINITY;
   #stopped = false;
 

@@ -1,4 +1,4 @@
-/** Every limit and interval of the driver, in one place, each with its unit. */
+/** The limits and intervals of a replica, which runs one Raft member, each with its unit. */
 import type { RaftOptions } from "../raft/index.ts";
 
 export interface ReplicaOptions {

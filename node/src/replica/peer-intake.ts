@@ -29,7 +29,7 @@ export interface PeerIntakePorts {
   /** Queues a message for the Raft core. It's dropped if the inbox is full. */
   offer(message: Message): void;
   input(input: Input): void;
-  /** Schedules a step of the loop, because waiting requests may have become routable. */
+  /** Schedules a Raft step, because requests that wait for a leader may now be forwardable. */
   schedule(): void;
 }
 
@@ -54,7 +54,7 @@ export class PeerIntake {
     this.#ports.input({ type: "unreachable", nodeId });
   }
 
-  /** @throws DecodeError for a message that no correct member sends, which closes the connection */
+  /** Handles a peer's message. @throws DecodeError if it's invalid, which closes the connection */
   receive(from: NodeId, message: PeerMessage): void {
     const { forwarding, admin, agreement } = this.#ports;
     const status = this.#ports.status();

@@ -37,7 +37,7 @@ import type { StateReader } from "./state-reader.ts";
 export interface Identity {
   readonly clusterId: ClusterId;
   readonly nodeId: NodeId;
-  /** The incarnation that the cluster admitted. Peers reject any other. */
+  /** The random ID of this data directory, recorded when it joined. Peers reject any other. */
   readonly incarnation: Incarnation;
   readonly name: string;
 }
@@ -52,9 +52,7 @@ export interface StateSummary {
   /** Number of keys that exist. */
   readonly keys: number;
   readonly leases: number;
-  /**
-   * The lease clock: time that leaders have counted for idle leases, ms (leases/checkpoints.ts).
-   */
+  /** The clock for idle leases: the total ms that leaders have counted (leases/checkpoints.ts). */
   readonly leaseClockMs: number;
   /** Rolling CRC-32 of every effect since bootstrap; equal on equal states. */
   readonly hash: number;
@@ -70,7 +68,7 @@ export interface ProposalResult {
   readonly result: CommandResult;
 }
 
-/** The expected and the actual state hash that a `verifyHash` entry compared. */
+/** The two state hashes that a corruption check compared: the majority's and this replica's. */
 export interface ComparedHashes {
   readonly index: LogIndex;
   /** The majority's hash after the entry at `index`. */
@@ -84,7 +82,7 @@ export type Divergence = ComparedHashes;
 /** A replica's hash at a checkpoint. */
 export interface HashReport {
   readonly hash: number;
-  /** Whether the state came from a snapshot that no check has confirmed, so it may be corrupt. */
+  /** Whether the state came from a peer's snapshot, and no hash check has confirmed it yet. */
   readonly isCopy: boolean;
 }
 
@@ -92,7 +90,7 @@ export interface HashReport {
 export interface MemberHash {
   readonly nodeId: NodeId;
   readonly name: string;
-  /** The member's hash at the checkpoint, or null if it hasn't reported one. */
+  /** The member's state hash at the compared log index, or null if it hasn't reported one. */
   readonly report: HashReport | null;
 }
 
@@ -131,7 +129,7 @@ export interface Applied {
   readonly divergence: Divergence | null;
 }
 
-/** A snapshot for another member includes the history. A backup doesn't. */
+/** What a snapshot is for. One sent to a member includes old revisions, and a backup doesn't. */
 export type SnapshotPurpose = "transfer" | "backup";
 
 /** An immutable view of the whole state, streamed in checksummed chunks (Raft §7). */
@@ -139,15 +137,15 @@ export interface SnapshotSource {
   readonly metadata: SnapshotMetadata;
   readonly revision: Revision;
   /**
-   * Reads the next chunk (at most 256 KiB), or null after the last. If storage had to delete the
-   * state behind the view, it calls `onAborted` instead, and the earlier chunks must be discarded.
+   * Reads the snapshot's next chunk (at most 256 KiB), or null after the last. If storage has
+   * deleted the snapshot's data, it calls `onAborted`, and earlier chunks must be discarded.
    */
   next(done: (chunk: Uint8Array | null) => void, onAborted: () => void): void;
   /** Releases the view. The caller must call it, whether or not it has read all chunks. */
   close(): void;
 }
 
-/** Receives a snapshot beside the live state; nothing changes before `install`. */
+/** Receives a snapshot. The node's current state doesn't change until `install` is called. */
 export interface SnapshotSink {
   /** Writes the next chunk. If `ok` is false, it's damaged or out of order, so call `abort`. */
   write(chunk: Uint8Array, done: (ok: boolean) => void): void;
@@ -170,7 +168,7 @@ export interface PrefixUsage {
 
 /** Keeps running totals of what is stored under some prefixes. */
 export interface UsageMeter {
-  /** Replaces the list of prefixes that are counted. */
+  /** Sets the key prefixes whose keys and bytes are counted for quotas. */
   countUsage(prefixes: readonly Uint8Array[]): void;
   /**
    * The usage as of the last applied entry, in the order of the prefixes. It may be too low
@@ -193,30 +191,30 @@ export interface Storage {
     bytesMax: number,
     done: (entries: readonly Entry[]) => void,
   ): void;
-  /** Reads the state's hash at a checkpoint; null if it isn't applied yet or no longer kept. */
+  /** Reads the state hash saved at a log index. null if that isn't applied or no longer kept. */
   hashAt(index: LogIndex, done: (report: HashReport | null) => void): void;
   /** Makes the applied state durable, then drops the log up to at most `index`. */
   compactLog(
     index: LogIndex,
     done: (compacted: { readonly index: LogIndex; readonly term: Term }) => void,
   ): void;
-  /** Keeps the history from this revision on, even if it's compacted, until the next call. */
+  /** Keeps old versions from this revision on, even if compacted, until it's called again. */
   retainHistory(revision: number): void;
-  /** @param purpose a backup omits the history; the default is a transfer to another member */
+  /** Opens a snapshot. @param purpose by default, a transfer to a peer; a backup omits history */
   openSnapshot(done: (source: SnapshotSource) => void, purpose?: SnapshotPurpose): void;
   /** Starts to receive a snapshot. The live state stays in use until `SnapshotSink.install`. */
   beginInstall(metadata: SnapshotMetadata, done: (sink: SnapshotSink) => void): void;
   /** Returns sizes on disk. It's cheap enough to call for every request. */
   stats(): StorageStats;
-  /** Returns what must be deleted to meet the size limits, as of about a second ago. */
+  /** Returns how far the log and the history exceed their size limits, about a second ago. */
   excess(): StorageExcess;
 }
 
 /** How far the log and the history exceed their size limits. */
 export interface StorageExcess {
-  /** The log must be trimmed through this index to meet its size limit. */
+  /** The Raft log must be trimmed up to and including this index to meet its size limit. */
   readonly logIndex: number;
-  /** The log after this index has as many bytes as are kept for followers to catch up from. */
+  /** Trimming the log up to this index leaves just the bytes kept for lagging followers. */
   readonly catchUpIndex: number;
   /** The history must be compacted at this revision to meet its size limit. 0 if it fits. */
   readonly historyRevision: number;
@@ -237,7 +235,7 @@ export interface Recovered {
   readonly identity: Identity;
   readonly restore: RaftRestore;
   readonly summary: StateSummary;
-  /** A divergence found before the restart. It stays until the member is replaced. */
+  /** A state hash mismatch found before the restart. It stays until the member is replaced. */
   readonly divergence: Divergence | null;
 }
 
@@ -263,10 +261,10 @@ export interface Announcement {
   readonly olderKeys: readonly string[];
 }
 
-/** A settings change that some member wants, but that other members don't support yet. */
+/** A change of the cluster settings that is waiting until all members support it. */
 export interface PendingChange {
   readonly change: "featureVersion" | "sealingKey";
-  /** The change's target: a feature version, or the ID of an encryption key. */
+  /** The feature version, or the ID of the encryption key, that the cluster is switching to. */
   readonly to: string;
   /** Names of the members that don't support the change, or haven't announced their support. */
   readonly awaited: readonly string[];
@@ -290,9 +288,9 @@ export interface LeaseQuery {
 }
 
 /**
- * Messages between members: Raft's own, and the driver's. The transport delivers each at most once,
- * and in order within a connection, except that Raft's messages and the leader's clock may overtake
- * the others. `origin` identifies the process that proposed (`ReplicaOptions.origin`).
+ * Messages between members: Raft's own, and others such as forwarded proposals. Each is delivered
+ * at most once, and in order within a connection, except that Raft's messages and the leader's
+ * clock may overtake. `origin` identifies the process that proposed (`ReplicaOptions.origin`).
  */
 export type PeerMessage =
   | { readonly type: "raft"; readonly message: Message }
@@ -307,9 +305,7 @@ export type PeerMessage =
   | {
       readonly type: "forwardRejected";
       readonly origin: number;
-      /**
-       * The term of the rejected `forward`. Proposals that were sent again since are unaffected.
-       */
+      /** The term in which the proposals were forwarded. Ones resent since then aren't rejected. */
       readonly term: Term;
       readonly sequences: readonly number[];
       readonly reason: ForwardRejection;
@@ -334,7 +330,7 @@ export type PeerMessage =
   | { readonly type: "adminRequest"; readonly requestId: number; readonly request: AdminRequest }
   | { readonly type: "adminResponse"; readonly requestId: number; readonly outcome: AdminOutcome };
 
-/** A snapshot arriving from a peer, offered to the driver after its first frame. */
+/** A snapshot arriving from a peer, which the replica can read or decline. */
 export interface IncomingSnapshot {
   readonly from: NodeId;
   readonly term: Term;
@@ -357,7 +353,7 @@ export interface TransportHandlers {
 
 /** Connections to the peers. Sending never blocks or throws: undeliverable messages are dropped. */
 export interface Transport {
-  /** Handlers are set once, by the driver, before the first `setPeers`. */
+  /** Starts the transport with its message handlers. Call it once, before setting the peers. */
   start(handlers: TransportHandlers): void;
   /** Connects to new members, drops removed ones, follows changed addresses. */
   setPeers(members: readonly Member[]): void;
@@ -383,7 +379,7 @@ export interface SealingKeys {
   problem(): string;
   /** Ids of all keys in the key ring. */
   readonly ids: readonly string[];
-  /** IDs of the keys that this node may need besides its own active key and the cluster's. */
+  /** IDs of the encryption keys that this node may still need, other than the active ones. */
   readonly olderKeys: readonly string[];
   /**
    * Re-encrypts a value with the cluster's current key. Returns null if it already uses that key.
@@ -416,7 +412,7 @@ export interface Runtime {
 export interface ReplicaObserver {
   /** Called on the hot path after each applied batch, with the latest readable revision. */
   onApplied(revision: Revision): void;
-  /** The membership has changed. The change may not be committed yet. */
+  /** Called when the Raft membership changes, possibly before the change is committed. */
   onConfiguration(configuration: Configuration): void;
   /** Called when a committed configuration has removed this node. */
   onRemoved(): void;
@@ -424,13 +420,13 @@ export interface ReplicaObserver {
   onDiverged(divergence: Divergence): void;
   /** Called on the leader if the members' state hashes differ, or too few have reported one. */
   onHashesDiffer(comparison: HashComparison): void;
-  /** Called on the leader when the members that block a settings change have changed. */
+  /** Called on the leader when the set of members that block a cluster setting's change differs. */
   onPendingChanges(pending: readonly PendingChange[]): void;
   /** Called when a lease expiry that this node proposed as the leader has been applied. */
   onLeaseExpired?(expired: ExpiredLease): void;
 }
 
-/** The dependencies of the driver. */
+/** What a replica needs to run: its options, storage, transport and runtime. */
 export interface ReplicaSetup {
   readonly options: ReplicaOptions;
   readonly recovered: Recovered;
@@ -457,7 +453,7 @@ export interface MemberAnnouncement {
 
 /** What a replica must know about the rest of a sharded store. */
 export interface OtherShards {
-  /** Returns the other shards' members. All must agree on keys, as any node decrypts any value. */
+  /** Returns the other shards' members, which must have the same encryption keys as this node. */
   members(): readonly MemberAnnouncement[];
   /** Reports whether other shards may have values encrypted with this node's older keys. */
   needOlderKeys(): boolean;

@@ -113,7 +113,7 @@ export class Replica implements ReplicaService {
     this.#agreement = this.#createAgreement();
     this.#retirement = new KeyRetirement(setup, {
       status: () => this.status(),
-      // Use the same deadline as a client's write, because a large value takes time.
+      // Give the proposal as long as a client's write, because it may carry a large value.
       propose: (command) => this.propose(command, options.requestMaxMs),
       archivedIndex: () => this.#archivedIndex(),
     });
@@ -148,7 +148,7 @@ export class Replica implements ReplicaService {
     const result = this.#proposals.add(runtime.monotonicMs() + deadlineMs, (sequence) =>
       encodeCommand({ origin: options.origin, sequence, timestampMs: 0 }, command),
     );
-    // During a log write, wait: its completion runs the core, with all new proposals at once.
+    // If a log write is running, schedule no Raft step: one runs when the write ends.
     if (!this.#loop.isWriting) this.#loop.schedule();
     return result;
   }
@@ -162,7 +162,7 @@ export class Replica implements ReplicaService {
   }
 
   lease(query: LeaseQuery, deadlineMs: number): Promise<number> {
-    // Reject the query if a member doesn't support leases. A dummy revocation tests for that.
+    // Reject lease queries until all members support leases, by checking a dummy lease command.
     const command = { type: "revokeLease", lease: query.lease } as const;
     const rejection = this.#memberState.rejection() ?? this.#agreement.rejection(command);
     if (rejection !== null) return Promise.reject(rejection);

@@ -46,9 +46,9 @@ export interface ScanRequest {
   readonly keysOnly: boolean;
   /** The scan also counts up to this many keys of the range, including those beyond the page. */
   readonly countMax: number;
-  /** Groups keys by prefix. Each group counts as one row. Requires a `countMax` of 0. */
+  /** If set, keys with a common prefix are returned as one row. Counting must be off. */
   readonly grouping?: KeyGrouping;
-  /** Whether the scan may read compacted history that is still retained. Default: `visible`. */
+  /** Whether the scan may read compacted, not yet deleted history. By default, it may not. */
   readonly window?: HistoryWindow;
   /** Awaited between the time slices of a scan in this process. Default: one turn of the loop. */
   readonly defer?: () => Promise<void>;
@@ -78,7 +78,7 @@ export type GetResult =
 /** A lease as it's stored in the applied state. */
 export interface LeaseRow extends Omit<StoredLease, "keyBytes"> {
   readonly id: bigint;
-  /** The cost of deleting the lease's keys, relative to a lease with few. Absent if it has few. */
+  /** The relative cost of deleting the lease's keys, by their total size. Absent if it's low. */
   readonly weight?: number;
 }
 
@@ -131,7 +131,7 @@ export interface ShardPosition {
   readonly index: number;
   readonly revision: number;
   readonly compactRevision: number;
-  /** The index of the log entry that produced the shard's `state`, or 0 if there is none. */
+  /** The index of the log entry that last changed the sharding state, or 0 if there's none. */
   readonly stateIndex: number;
   readonly state: ShardState | null;
 }
@@ -140,7 +140,7 @@ export type EventsResult =
   | {
       readonly type: "events";
       readonly events: readonly (EventPosition & StoredEvent)[];
-      /** Where the next read of events begins. It's mid-revision if its `sub` isn't 0. */
+      /** Where the next read of events begins, which may be in the middle of a revision. */
       readonly next: EventPosition;
     }
   /** The events are compacted. `revision` is the oldest revision that can still be read. */

@@ -29,13 +29,13 @@ test("an election or a few failures among many writes raise no alarm", () => {
   assert.equal(isFailingAfter([99, 1], [99, 1], [99, 1], [99, 1]), false);
 });
 
-test("the alarm clears when writes succeed again, or within a minute without writes", () => {
+test("the alarm for failing writes clears when writes succeed again, or within a minute if there are no writes", () => {
   assert.equal(isFailingAfter([0, 9], [0, 9], [0, 9], [1, 0]), false);
   assert.equal(isFailingAfter([0, 9], [0, 9], [0, 9], ...idle(9)), true);
   assert.equal(isFailingAfter([0, 9], [0, 9], [0, 9], ...idle(10)), false);
 });
 
-test("the alarm names the most specific cause", () => {
+test("only one alarm is raised at a time: DISK_FULL takes precedence over DISK_LOW, and that over WRITES_FAILING", () => {
   const codes = (isDiskFull: boolean, isLimitingWriters: boolean, areWritesFailing: boolean) =>
     alarmsOf({ isDiskFull, isLimitingWriters, areWritesFailing }).map(({ code }) => code);
   assert.deepEqual(codes(true, true, true), ["DISK_FULL"]);

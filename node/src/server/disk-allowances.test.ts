@@ -47,7 +47,7 @@ test("a client that has used its disk allowance can still delete, and others can
   assert.deepEqual(take(allowances, "modest", put, batch), [true, true]);
 });
 
-test("a client's disk allowance is renewed after half an hour", () => {
+test("a client that has used up its allowance of disk space may write again after half an hour", () => {
   const clock = { nowMs: 5 };
   const allowances = new DiskAllowances({ monotonicMs: () => clock.nowMs });
   assert.deepEqual(take(allowances, "greedy", put, put, put), [true, true, false]);

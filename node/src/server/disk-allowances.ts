@@ -53,7 +53,7 @@ export class DiskAllowances {
     this.#runtime = runtime;
   }
 
-  /** Whether a writer was rejected in the current period. */
+  /** Whether a client's write was rejected in this period for exceeding its share of the disk. */
   get isRejecting(): boolean {
     return this.#runtime.monotonicMs() < this.#rejectsUntilMs;
   }

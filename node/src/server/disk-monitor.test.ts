@@ -16,7 +16,7 @@ function shares(volumeBytes: number, logBytes = 0, historyBytes = 0): readonly n
   return [logBytesMax, historyBytesMax];
 }
 
-test("log and history each default to a tenth of the volume, within bounds", () => {
+test("the size limits of the Raft log and the MVCC history each default to a tenth of the volume, within bounds", () => {
   assert.deepEqual(shares(10 * GIB), [GIB, GIB]);
   assert.deepEqual(shares(1000 * GIB), [4 * GIB, 100 * GIB]);
   assert.deepEqual(shares(100 * MIB), [32 * MIB, 16 * MIB]);
@@ -94,7 +94,7 @@ test("a leader with a full disk rejects forwarded puts, not forwarded deletes", 
   ]);
 });
 
-test("a follower with half its disk reserve used drops entries, but not heartbeats", () => {
+test("a follower that is nearly out of disk space ignores appends that carry entries, but handles empty ones", () => {
   const entry: Entry = { index, term, type: "command", data: key };
   for (const takesEntries of [true, false]) {
     const node = guarded(takesEntries);

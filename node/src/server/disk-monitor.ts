@@ -25,7 +25,7 @@ const GIBIBYTE = 1024 ** 3;
 const DELETE_DIVISOR = 4;
 /** Replicated entries are rejected once less than this fraction (1/2) of the reserve is free. */
 const ENTRIES_DIVISOR = 2;
-/** Per-client write limits apply when free disk space is below this multiple of the reserve. */
+/** Per-client write limits apply below this many times the disk space that must stay free. */
 const ALLOWANCE_RESERVES = 2;
 
 /** Returns the disk reserve: the setting, or 1/20 of the volume up to 1 GiB if more. 0 stays 0. */
@@ -35,7 +35,7 @@ export function reserveBytes(freeBytesMin: number, sizeBytes: number): number {
     : Math.max(freeBytesMin, Math.min(GIBIBYTE, Math.floor(sizeBytes / 20)));
 }
 
-/** Returns the last part of the disk reserve, which even deletes may not use. */
+/** Returns the bytes of disk space that must always stay free, even for deletes. */
 export function lastReserveBytes(freeBytesMin: number, sizeBytes: number): number {
   return reserveBytes(freeBytesMin, sizeBytes) / DELETE_DIVISOR;
 }
@@ -91,7 +91,7 @@ export function diskShares(
   volumeBytes: number,
 ): DiskShares {
   const share = Math.floor(volumeBytes / VOLUME_DIVISOR);
-  // The log grows by segments and always keeps the one that it writes to.
+  // Allow at least two log files, because the one that is being written can't be deleted.
   const logBytes = Math.max(2 * log.segmentBytes, Math.min(LOG_BYTES_MAX, share));
   const historyBytes = Math.max(HISTORY_BYTES_MIN, share);
   return {
@@ -265,7 +265,7 @@ export class GuardedTransport implements Transport {
     return message.message.entries.length > 0 && !this.#monitor.takesEntries();
   }
 
-  /** Removes forwarded proposals that need too much space, and sends their node a rejection. */
+  /** Filters out forwarded proposals that the disk has no room for, and notifies their sender. */
   #admitted(from: NodeId, message: Forward): Forward {
     const { origin, term } = message;
     const rejected = message.proposals.filter(({ data }) => this.#needsSpace(data));

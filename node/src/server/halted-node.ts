@@ -36,7 +36,7 @@ export class HaltedNode implements NodeService, Sealer {
   readonly #reason: () => string;
   readonly #incarnation = toIncarnation(randomBytes(16).toString("hex"));
 
-  /** @param reason describes the damaged file, the unsupported format, or the key service error */
+  /** Creates a node that rejects all requests. @param reason describes why it can't start */
   constructor(name: string, phase: keyof typeof codes, reason: () => string) {
     this.name = name;
     this.#phase = phase;
@@ -47,7 +47,7 @@ export class HaltedNode implements NodeService, Sealer {
     return this.#phase;
   }
 
-  /** Reports no identity, although the data directory may have one that can't be read. */
+  /** Returns null: a halted node reports no identity, even if its data directory has one. */
   identity(): null {
     return null;
   }

@@ -135,7 +135,7 @@ export class NodeUsage implements UsageMeter {
     }));
   }
 
-  /** Connects the usage meter once the storage is open. */
+  /** Starts measuring the storage used under each quota prefix, once the storage is open. */
   attach(meter: UsageMeter, shards: Shards | null): void {
     this.#shards = shards;
     this.#meter = meter;
@@ -218,7 +218,7 @@ export class KvNode implements NodeService {
   #localPort: ShardsSetup["port"] = () => {
     throw new ReplicaError("STARTING", "this node serves no routed calls");
   };
-  /** Why the configured shard number contradicts the data, if so. The node only replicates. */
+  /** Set if the configured shard number contradicts the data. The node then only replicates. */
   #shardMismatch: string | null = null;
   #onQuery: QueryHandler = () => Promise.reject(new Error("this node serves no queries"));
   readonly #setup: KvNodeSetup;
@@ -426,7 +426,7 @@ export class KvNode implements NodeService {
     throw new ReplicaError("ALREADY_BOOTSTRAPPED", `${this.name} has an identity already${who}`);
   }
 
-  /** Starts with a newly stored identity. On failure, the node must exit and recover from disk. */
+  /** Starts the node under its newly stored identity. A failure is fatal to the process. */
   async #startAs(identity: Identity): Promise<Identity> {
     try {
       await this.#open(identity);
@@ -615,7 +615,7 @@ export class KvNode implements NodeService {
           STORAGE_DEFAULTS.historySegmentBytes,
           shares.historyBytesMax / HISTORY_SEGMENTS_MIN,
         ),
-        // Compactions free space at once below this level, early enough to lift client limits.
+        // Below this much free disk, reclaim compacted history at once, before clients are limited.
         freeBytesLow: Math.max(3 * reserve, volumeBytes / 4),
         freeBytesMin: lastReserveBytes(config.storage.freeBytesMin, volumeBytes),
         segmentBytes: config.log.segmentBytes,

@@ -19,7 +19,7 @@ test("the largest value under the longest key fits a row of a snapshot or backup
   assert.ok(bytes <= ROW_BYTES_MAX, `${bytes} bytes`);
 });
 
-test("a full append plus the largest batch fits in one message between members", () => {
+test("the peer message size limit has room for a full Raft append plus the largest allowed write batch", () => {
   const batchBytes =
     largest("limits.bodyBytesMax") + largest("limits.batchOperationsMax") * ADDED_BYTES;
   const bytes = 2 * testConfig("/nowhere", []).raft.appendBytesMax + batchBytes;

@@ -6,7 +6,7 @@ import { createServer } from "node:net";
 import type { Config } from "../config/index.ts";
 import type { HostPort } from "../transport/index.ts";
 
-/** @param address `host:port` or `[v6]:port`. Port 0 picks a free port. */
+/** Parses a listen address, `host:port` or `[v6]:port`. Port 0 picks a free port. */
 export function listenAddress(address: string): HostPort {
   const at = address.lastIndexOf(":");
   return {

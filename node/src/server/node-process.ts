@@ -92,8 +92,8 @@ function requirePeerCertificate({ peerCertificate }: Auth, { name }: Config): Ce
 }
 
 /**
- * @throws StorageError, CryptoError, AuthConfigurationError, or the system's error for a port that
- * cannot be listened on
+ * Starts the node.
+ * @throws StorageError, CryptoError, AuthConfigurationError, or the system's error for listening
  */
 export async function startNodeProcess(wanted: NodeProcessSetup): Promise<NodeProcess> {
   const listen = await usableListeners(wanted.config.listen);

@@ -1,11 +1,11 @@
 /**
- * The production `Runtime`: timers, clocks, randomness and fatal errors. The simulator has a fake
- * one, so the replica must never read a clock in any other way.
+ * The production timers, clocks, randomness and fatal error handler. The replica must get the time
+ * only from here, so that the simulator can replace it.
  */
 import { performance } from "node:perf_hooks";
 import type { Runtime } from "../replica/index.ts";
 
-/** @param onFatal reports and ends the process; it must not return. */
+/** Creates the real timers and clocks. @param onFatal must end the process, and never return */
 export function createRealRuntime(onFatal: (error: Error) => never): Runtime {
   return {
     defer: (task) => {

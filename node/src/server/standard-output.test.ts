@@ -10,7 +10,7 @@ import { LOG_BYTES_MAX } from "./standard-output.ts";
 
 const LINE_BYTES = 1024;
 const LINES = (2 * LOG_BYTES_MAX) / LINE_BYTES;
-/** Writes more than the queue holds, and notifies the test a turn of the event loop later. */
+/** A script that overfills the output queue, then tells the test that it's still running. */
 const FLOOD = `
   for (let i = 0; i < ${LINES}; i += 1) output.write("x".repeat(${LINE_BYTES - 1}) + "\\n");
   setImmediate(() => process.send("running"));

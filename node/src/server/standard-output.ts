@@ -29,14 +29,14 @@ export class StandardOutput {
   /** Whether the output is a pipe or a socket. Anything else is written in the thread pool. */
   readonly #isPipe: boolean;
   #waiting: Chunk[] = [];
-  /** The chunk that is being written. The queued chunks follow it. */
+  /** The output being written to stdout now, or null. Queued output is written after it. */
   #current: Chunk | null = null;
   #isRunning = false;
   #isInThreadPool = false;
   #logBytes = 0;
   #dropped = 0;
 
-  /** @param descriptor must be non-blocking if it's a pipe or a socket */
+  /** Wraps a file descriptor, which must be non-blocking if it's a pipe or a socket. */
   constructor(descriptor: number) {
     this.#descriptor = descriptor;
     const stats = fstatSync(descriptor);

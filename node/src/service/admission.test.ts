@@ -22,7 +22,7 @@ function open(api: TestApi, authorization: string | undefined, remoteAddress = "
   return { call, state };
 }
 
-test("a call whose client has left keeps its memory until its method returns", async () => {
+test("a call's memory stays reserved after its client disconnects, until the call's handler returns", async () => {
   await using api = await makeApi();
   const { call } = open(api, api.bearer());
   const { streams } = api.setup.service.memory;
@@ -33,7 +33,7 @@ test("a call whose client has left keeps its memory until its method returns", a
   assert.equal(streams.bytes, 0);
 });
 
-test("when memory is short, a call without permissions is evicted from the address that has the most of them", async () => {
+test("when memory is short, the node aborts an unprivileged call from the IP address that has the most of them", async () => {
   await using api = await makeApi(SMALLEST_BUDGET);
   const login = open(api, undefined, "10.0.0.2");
   const flood = Array.from({ length: 100 }, (_, at) => open(api, api.bearer([], `pod-${at}`)));
@@ -42,7 +42,7 @@ test("when memory is short, a call without permissions is evicted from the addre
   assert.deepEqual(evicted, [false, true, false]);
 });
 
-test("when memory is short, large anonymous uploads are evicted before an older login from the same address", async () => {
+test("when memory is short, large anonymous requests are aborted before an older, small one from the same address", async () => {
   await using api = await makeApi(SMALLEST_BUDGET);
   const login = open(api, undefined);
   login.call.holdRequest(100);

@@ -34,7 +34,7 @@ import { VerificationQueue } from "./limits/verification-queue.ts";
  */
 export type Access = Verb | "readOrWrite" | "token" | "public";
 
-/** The admission rules that each method of each API declares. */
+/** What each API method declares for admission control, such as the access that it needs. */
 export interface MethodRules {
   readonly access: Access;
   /** Whether the call streams nothing, only responses, or both requests and responses. */
@@ -90,7 +90,7 @@ export const LOGIN_BYTES_MAX = 4096;
 export const CALLS_WITHOUT_OWNER_MAX = 256;
 
 const NO_PERMISSIONS: readonly Permission[] = [];
-/** The HTTP statuses of errors that mean "not allowed", unlike "not found" or "no leader". */
+/** HTTP statuses that count as rejecting a request, such as for bad syntax, auth or limits. */
 const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 408, 413, 415, 429, 431]);
 
 function isRejection({ code }: ApiError): boolean {
@@ -117,7 +117,7 @@ export class Admission {
     return new AdmittedCall(this.#shared, rules, source);
   }
 
-  /** Records a request that its transport rejected before it could read a method or a token. */
+  /** Writes an audit entry for a request that was rejected before its method or token was read. */
   recordUnreadable(peer: Peer, error: ApiError): void {
     const rejection = { action: "call", about: { method: "unknown" }, error };
     recordRejection(this.#shared.audit, { identity: null, peer }, rejection);
@@ -134,7 +134,7 @@ interface Shared extends AdmissionPorts {
   readonly verifications: VerificationQueue;
 }
 
-/** A call on the admission path. Its methods that return a promise or undefined never reject. */
+/** One API call under authentication and rate limits. Its optional promises never reject. */
 export class AdmittedCall {
   /** The client as of the last check. Null for a public method, or if authentication failed. */
   identity: Identity | null = null;
@@ -168,7 +168,7 @@ export class AdmittedCall {
   /** Bytes that were counted against the client's byte rate before they were sent. */
   #prepaidBytes = 0;
   #requests = 0;
-  /** The client's address, set while the call can be evicted. */
+  /** The client's address. Set only while the call may be dropped to make room for others. */
   #address: string | null = null;
   readonly #waits: Waits = { ends: null };
   #isFinished = false;
@@ -214,14 +214,14 @@ export class AdmittedCall {
     }
   }
 
-  /** Returns a promise if this header's token has to wait for its verification. */
+  /** Queues a token that is costly to verify, if the verifier is busy. Returns the wait. */
   #verificationTurn(authorization: string | undefined): Promise<void> | undefined {
     const { gate, verifications } = this.#shared;
     if (!verifications.isBusy || !gate.isCostlyToVerify(authorization)) return undefined;
     return this.#timed(verifications.wait(this.#source.peer.remoteAddress ?? "", this.#waits));
   }
 
-  /** Verifies a token, and counts the time that this takes. */
+  /** Verifies a request's auth token, and records how long a costly verification takes. */
   #verify(authorization: string | undefined): Identity {
     const { gate, verifications } = this.#shared;
     const { peer } = this.#source;
@@ -251,7 +251,7 @@ export class AdmittedCall {
     this.owner = owner;
   }
 
-  /** Runs the call's method. Its tasks, also later ones, take turns with other clients' tasks. */
+  /** Runs an API method so that all work it starts is scheduled fairly as this client's. */
   run<T>(method: () => T): T {
     return onBehalfOf(this.#lane, method);
   }
@@ -282,14 +282,14 @@ export class AdmittedCall {
     return identity;
   }
 
-  /** Remembers a request's granted permissions for later checks, except on two-way streams. */
+  /** Saves a request's permissions to recheck while responding. Skips bidirectional streams. */
   granted(permissions: readonly Permission[]): void {
     if (this.#rules.streams === "both") return;
     this.#permissions = permissions;
     this.#grantedTo = this.identity;
   }
 
-  /** Checks that the client may still have the next part of its response. @throws as `caller` */
+  /** Rechecks the client's permissions before more of its response is sent. @throws ApiError */
   authorizeResponse(): void {
     if (this.identify() === this.#grantedTo || this.#permissions.length === 0) return;
     this.#shared.gate.check(this.caller(0), this.#permissions);
@@ -317,7 +317,7 @@ export class AdmittedCall {
     return true;
   }
 
-  /** Releases the memory of the requests, except for this many bytes. */
+  /** Reduces the memory that is reserved for this call's requests to at most `bytes`. */
   keepRequest(bytes: number): void {
     if (bytes >= this.#requestBytes) return;
     this.#shared.memory.uploads.release(this.owner, this.#requestBytes - bytes);
@@ -332,7 +332,7 @@ export class AdmittedCall {
 
   /** Reserves memory for a response. Returns false if there isn't enough. */
   tryHoldResponse(bytes: number): boolean {
-    // Reserve nothing for a finished stream's late messages, because it would never be released.
+    // Reserve no memory for a stream that has already finished: nothing would release it.
     if (this.#isFinished && this.#rules.streams === "both") return true;
     if (!this.#tryReserve(this.#shared.memory.responses, bytes, this.#responseBytes)) return false;
     this.#responseBytes += bytes;
@@ -350,8 +350,8 @@ export class AdmittedCall {
   }
 
   /**
-   * Admits a request that has arrived completely. If the client has reached a rate limit since the
-   * call was opened, the request waits, because a rejection would end the whole stream.
+   * Admits the next request of a call. If the client has reached a rate limit since the call was
+   * opened, the request is delayed, because rejecting it would end the whole stream.
    */
   nextRequest(bytes: number): Promise<void> | undefined {
     this.#requests += 1;
@@ -427,7 +427,7 @@ export class AdmittedCall {
   async logInWithToken(token: string): Promise<Identity> {
     const { gate, clients, queue } = this.#shared;
     const turn = this.#isOpen ? this.#verificationTurn(`Bearer ${token}`) : undefined;
-    // Await only if the token is queued, or many calls would pass before the first is counted.
+    // Await only if the verification is queued, so that each call is counted before the next.
     if (turn !== undefined) await turn;
     if (!this.#isOpen) throw new ApiError("LOGIN_FAILED", "the client has left");
     const identity = this.#verify(`Bearer ${token}`);
@@ -442,7 +442,7 @@ export class AdmittedCall {
     this.#track();
   }
 
-  /** Lists an anonymous or permissionless call as evictable while it holds memory. */
+  /** Tracks the memory of an anonymous or permissionless call, so that it can be evicted. */
   #track(): void {
     if (this.owner !== null) return;
     const { evictable, large } = this.#shared;
@@ -507,7 +507,7 @@ export class AdmittedCall {
   #turn(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
     if (!this.#isOpen) return undefined;
     const [{ queue }, lane] = [this.#shared, this.#lane];
-    // Anonymous and admin calls (monitoring, the operator) get no low-latency scheduling.
+    // Don't prioritize anonymous or admin calls, such as those of monitoring and the operator.
     if (this.owner === null || this.#rules.access === "admin")
       return queue.nextMessage(lane, this.#waits, bytes);
     queue.noteActive(lane);

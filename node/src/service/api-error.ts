@@ -12,7 +12,7 @@ export interface ApiErrorExtras {
   readonly outcome?: "unknown";
   /** The Raft core's reason for a CHANGE_REJECTED error. */
   readonly reason?: string;
-  /** The key's modRevision (0 if absent) for CONDITION_FAILED; the store's for revision errors. */
+  /** For CONDITION_FAILED, the key's modRevision (or 0). For revision errors, the store's. */
   readonly revision?: number;
   /** LIMIT_REACHED: how long the client should wait before it retries. Default: about a second. */
   readonly waitMs?: number;
@@ -30,7 +30,7 @@ export class ApiError extends Error {
   readonly code: ErrorCode;
   readonly extras: ApiErrorExtras;
 
-  /** @param detail what was attempted, with its values; never a stored value or a secret. */
+  /** Creates an error. @param detail what was attempted; never a stored value or a secret */
   constructor(code: ErrorCode, detail: string, extras: ApiErrorExtras = {}) {
     // Skip the stack trace. It's never used, and costs a tenth of a get that finds no key.
     const { stackTraceLimit } = Error;

@@ -93,7 +93,7 @@ test("writes over HTTP are recorded in the audit log", async () => {
   ]);
 });
 
-test("the audit log records a batch's long keys in full, but truncates them in a rejection", async () => {
+test("the audit log records long keys in full for a successful batch, but truncates them for a rejected batch", async () => {
   const keys = Array.from({ length: 100 }, (_, i) => `${i}/`.padEnd(4096, "k"));
   const operations = keys.map((key) => ({ type: "put", key, value: "" }));
   const grants = [{ prefix: "a/", verbs: ["write"] }] as const;
@@ -111,7 +111,7 @@ test("the audit log records a batch's long keys in full, but truncates them in a
   assert.deepEqual([ranges, more], [[{ keys: [`${keys[0]?.slice(0, NAME_CHARS_MAX)}…`] }], 99]);
 });
 
-test("beyond a budget, the audit log only counts writes that change nothing", async () => {
+test("many writes that change nothing are logged individually only up to a limit, and after that are just counted", async () => {
   const url = `/v1/kv/${"%01".repeat(1000)}`;
   const entries = await auditOf(makeApi, async ({ send }) => {
     for (let i = 0; i < 200; i += 1) await send({ method: "DELETE", url });
@@ -192,7 +192,7 @@ test("an audit log that blocks writes raises an alarm", async (t) => {
   }
 });
 
-test("an action delegated to another member is audited as the administrator's", async () => {
+test("a drain request that is forwarded to another member is audited under the requesting administrator's name", async () => {
   const entries = await auditOf(makeApi, async ({ send }) => {
     const member = {
       name: "node-2",

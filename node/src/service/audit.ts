@@ -88,9 +88,9 @@ export interface Audit {
     chars: number,
     waitMs: number,
   ): AuditReservation | Promise<AuditReservation>;
-  /** Records a change that has no reservation, because no request waits for it. */
+  /** Logs a change that no client request waits for, without reserving queue space first. */
   record(actor: Actor, entry: AuditEntry): void;
-  /** Records a read before it's served. @throws ApiError OVERLOADED as `reserve` */
+  /** Logs a read before it's served. @throws ApiError OVERLOADED if the log's queue is full */
   recordRead(actor: Actor, entry: AuditEntry): void;
   /** Records a rejected request. Above a rate limit, it's only counted, which is cheap. */
   reject(actor: Actor, entry: LazyAuditEntry): void;
@@ -251,7 +251,7 @@ function hasChanged({ action }: Description, result: CommandResult): boolean {
 /** Maximum size of the keys kept in memory for the audit entry of a write's late outcome. */
 const LATE_CHARS_MAX = 1024;
 
-/** The audit descriptions kept for a write's late outcome, one for each transaction branch. */
+/** Audit details, per transaction branch, for a write whose outcome is known only later. */
 interface LateDescriptions {
   readonly id: string;
   readonly success: Description;
@@ -295,7 +295,7 @@ function recordLater(
   void late.then((result) => audit.record(actor, lateEntryOf(descriptions, result)));
 }
 
-/** A proposal in progress. */
+/** A proposed write whose audit entry is still to be recorded. */
 interface Write {
   readonly command: Command;
   /** The command's audit description, which covers both branches of a transaction. */
@@ -349,9 +349,9 @@ export class AuditedReplica implements ReplicaPort {
     } else if (result.type !== "transaction") this.#audit.note(this.#actor, entryOf(whole, result));
   }
 
-  /** Audits a retried write with its first attempt's revision, as that may have no entry yet. */
+  /** Audits a duplicate write with the original's revision, as the original may be unaudited. */
   async #recordRepeat({ action, about }: Description, record: number): Promise<void> {
-    // Ignore a failed read: the caller reads the same record and reports the failure.
+    // Ignore a failed read of the idempotency record. The caller reads it too and reports that.
     const first = await this.#replica.idempotencyRecord(record).catch(() => undefined);
     const repeats = first?.result.type === "failed" ? undefined : first?.result.revision;
     this.#audit.note(this.#actor, { action, about: { ...about, repeats }, outcome: "REPEATED" });
@@ -468,7 +468,7 @@ export async function recorded<T>(audit: Audit, actor: Actor, about: Recorded<T>
   }
 }
 
-/** What was rejected, and the reason. */
+/** A rejected request for the audit log: the attempted action, and the error. */
 export interface Rejection extends Omit<LazyAuditEntry, "outcome"> {
   readonly error: unknown;
 }
@@ -484,7 +484,7 @@ export function recordRejection(
   audit.reject(actorOf(requester), { ...entry, outcome: error.code });
 }
 
-/** Records a rejection and rethrows its error. */
+/** Records a rejected request in the audit log, and throws the error that rejected it. */
 export function reject(audit: Audit | null, requester: Requester, rejection: Rejection): never {
   recordRejection(audit, requester, rejection);
   throw rejection.error;

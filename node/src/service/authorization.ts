@@ -45,7 +45,7 @@ export interface Action {
   readonly key: Uint8Array;
 }
 
-/** Filters the rules that an administrator lists. */
+/** A filter for an administrator's request to list the access rules. */
 export interface RulesFilter {
   /** Lists only the rules that allow this action. Null lists all rules. */
   readonly action: Action | null;
@@ -62,7 +62,7 @@ export interface Access {
 
 /** A client's certificate, issued by one of the CAs in `tls.identityCaFile`. */
 export interface ClientCertificate {
-  /** The subject's common name. */
+  /** The common name (CN) in the certificate's subject. */
   readonly commonName: string;
   /** The start of the certificate's validity, in milliseconds since 1970. */
   readonly notBeforeMs: number;

@@ -52,7 +52,7 @@ export interface IdempotentRequest {
   readonly body: Uint8Array;
 }
 
-/** The client of a request. Every call of the service takes one. */
+/** The client that sent a request. Every method of the service takes one as an argument. */
 export interface Caller {
   /** The client's identity. If it's null, no token was verified and every call is rejected. */
   readonly identity: Identity | null;
@@ -60,7 +60,7 @@ export interface Caller {
   readonly deadlineMs: number;
   /** The client's connection, for the audit log. */
   readonly peer?: Peer | undefined;
-  /** The client's call, which checks the granted permissions again while it sends a response. */
+  /** The API call. It's told which permissions were granted, to recheck them as it responds. */
   readonly call?: {
     readonly owner: Identity | null;
     readonly isClosed: boolean;
@@ -97,11 +97,11 @@ export interface Position {
 
 /** Access to this node's sharding layer, which is created after the service. */
 export interface ShardAccess {
-  /** Returns the shards, or null if `sharding.shard` isn't set or the node has no replica. */
+  /** Returns this node's access to all shards, or null if it's unsharded or not yet a member. */
   current(): Shards | null;
   /** Provides the local replica for calls from other nodes, which have already authorized them. */
   serve(port: (writer: ClientIdentity | null) => ReplicaPort): void;
-  /** Sets the handler for forwarded requests of administrators, before the node starts. */
+  /** Sets the handler for admin requests that other nodes forward. Call it before the start. */
   serveAdmin?(handler: AdminHandler): void;
   /** Sets the handler that sends renewed login tokens to other shards, before the node starts. */
   serveLogins?(handler: (cursor: string) => RenewalPage): void;
@@ -164,7 +164,7 @@ export class Gate {
     return this.#authorizer.isCostlyToVerify(authorization);
   }
 
-  /** Whether an identity has `verb` on at least one key; null: any verb. It isn't audited. */
+  /** Whether an identity may use `verb` (or any verb, if null) on some key. Not audit-logged. */
   hasVerb(identity: Identity, verb: Verb | null): boolean {
     return this.#authorizer.hasVerb(identity, verb);
   }
@@ -259,7 +259,7 @@ export class Gate {
   }
 
   /**
-   * Returns this node's position, without contacting the leader.
+   * Returns the IDs, term and revision for a response header, without contacting the leader.
    * @throws ApiError UNAUTHENTICATED, or as `requireServing`
    */
   positionFor({ identity }: Pick<Caller, "identity">): Position {
@@ -280,8 +280,8 @@ export class Gate {
   }
 
   /**
-   * Returns this node's position in the cluster after a read barrier.
-   * @throws ReplicaError as `ReplicaPort.readBarrier`
+   * Runs a read barrier, and then returns the cluster position for a response's header.
+   * @throws ReplicaError if the read barrier fails
    */
   async newestPositionFor(caller: Caller): Promise<Position> {
     this.positionFor(caller);
@@ -290,7 +290,7 @@ export class Gate {
   }
 
   /**
-   * Returns a read-only port for a request whose ranges can hold no key. It reveals only revisions.
+   * Authorizes a request whose key ranges are all empty, and returns read access for revisions.
    * @throws ApiError UNAUTHENTICATED, or as `requireServing`
    */
   authorizeNoKeys({ identity }: Caller): ReplicaPort {
@@ -345,7 +345,7 @@ export class Gate {
     return this.#shards?.current() ?? null;
   }
 
-  /** Returns the admin port for another member, which the peer transport has authenticated. */
+  /** Returns the audited admin interface for requests from another, authenticated member. */
   nodeForMember(member: Peer & { readonly name: string }): AdminPort {
     const identity = { subject: member.name, issuer: MEMBER_ISSUER };
     return this.#audited({ identity, peer: member });
@@ -466,7 +466,7 @@ export class Gate {
     caller.call?.granted(permissions);
   }
 
-  /** Returns a port that routes to the owning shards, or null if this node doesn't route. */
+  /** Returns a replica interface that forwards to the keys' shards, or null without routing. */
   #routed(
     permissions: readonly Permission[],
     access: RoutedRequest["access"],

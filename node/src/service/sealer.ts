@@ -19,7 +19,7 @@ export interface Sealer {
    * @param parameters the request's method and parameters as a JSON array
    */
   fingerprint(parameters: string, body: Uint8Array): Uint8Array;
-  /** Reports whether a request matches a fingerprint, or null if its hash key was deleted. */
+  /** Whether a request matches a stored keyed hash. Null if the hash's secret key was deleted. */
   isFingerprintOf(fingerprint: Uint8Array, parameters: string, body: Uint8Array): boolean | null;
 }
 

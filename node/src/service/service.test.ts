@@ -165,7 +165,7 @@ test("every write encrypts its values, and every read decrypts them", async () =
   assert.deepEqual(values.map(String), ["plain text", "plain text"]);
 });
 
-test("a list's page can't start before the key range that was authorized", async () => {
+test("a list request is rejected if its page would start before the key range that it was authorized for", async () => {
   await using api = await makeApi();
   const { service } = api.setup;
   const caller = { identity: service.gate.authenticate(api.bearer()), deadlineMs: 1000 };

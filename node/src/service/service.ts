@@ -58,7 +58,7 @@ export interface ServicePorts {
   readonly usage?: UsageMeter;
   /** Sends queries to other members. If omitted, they can't be queried. */
   readonly peers?: PeerQueries | undefined;
-  /** Access to the shards. If omitted, this node doesn't route requests. */
+  /** The client for reaching other shards. If omitted, this node doesn't route requests. */
   readonly shards?: ShardAccess | undefined;
   readonly backup?: BackupPort | undefined;
   /** Shares which login tokens are in use. If omitted, other nodes don't learn of it. */
@@ -119,7 +119,7 @@ export class Service {
   readonly health: Health;
   /** Information that is served without authentication. It contains no secrets. */
   readonly facts: PublicFacts;
-  /** Every API runs its long synchronous work here, so that Raft's heartbeats aren't delayed. */
+  /** Runs the APIs' long synchronous work in time slices, so Raft's heartbeats aren't delayed. */
   readonly scheduler: Scheduler;
   /** Every API reserves the memory of its requests and responses here. */
   readonly memory: MemoryBudget;

@@ -189,7 +189,7 @@ export class ShardAdmin {
     });
   }
 
-  /** Executes one recovery plan. @returns whether this node knows the recovery is complete */
+  /** Runs one round of a shard recovery. @returns whether the recovery is known to be complete */
   async #stepRecovery(shards: readonly ShardClient[], deadline: Deadline): Promise<boolean> {
     const plan = await readPlan(shards, deadline);
     if (plan === null) return false;
@@ -200,7 +200,7 @@ export class ShardAdmin {
     const alive = former.find((one) => plan.replaced.includes(one.number) && one.leader !== null);
     if (alive !== undefined)
       throw conflict(`shard ${alive.number} still has a leader: stop its nodes`);
-    // Log ranges with missing keys before the reset, after which they can't be detected.
+    // Warn now about key ranges that lost keys: after the shards are reset, nothing shows them.
     for (const { start, end } of plan.incomplete) {
       const range = { start: quote(start), end: quote(end) };
       this.#setup.log.warn(range, "no shard has all keys of this range: check it against a backup");
@@ -253,7 +253,7 @@ export class ShardAdmin {
     }
   }
 
-  /** Assigns a new shard its number and store. It owns no keys, so this can't lose data. */
+  /** Tells a new shard its number and its store. It owns no keys yet, so no data can be lost. */
   async #enlist(
     entry: ShardEntry & { readonly number: number },
     deadline: Deadline,
@@ -303,7 +303,7 @@ export class ShardAdmin {
     }
   }
 
-  /** Connects to a cluster that may not be in the shard map. */
+  /** Opens a temporary connection to a shard's cluster, which needn't be in the shard map. */
   #connect(entry: Address, number: number): { readonly shard: ShardClient; close(): void } {
     const { clusterId } = entry;
     const onState = (): void => undefined;

@@ -19,9 +19,9 @@ import { type Handlers, REPORT_MS, type Report, type RequestOf } from "./rpc/cal
 import { OpenSnapshots } from "./snapshots/open-snapshots.ts";
 import { Signal } from "./tasks.ts";
 
-/** Requests to advance the revision share a log entry, at most one per this interval. */
+/** Requests to raise this shard's revision are batched into one log entry per this interval. */
 const ADVANCE_MS = 10;
-/** Maximum concurrent scans, whose pages are in memory. Each router limits only its own. */
+/** Maximum concurrent range scans from all routing nodes together, to bound their memory. */
 const SCANS_MAX = 4;
 const GET_AT_BYTES_MAX = 256 * 1024;
 
@@ -157,7 +157,7 @@ export class Host {
   }
 
   async #scan(request: ScanRequest): Promise<ScanResult> {
-    // A key count holds only one row however long it takes, so it needs no scan slot.
+    // Exempt key counts from the limit on concurrent scans, because they hold only one row.
     if (request.limit <= 1 && request.keysOnly) return await this.#setup.port(null).scan(request);
     while (this.#scans >= SCANS_MAX) await this.#scanEnded.wait();
     this.#scans += 1;
@@ -190,7 +190,7 @@ export class Host {
       .port(null)
       .propose({ type: "shard", step }, deadlineMs)
       .catch(tolerate);
-    // Advancing the revision is safe to repeat, so don't report an unknown outcome.
+    // Report any failure as NO_LEADER, since advancing the revision is safe to retry.
     if (result?.type !== "settings")
       throw new ReplicaError("NO_LEADER", "it couldn't advance its revision");
   }

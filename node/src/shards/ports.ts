@@ -21,7 +21,7 @@ export interface Channel {
 }
 
 export interface ChannelHandlers {
-  /** @throws DecodeError, which closes the channel */
+  /** Handles a received frame. @throws DecodeError, which closes the channel */
   onFrame(frame: Uint8Array): void;
   onClosed(reason: string): void;
 }
@@ -35,7 +35,7 @@ export interface ShardAddress extends ShardMember {
 export interface ShardNetwork {
   /** Calls `accept` for each connection that another node opens. */
   serve(accept: ChannelAcceptor): void;
-  /** Resolves with null after calling `accept`, or with the reason why it couldn't connect. */
+  /** Connects to a shard's member and calls `accept`. Resolves with null, or why it failed. */
   connect(target: ShardAddress, accept: ChannelAcceptor): Promise<string | null>;
 }
 
@@ -53,7 +53,7 @@ export interface Renewal {
   readonly id: string;
   /** Identifies the password with which the user logged in. */
   readonly credentialId: string;
-  /** The token's new expiry time, in milliseconds since 1970. */
+  /** The expiry time of the renewed login token, in milliseconds since 1970. */
   readonly untilMs: number;
 }
 
@@ -88,9 +88,9 @@ export interface ShardsSetup {
   readonly admin?: AdminHandler | undefined;
   /** Handles the shard RPC `backup`. */
   readonly backup?: (action: string, deadlineMs: number) => Promise<string>;
-  /** Handles the shard RPC `logins`. */
+  /** Returns a page of this node's login token renewals, for a node of another shard. */
   readonly logins?: ((cursor: string) => RenewalPage) | undefined;
-  /** Returns the quota usage of all records on this node, even those its shard doesn't own. */
+  /** Returns each quota's usage on this node, including keys that its shard doesn't own. */
   usage(): readonly QuotaUsage[];
   /** Opens a backup of the local replica. */
   openSnapshot(): Promise<SnapshotSource>;

@@ -21,8 +21,8 @@ import { highestRevision, stateOf } from "./routing/topology.ts";
 import type { ShardClient } from "./rpc/shard-client.ts";
 
 /**
- * Recovering shard 0 raises the map version to the next multiple of this, because nodes may have
- * seen maps that no survivor has. Repeated and concurrent attempts must pick the same version.
+ * Recovering shard 0 rounds the shard map's version up to a multiple of this, to exceed any version
+ * that was lost. Rounding makes repeated and concurrent attempts pick the same version.
  */
 const VERSION_GAP = 1_000_000;
 
@@ -33,7 +33,7 @@ export interface Candidate extends Omit<ShardEntry, "phase"> {
 export interface RecoveryPlan {
   /** The numbers of the shards that get a new cluster. */
   readonly replaced: readonly number[];
-  /** The steps to execute in order. Then plan again, until no shard is `replaced`. */
+  /** The steps to run in order. The caller then plans again, until no shard needs replacing. */
   readonly steps: readonly { readonly shard: number; readonly step: ShardStep }[];
   /** The key ranges of which no shard has a complete copy. */
   readonly incomplete: readonly Interval[];
@@ -59,7 +59,7 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const replaced = shards.filter((one) => isReplacement(before, one)).map(({ number }) => number);
   if (replaced.length === 0) return { replaced, steps: [], incomplete: [] };
   const intact = shards.filter(({ number }) => !replaced.includes(number));
-  // First cancel any move between intact shards. Without shard 0, nothing else can cancel it.
+  // First cancel moves of keys between shards that survived, as shard 0 may be unable to.
   const cancels = intact.flatMap(({ state: { incoming } }) => {
     if (incoming === null || replaced.includes(incoming.move.from)) return [];
     return { shard: incoming.move.from, step: { type: "cancel", move: incoming.move.id } } as const;
@@ -72,8 +72,8 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const restored = states[0]?.map ?? before;
   const gap = replaced.includes(0) ? VERSION_GAP : 1;
   const version = Math.ceil(restored.version / gap) * gap;
-  // Reset intact shards first, because only their ranges can change meanwhile. Reset a replaced
-  // shard 0 last, because the other shards would copy its newer map.
+  // Reset the surviving shards first, because only their key ranges can still change. Reset a
+  // recovered shard 0 last, because the other shards would copy its newer shard map.
   const resets = [...new Set([...intact, ...shards.toReversed()])].map(({ number, state }) => {
     const ranges = (states[number]?.owned ?? []).map(({ start, end }) => ({ start, end }));
     const map = number === 0 ? { ...restored, version } : restored;
@@ -87,7 +87,7 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   return { replaced, steps: [...resets, publish], incomplete };
 }
 
-/** Reports whether a cluster was salvaged from a shard. Its map still names the old cluster. */
+/** Reports whether a new cluster was rebuilt from a shard's data, and is to replace that shard. */
 function isReplacement(
   map: ShardMap,
   { number, clusterId, state }: Candidate & { readonly number: number },
@@ -98,7 +98,7 @@ function isReplacement(
   throw conflict(`cluster ${clusterId} wasn't salvaged from shard ${number} (cluster ${current})`);
 }
 
-/** Plans a recovery, reading the shard states twice. @returns null if one changed in between */
+/** Plans the recovery of a sharded store. @returns null if a shard's state changed meanwhile */
 export async function readPlan(
   shards: readonly ShardClient[],
   deadline: Deadline,

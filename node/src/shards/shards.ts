@@ -33,12 +33,12 @@ function milestoneOf(state: ShardState): string {
   return [map.version, floor, pausedAt, ...move].join();
 }
 
-/** A request to bring the usage of some prefixes up to date. */
+/** A request to refresh the measured quota usage of some key prefixes. */
 export interface UsageRefresh {
   readonly prefixes: readonly Uint8Array[];
   /**
-   * Whether to wait also for writes that have timed out, but may still be committed. That takes a
-   * log entry without an effect: no leader appends a write after its deadline.
+   * Whether to also wait for timed-out writes that may still be committed. This commits a no-op
+   * entry, which follows all of them because no leader appends a write after its deadline.
    */
   readonly flushes: boolean;
   readonly deadlineMs: number;
@@ -62,7 +62,7 @@ export class Shards implements Router, OtherShards {
   #stopTicks: (() => void) | null = null;
   #isLeaving = false;
 
-  /** The constructor doesn't use the replica's driver. That begins with `start`. */
+  /** Creates the sharding components. They don't use the local replica until `start`. */
   constructor(setup: ShardsSetup) {
     this.setup = setup;
     this.#host = new Host(setup);
@@ -87,12 +87,12 @@ export class Shards implements Router, OtherShards {
     steps.push(() => this.backups.endOverduePause());
     if (shard === 0) steps.push(() => this.#coordinator.step());
     const tasks = steps.map((step) => async () => !topology.isDetached && step());
-    // Even a removed shard follows the others' revisions, since its nodes still serve clients.
+    // Keep the revision up with other shards even after removal, as the nodes still serve clients.
     tasks.push(() => mover.followClock());
     for (const task of tasks) this.#lead(task).catch((error: Error) => runtime.fatal(error));
   }
 
-  /** Redirects routers to other members, and waits up to `waitMs` for their writes. */
+  /** Before shutdown, sends other nodes elsewhere and waits up to `waitMs` for their writes. */
   async leave(waitMs: number): Promise<void> {
     const { runtime } = this.setup;
     this.#isLeaving = true;
@@ -112,7 +112,7 @@ export class Shards implements Router, OtherShards {
     this.#elected.notify();
   }
 
-  /** Reacts to state changes. Call it after each applied batch. */
+  /** Wakes waiting requests and publishes sharding changes. Call it after each applied batch. */
   onApplied(): void {
     this.#usage = null;
     this.#host.wake();
@@ -122,14 +122,14 @@ export class Shards implements Router, OtherShards {
     this.#publish();
   }
 
-  /** @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
+  /** Routes a request to its shards. @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
   port(request: RoutedRequest): ReplicaPort {
     return new RoutedReplica(this, request);
   }
 
   /**
-   * Sends a continuous backup action to the leader of shard 0.
-   * @returns its report, or null if this shard is shard 0 or isn't in the shard map
+   * Asks the leader of shard 0 to run a continuous backup action, such as a flush.
+   * @returns that leader's backup report, or null if this shard is shard 0 or not in the shard map
    */
   async askHome<Report>(action: string): Promise<Report | null> {
     const { topology } = this;
@@ -139,7 +139,7 @@ export class Shards implements Router, OtherShards {
     return JSON.parse(await topology.home.callLeader("backup", action, deadline));
   }
 
-  /** Sends a backup action from shard 0 to all other shards. Elsewhere, returns no reports. */
+  /** On shard 0, sends a backup action to the other shards and returns their reports. */
   async askOthers<Report>(action: string): Promise<readonly Report[]> {
     const { topology } = this;
     topology.connect();
@@ -151,7 +151,7 @@ export class Shards implements Router, OtherShards {
 
   /** The current hotspots. Only the leader of shard 0 knows them. */
   get hotspots(): readonly Hotspot[] {
-    // Report none if only shard 0 is left: measuring has stopped, so the list would be stale.
+    // Report no hotspots in a store with one shard, where the load is no longer measured.
     const isSurveying = this.#host.role() === "leader" && this.topology.isSharded;
     return isSurveying ? this.#coordinator.hotspots : [];
   }
@@ -166,7 +166,7 @@ export class Shards implements Router, OtherShards {
     const isAdopted = move && shards[move.to]?.position.state?.adopted === move.id;
     const reported = shards.flatMap((shard) => {
       const report = shard === own ? ownReport : shard.report;
-      // Skip the source's report from before a move: it counts records that the target now has.
+      // After a range move, skip the old shard's outdated usage, or keys would count twice.
       const isOutdated =
         isAdopted && shard.number === move.from && (report?.decidedMove ?? 0) < move.id;
       return isOutdated ? [] : (report?.usage ?? []);
@@ -222,7 +222,7 @@ export class Shards implements Router, OtherShards {
     const { sealingKey } = this.setup.driver().status().state.settings;
     const isDone = ({ report }: ShardClient): boolean =>
       report?.isReencrypted === true && isSameKey(report.sealingKey, sealingKey);
-    // A shard that hasn't joined a store yet doesn't know which encryption keys the store needs.
+    // Keep old encryption keys until this shard has joined and all others have re-encrypted.
     return this.topology.shards.length === 0 || !this.#others.every(isDone);
   }
 
@@ -265,12 +265,12 @@ export class Shards implements Router, OtherShards {
     this.#server.publish({ ...this.#host.report(role), reaches });
   }
 
-  /** Repeats a task while this node leads its shard. A failed step is planned again. */
+  /** Repeats a task while this node leads its shard. After an error, the task runs again. */
   async #lead(task: () => Promise<boolean>): Promise<void> {
     const { topology } = this;
     let lastProblem = "";
     while (this.#stopTicks !== null) {
-      // Keep running during shutdown, because this node may still have to unblock a move's writes.
+      // Keep leader tasks running during shutdown, to unblock writes that a range move froze.
       const mayLead = this.#published?.role === "leader" || this.#isLeaving;
       const changed = (mayLead ? topology.changed : this.#elected).wait();
       const hasJoined = topology.own.position.state !== null;

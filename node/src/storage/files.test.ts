@@ -39,7 +39,7 @@ for (const [name, withDirectory] of [
   ["real", onRealFiles],
   ["simulated", onSimulatedFiles],
 ] as const) {
-  describe(`files contract: ${name}`, () => {
+  describe(`basic operations of the ${name} file system`, () => {
     it("a file reads back chunks written at an offset, with a short read only at its end", () => {
       withDirectory((files, directory) => {
         const file = files.create(`${directory}/a`);
@@ -111,7 +111,7 @@ for (const [name, withDirectory] of [
   });
 }
 
-describe("real files", () => {
+describe("file operations on the real file system", () => {
   it("new files and directories are readable only by their owner", () => {
     onRealFiles((files, directory) => {
       files.makeDirectory(`${directory}/sub`);
@@ -122,7 +122,7 @@ describe("real files", () => {
   });
 });
 
-describe("failed syncs of simulated files", () => {
+describe("how the simulated file system behaves when an fsync fails", () => {
   it("a failed sync drops its dirty pages, so no later sync writes them", () => {
     const found = new Set<number | undefined>();
     for (let seed = 0; seed < 50; seed += 1) {
@@ -140,7 +140,7 @@ describe("failed syncs of simulated files", () => {
   });
 });
 
-describe("simulated files", () => {
+describe("the in-memory file system that simulates crashes and disk errors", () => {
   it("a simulated crash keeps synced data, and loses or tears the rest at sector boundaries", () => {
     const fates = new Set<string>();
     for (let seed = 0; seed < 300; seed += 1) {
@@ -181,7 +181,7 @@ describe("simulated files", () => {
     assert.equal(file.size(), 1024);
   });
 
-  it("simulated file operations fail from the chosen crash point until the crash", () => {
+  it("from an injected crash point on, simulated file operations fail until the simulated machine has restarted", () => {
     const files = new SimulatedFiles(seededRandom(1));
     const file = files.create("/a");
     files.syncDirectory("/");

@@ -42,7 +42,7 @@ export interface OpenFile {
   close(): void;
 }
 
-/** @throws StorageError IO or DISK_FULL from every method */
+/** File system operations. Every method may throw a StorageError: IO or DISK_FULL. */
 export interface Files {
   /** Creates a file (0600). Its name is durable only after `syncDirectory` on its directory. */
   create(path: string): OpenFile;

@@ -52,7 +52,7 @@ function stateBytes(test: TestStorage): number {
   return test.storage.stats().stateBytes;
 }
 
-it("a store reports oversized history at once, without waiting for another write", () => {
+it("storage reports that the MVCC history exceeds its size limit at once, without waiting for another write", () => {
   const options = { ...SIMULATED_STORAGE, historyBytesMax: 10_000 };
   const test = watchedOn(newDisk(1), options);
   append(test, putEntries(1, 20, { valueBytes: 900 }));
@@ -65,7 +65,7 @@ it("a store reports oversized history at once, without waiting for another write
   assert.notEqual(test.storage.excess().historyRevision, 0);
 });
 
-it("a store reports at once that its log exceeds the size that a restart should read", () => {
+it("storage reports which log entries to trim as soon as the log exceeds the size that a restart should read", () => {
   const test = watchedOn(newDisk(1), { ...SIMULATED_STORAGE, catchUpBytesMax: 100_000 });
   for (let index = 2; index <= 61; index += 1) {
     append(test, [putEntry(index, { valueBytes: 10_000 })]);
@@ -77,7 +77,7 @@ it("a store reports at once that its log exceeds the size that a restart should 
   assert.equal(logIndex, 0);
 });
 
-describe("limits of the store", () => {
+describe("size limits of a node's log and storage", () => {
   it("a group commit is split at its byte limit, and every append gets a response", () => {
     const test = watchedOn(newDisk(1));
     let done = 0;
@@ -135,7 +135,7 @@ describe("limits of the store", () => {
   });
 });
 
-describe("removing old data", () => {
+describe("deleting trimmed log entries and compacted history", () => {
   it("a long log is deleted in steps, so that writes can run in between", () => {
     const test = watchedOn(newDisk(1), { ...SIMULATED_STORAGE, trimBytesMax: 1 });
     for (let index = 2; index <= 6; index += 1)
@@ -162,7 +162,7 @@ describe("removing old data", () => {
   });
 });
 
-describe("disk errors", () => {
+describe("how storage handles failed disk writes and syncs", () => {
   for (const [operation, code, expected, message] of [
     [
       "write",

@@ -102,8 +102,8 @@ export class LogAndState {
   }
 
   /**
-   * Opens the log and the state on disk. It throws its own errors, while the engine's errors go to
-   * the error handler of `states`.
+   * Opens the Raft log and the key-value state on disk. Errors of the storage engine go to the
+   * error handler of `setup.states`. All other errors are thrown.
    */
   static open(setup: LogAndStateSetup, done: (core: LogAndState) => void): void {
     const current = readCurrent(setup.files, `${setup.root}/${MEMBER_DIRECTORY}`);

@@ -107,7 +107,7 @@ async function exportFrom(
   return { metadata: source.metadata, chunks };
 }
 
-describe("storage", () => {
+describe("opening, writing and reopening a node's storage on a real disk", () => {
   it("storage bootstraps, appends, applies and reads, and continues after a restart", async () => {
     await withDirectory(async (path) => {
       const first = await open(path);
@@ -164,8 +164,8 @@ describe("storage", () => {
   });
 });
 
-describe("storage: snapshots", () => {
-  it("a superseded snapshot install can't affect the install that replaced it", async () => {
+describe("exporting and installing Raft snapshots through the storage layer", () => {
+  it("after a second snapshot install begins, chunks of the first are rejected and don't affect the second", async () => {
     await withDirectory(async (path) => {
       const leader = await open(`${path}-leader`);
       await appendTo(leader.storage, putEntries(2, 60, { valueBytes: 20_000 }));
@@ -231,7 +231,7 @@ describe("storage: snapshots", () => {
   });
 });
 
-describe("storage: errors", () => {
+describe("how the storage layer reports damaged or inconsistent files", () => {
   it("opening storage rejects a damaged log and names the file", async () => {
     await withDirectory(async (path) => {
       const opened = await open(path);
@@ -250,7 +250,7 @@ describe("storage: errors", () => {
     });
   });
 
-  it("opening storage rejects a state that is ahead of the log, or lost after a log trim", async () => {
+  it("storage is reported as corrupt if the applied state is ahead of the log, or is missing after a log trim", async () => {
     await withDirectory(async (path) => {
       const opened = await open(path);
       await appendTo(opened.storage, putEntries(2, 40));

@@ -130,7 +130,7 @@ class StateReaders {
 
 const MEBIBYTE = 1024 * 1024;
 
-/** The writer thread's young generation. Few objects outlive a batch, so more isn't faster. */
+/** The size of the writer thread's V8 young generation, in MiB. A larger one isn't faster. */
 const YOUNG_MEBIBYTES_MAX = 12;
 
 /**

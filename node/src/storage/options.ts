@@ -10,9 +10,9 @@ export interface StorageOptions extends HistorySegmentLimits {
   readonly segmentBytes: number;
   /** Size of the log's files above which the log is trimmed. */
   readonly logBytesMax: number;
-  /** Size of the log that is kept in case a follower falls behind. A restart reads all of it. */
+  /** Bytes of Raft log kept for followers that fall behind. A restart reads all of it. */
   readonly catchUpBytesMax: number;
-  /** Size of the log files that one trim deletes. Writes wait meanwhile. */
+  /** Maximum bytes of log files that one log trim deletes, because writes wait during a trim. */
   readonly trimBytesMax: number;
   /** Size of the history above which it is compacted. */
   readonly historyBytesMax: number;

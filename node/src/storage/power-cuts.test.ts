@@ -166,7 +166,7 @@ function leader(): { entries: readonly Entry[]; snapshot: ReturnType<typeof expo
   return { entries, snapshot: exportFrom(test) };
 }
 
-describe("snapshot install", () => {
+describe("installing a received snapshot on a simulated disk", () => {
   it("installing a snapshot replaces the state and the log", () => {
     const { entries, snapshot } = leader();
     const disk = newDisk(6);
@@ -216,7 +216,7 @@ describe("snapshot install", () => {
   });
 });
 
-describe("snapshot install over power cuts", () => {
+describe("power cuts while a snapshot is being installed", () => {
   it("a snapshot is installed completely or not at all, whenever the power fails", () => {
     const { entries, snapshot } = leader();
     const outcomes = new Set<string>();

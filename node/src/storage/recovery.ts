@@ -23,7 +23,7 @@ type CheckedFiles = Pick<FoundOnDisk, "member" | "current" | "state"> & {
   readonly log: ReadOnlyLog;
 };
 
-/** @throws StorageError CORRUPT if the state lacks the snapshot that was being installed */
+/** Checks that the state includes the last installed snapshot. @throws StorageError CORRUPT */
 export function checkInstalled({ member, current, state }: CheckedFiles): void {
   const { appliedIndex } = state.summary;
   const index = current.pendingSnapshot?.index ?? 0;
@@ -48,7 +48,7 @@ export function finishInstall(files: Files, found: FoundOnDisk): CurrentState {
   return finished;
 }
 
-/** @throws StorageError CORRUPT if the log and the state can't belong to the same history */
+/** Checks that the Raft log and the state machine fit together. @throws StorageError CORRUPT */
 export function checkAgreement({ member, current, log, state }: CheckedFiles): void {
   const { appliedIndex, appliedTerm } = state.summary;
   const where = `${member}/${current.state} and ${member}/log`;

@@ -80,7 +80,7 @@ test("a small heap suffices to apply a range delete of many small keys", async (
   ]);
 });
 
-test("a small heap suffices to apply many rejected commands, which touch no key", async () => {
+test("applying 60,000 commands that are all rejected doesn't run out of memory on a small heap", async () => {
   const rejections = Array.from({ length: 60_000 }, (_, n) => ({
     type: "idempotent" as const,
     mark: { id: bytesOf(`${n}`.padStart(16)), fingerprint: new Uint8Array(16) },

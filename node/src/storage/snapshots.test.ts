@@ -42,7 +42,7 @@ function nextOf(store: TestStorage, source: SnapshotSource): Uint8Array | null |
   return read[0] ?? null;
 }
 
-test("an outgoing snapshot is read to its end although an install replaces the state", () => {
+test("a snapshot that a node is sending stays complete even if the node installs a newer snapshot meanwhile", () => {
   const store = storeWith(20);
   const source = openExport(store);
   const target = new SnapshotImport(new MemoryEngine(), source.metadata);
@@ -57,7 +57,7 @@ test("an outgoing snapshot is read to its end although an install replaces the s
   store.runtime.run();
 });
 
-test("a second install aborts an outgoing snapshot, which isn't mistaken for its end", () => {
+test("if a node installs two snapshots while sending one, the sending ends as aborted, not as complete", () => {
   const disk = newDisk(1);
   const store = openOn(disk);
   append(store, putEntries(2, 20, { valueBytes: 30_000 }));

@@ -61,15 +61,15 @@ export class Installation implements InstallationTarget {
     this.#import = new SnapshotImport(engine, metadata);
   }
 
-  /** @returns false if the chunk is damaged or out of order, or the disk is too full */
+  /** Stores a snapshot chunk. Returns false if it's damaged, out of order or doesn't fit. */
   write(chunk: Uint8Array): boolean {
     return this.#ifItFits(() => this.#import.write(chunk)) ?? false;
   }
 
-  /** @returns null if the snapshot is incomplete, or the disk is too full */
+  /** Finishes receiving a snapshot. @returns null if it's incomplete, or the disk is too full */
   finish(): StateSummary | null {
     const summary = this.#ifItFits(() => this.#import.finish());
-    // RocksDB may still be merging the new files, which needs their size once more.
+    // Check the free space again: RocksDB may still merge the new files, which doubles their size.
     return summary && this.#ifItFits(() => summary);
   }
 
@@ -139,7 +139,7 @@ export class OpenSnapshots {
     this.#discardReplaced(done);
   }
 
-  /** Aborts the snapshots that read from the replaced state, and removes that state. */
+  /** Deletes the state that a snapshot install replaced, and aborts transfers that read it. */
   evictReplaced(done: () => void): void {
     const replaced = this.#replaced;
     if (replaced?.isReleased === false) throw new Error(`${replaced.name} is still read from`);

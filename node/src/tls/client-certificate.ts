@@ -41,7 +41,7 @@ function readCaCerts(text = ""): readonly X509Certificate[] {
     .map((part) => new X509Certificate(part));
 }
 
-/** Reports whether a certificate replaces a token. One from `clientCa` only allows connecting. */
+/** Reports whether a client's certificate authenticates it, so that it needs no token. */
 function isIdentity(socket: TLSSocket, { ca, identityCa }: CaCerts): boolean {
   if (!socket.authorized || identityCa === undefined) return false;
   return ca === undefined || isSignedBy(socket, readCaCerts(identityCa));

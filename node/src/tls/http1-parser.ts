@@ -31,7 +31,7 @@ function replaceCallback(
   if (typeof slot !== "number" || socket.destroyed) return;
   const original: Callback = Reflect.get(parser, slot);
   Reflect.set(parser, slot, replace(original.bind(parser)));
-  // Restore the callback when Node starts freeing the parser, which can precede socket close.
+  // Undo the override when Node frees the parser for reuse, which can precede socket close.
   const remove: Callback = Reflect.get(parser, "remove");
   Reflect.set(parser, "remove", () => {
     Object.assign(parser, { [slot]: original, remove });

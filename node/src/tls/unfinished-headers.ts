@@ -10,7 +10,7 @@ export class UnfinishedHeaders {
   /** The abort functions of the connections with unfinished headers, oldest first. */
   readonly #connections = new Set<() => void>();
 
-  /** @param abort identifies a connection, and ends it if its headers are still unfinished */
+  /** Tracks a connection with unfinished headers. Over the limit, it aborts the oldest one. */
   add(abort: () => void): void {
     if (this.#connections.add(abort).size <= UNFINISHED_HEADERS_MAX) return;
     const [oldest = abort] = this.#connections;

@@ -41,7 +41,7 @@ export class TransportContext {
   readonly #rejectedDials = new Map<NodeId, number>();
   #rejectionsLogged = 0;
 
-  /** @throws RangeError when a secret is too short to withstand guessing. */
+  /** Checks the transport's options. @throws RangeError if a peer secret is too short */
   constructor(options: TransportOptions) {
     const short = options.secrets().find(({ length }) => length < SECRET_BYTES_MIN);
     if (short !== undefined) {
@@ -74,8 +74,8 @@ export class TransportContext {
   }
 
   /**
-   * Dials a peer; see `dial`. The socket is destroyed with the transport. After a rejection the
-   * next secret is tried: during a rotation the peer may not have loaded the new one yet.
+   * Connects to a peer. Closing the transport destroys the socket. After a rejection it tries the
+   * next shared secret, because during a rotation the peer may not have the new one yet.
    */
   dial(request: DialRequest, done: (outcome: HandshakeOutcome) => void): () => void {
     const { runtime, limits } = this.options;
@@ -100,7 +100,7 @@ export class TransportContext {
     );
   }
 
-  /** @param frameBytesMax the largest frame that the connection accepts, header included */
+  /** Wraps an authenticated socket. @param frameBytesMax largest frame, including its header */
   connection(
     proved: ProvedSocket,
     handlers: ConnectionHandlers,
@@ -138,7 +138,7 @@ export class TransportContext {
     this.handlers?.onMessage(peer, message);
   }
 
-  /** @param repeated whether this rejection was logged before, in which case it's only counted */
+  /** Counts and logs a rejected peer connection. If it's `repeated`, it's only counted. */
   countRejection(rejection: RejectedSocket, fields: object, repeated: boolean = false): void {
     const { reason, detail } = rejection;
     this.rejections.set(reason, (this.rejections.get(reason) ?? 0) + 1);

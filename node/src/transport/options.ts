@@ -45,8 +45,8 @@ export interface TransportLimits {
   /** A connection is closed after this long without receiving a byte. */
   readonly silenceMsMax: number;
   /**
-   * Time limit for a response on the connection to a peer that has dialled again, and so may have
-   * restarted elsewhere.
+   * If a peer opens a new connection to this node, it may have restarted elsewhere. It must then
+   * respond on this node's existing connection to it within this time.
    */
   readonly probeMsMax: number;
   /** How long a removed member's connections stay open, so that it learns of its removal. */
@@ -75,7 +75,7 @@ export interface TransportLimits {
 
 /** The default transport limits, before a node's settings are applied. */
 export const defaultTransportLimits: TransportLimits = {
-  // Twice the largest Raft append or the largest request body must fit in one frame.
+  // A frame must hold twice the size of the largest Raft append or request body.
   frameBytesMax: 512 * 1024 * 1024,
   queueMessagesMax: 4096,
   queueBytesMax: 64 * 1024 * 1024,
@@ -101,12 +101,12 @@ export const defaultTransportLimits: TransportLimits = {
   queryBytesMax: 4 * 1024,
   // A response must hold a member's longest metrics history. This allows several times that.
   queryResponseBytesMax: 1024 * 1024,
-  // Low enough that six peers' queries together stay below the limit on pending handshakes.
+  // Each query opens a connection, so six peers' queries must fit the pending handshake limit.
   queriesPerPeerMax: 8,
   queryMsMax: 120_000,
 };
 
-/** The methods of the driver's `Runtime` that the transport uses. */
+/** The timers, clocks, randomness and fatal error handler that the transport uses. */
 export type TransportRuntime = Pick<
   Runtime,
   "defer" | "every" | "after" | "monotonicMs" | "wallMs" | "random" | "fatal"

@@ -25,7 +25,7 @@ interface Queued {
 export class Outbox {
   readonly #options: OutboxOptions;
   #queue: Queued[] = [];
-  /** Index of the first message in the queue that was not sent. */
+  /** The position in the queue of the first message that hasn't been sent. */
   #head = 0;
   #queueBytes = 0;
   #connection: Connection | null = null;
@@ -98,7 +98,7 @@ export class Outbox {
   #enqueue(message: PeerMessage): void {
     const { queueMessagesMax, queueBytesMax } = this.#options.limits;
     const bytes = queuedBytes(message);
-    // An empty queue accepts any size: an entry may exceed this node's limits and must be sent.
+    // An empty queue accepts a message of any size, so even an oversized log entry is sent.
     const isTooMuch = this.queueMessages > 0 && this.#queueBytes + bytes > queueBytesMax;
     if (this.queueMessages >= queueMessagesMax || isTooMuch) {
       this.#options.counters.messagesDropped += 1;

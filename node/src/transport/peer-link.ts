@@ -25,7 +25,7 @@ import type { PeerCounters } from "./stats.ts";
 import { isUrgent, UrgentLink } from "./urgent-link.ts";
 
 interface LinkRenewalOptions {
-  /** The certificates of the connection. */
+  /** The TLS certificates with which the peer connection was established. */
   readonly secured: Secured;
   readonly limits: TransportLimits;
   readonly runtime: Pick<TransportRuntime, "wallMs">;
@@ -33,7 +33,7 @@ interface LinkRenewalOptions {
   attempt(done: (outcome: HandshakeOutcome) => void): () => void;
   /** Called when the connection should be replaced by one with newer certificates. */
   renew(): void;
-  /** Reports a failed connection attempt. `repeated` is set if the failure is already known. */
+  /** Reports a failed connection attempt. `repeated` means that it was reported before. */
   rejected(rejection: RejectedSocket, repeated: boolean): void;
 }
 
@@ -107,7 +107,7 @@ export interface PeerLinkOptions {
   dial(target: LinkTarget, done: (outcome: HandshakeOutcome) => void): () => void;
   /** Wraps an authenticated socket in a connection that reports close and drain to `owner`. */
   adopt(proved: ProvedSocket, owner: PeerLink | UrgentLink): Connection;
-  /** Counts a failed connection attempt. `repeated` is set if the failure is already known. */
+  /** Counts a failed connection attempt. `repeated` is true if that failure was reported before. */
   rejected(rejection: RejectedSocket, target: LinkTarget, repeated: boolean): void;
   /** Called once when a connection breaks, and once if the first reconnect fails. */
   unreachable(): void;

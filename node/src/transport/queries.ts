@@ -36,7 +36,7 @@ function write(connection: Connection, type: FrameType, body: Uint8Array): void 
   connection.write(connection.encode(type, (out) => out.rest(body)));
 }
 
-/** @throws DecodeError */
+/** Decodes a peer's response to a query: its body or its error. @throws DecodeError */
 function readResult(type: FrameType, body: Uint8Array): Uint8Array | Error {
   if (type === "queryResponse") return body;
   if (type !== "queryError") throw new DecodeError(`frame ${type} in response to a query`);
@@ -92,7 +92,7 @@ export class Queries {
     return await promise;
   }
 
-  /** Rejects a peer's query at twice the per-peer limit, as senders free their slots first. */
+  /** Rejects a peer's query beyond twice its limit. The slack covers queries that just ended. */
   admit(peer: NodeId): RejectionReason | null {
     const { queriesPerPeerMax } = this.#context.options.limits;
     return countOf(this.#incoming, peer) >= 2 * queriesPerPeerMax ? "tooManyQueries" : null;

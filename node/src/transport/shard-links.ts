@@ -13,14 +13,14 @@ import type { TransportContext } from "./context.ts";
 import { parseAddress } from "./options.ts";
 import { newPeerCounters } from "./stats.ts";
 
-/** Maximum connections: both directions for 16 shards of 9 members, doubled for restarts. */
+/** Maximum connections between shards: 16 shards of 9 members, both ways, twice for restarts. */
 const CONNECTIONS_MAX = 576;
 /**
- * A router notices a dead member by its missing reports. Pings only free the connections of dead
- * routers, so they're this many times rarer than between the members of a shard.
+ * Connections between shards are pinged this many times less often than those within a shard.
+ * Callers detect a dead node by its missing status reports, so pings only clean up connections.
  */
 const PING_FACTOR = 8;
-/** A placeholder for both node IDs, because real ones are unique only within a shard. */
+/** A dummy node ID for connections between shards, as real IDs are unique only within a shard. */
 const ANY_NODE = toNodeId(1);
 
 export class ShardLinks implements ShardNetwork {

@@ -274,7 +274,7 @@ test("connections aren't considered dead because this process itself was paused"
   assert.deepEqual(a.unreachable, []);
 });
 
-test("a node that knows no members responds on the inbound connection", async (t) => {
+test("a joining node that knows no peer addresses replies over the connection that the leader opened", async (t) => {
   const leader = await startPeer(t, 1);
   const joining = await startPeer(t, 2);
   leader.transport.setPeers([joining.member()]);
@@ -294,7 +294,7 @@ test("connections of nodes that are not members are limited", async (t) => {
   }
   strangers[2]?.transport.setPeers([a.member()]);
   await until(() => a.transport.stats().rejected.get("tooManyStrangers") === 1, "rejected");
-  // A member is always accepted, even at the limit.
+  // A cluster member can connect even when the limit on unknown peers is reached.
   const member = await startPeer(t, 9);
   a.transport.setPeers([member.member()]);
   member.transport.setPeers([a.member()]);

@@ -20,7 +20,7 @@ import { SnapshotStreams } from "./snapshot/streams.ts";
 import type { PeerStats, TransportStats } from "./stats.ts";
 import { isUrgent, type UrgentLink } from "./urgent-link.ts";
 
-/** See the `Transport` port for the contract of its methods. Call `listen`, then `start`. */
+/** The transport between Raft members over TCP. Call `listen`, and then `start`. */
 export class TcpTransport implements Transport {
   readonly shards: ShardLinks;
   readonly #options: TransportOptions;
@@ -36,7 +36,7 @@ export class TcpTransport implements Transport {
   #unroutable = 0;
   #closed = false;
 
-  /** @throws RangeError when the secret is shorter than 32 bytes. */
+  /** Creates the transport. @throws RangeError if the peer secret is shorter than 32 bytes */
   constructor(options: TransportOptions) {
     this.#options = options;
     this.#context = new TransportContext(options);
@@ -188,7 +188,7 @@ export class TcpTransport implements Transport {
       unreachable: () => runtime.defer(() => this.#reportUnreachable(peer)),
     });
     this.#links.set(peer, link);
-    // Check the connections that the peer opened before this node knew the members.
+    // Verify the connections that this peer opened before this node knew the member list.
     this.#inbound.expect(peer, name);
     this.#snapshots.expect(peer, name);
     link.wake();

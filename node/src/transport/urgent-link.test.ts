@@ -167,11 +167,11 @@ test("an urgent connection that keeps breaking is redialled with a growing backo
   assert.equal(isConnected(a, 2), true);
 });
 
-test("a busy main connection isn't considered dead while the urgent one responds", async (t) => {
+test("a peer's congested main connection is kept as long as the peer responds on its high-priority connection", async (t) => {
   const { a, b, relay } = await connected(t);
   await becomesUrgent(a, relay);
   relay.hold();
-  // b now dials a, so a probes its own connection to b, in case b has restarted elsewhere.
+  // Make peer b dial peer a. Peer a then probes its old connection, in case b has restarted.
   b.transport.setPeers([a.member()]);
   await until(() => a.transport.stats().inboundConnections === 1, "b dials too");
   await turns(100);
@@ -189,7 +189,7 @@ test("a connection isn't considered dead while a response waits to be read", asy
   await turns(100);
   b.transport.setPeers([a.member()]);
   await until(() => a.transport.stats().inboundConnections === 1, "b dials too");
-  // In this turn, b reads the probe and responds.
+  // Give peer b one event loop turn to read peer a's liveness probe and respond.
   await turns(1);
   a.runtime.advance(500);
   await turns(100);

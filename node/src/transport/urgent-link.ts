@@ -37,7 +37,7 @@ export class UrgentLink {
   readonly #outbox: Outbox;
   #connection: Connection | null = null;
   #cancelDial: (() => void) | null = null;
-  /** Connection attempts since the last time that a connection stayed up. */
+  /** The number of connection attempts since a connection to the peer last stayed up. */
   #attempts = 0;
   #dialledMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;

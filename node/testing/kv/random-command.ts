@@ -95,7 +95,7 @@ function drawLeaseCommand(draw: Draw, revision: number): Command {
   const lease = drawLease(draw);
   const kind = draw(7);
   if (kind < 4) {
-    // In half of the grants, the limit on the number of leases is too high to be reached.
+    // For half of the lease grants, set the limit on leases too high to be reached.
     const leasesMax = draw(2) === 0 ? LEASES.length : draw(LEASES.length + 1);
     return { type: "grantLease", lease, ttlMs: draw(2 ** 40), owner: `o${draw(9)}`, leasesMax };
   }

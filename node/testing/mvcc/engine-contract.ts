@@ -205,14 +205,14 @@ const cases: Readonly<Record<string, (engine: Engine) => void>> = {
   },
 };
 
-/** @param withEngine opens a fresh engine, runs the test body and always cleans up */
+/** Declares the tests that every engine must pass. @param withEngine provides a fresh engine */
 export function testEngineContract(
   name: string,
   withEngine: (body: (engine: Engine) => void) => Promise<void>,
 ): void {
   for (const [behaviour, body] of Object.entries(cases)) {
-    test(`${name}: ${behaviour}`, () => withEngine(body));
-    test(`${name}, with rows that share memory: ${behaviour}`, () =>
+    test(`${name} meets the storage engine contract: ${behaviour}`, () => withEngine(body));
+    test(`${name} meets the storage engine contract when its iterators' rows share memory: ${behaviour}`, () =>
       withEngine((engine) => {
         const iterate = engine.iterate.bind(engine);
         engine.iterate = (range) => iterate({ ...range, sharesMemory: true });

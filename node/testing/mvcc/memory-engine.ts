@@ -51,7 +51,7 @@ export class MemoryEngine implements Engine {
   #rejection: Error | undefined;
   #isClosed = false;
 
-  /** @param path a name for error messages */
+  /** Creates an empty in-memory engine. @param path its name in error messages */
   constructor(path: string = "memory") {
     this.path = path;
     this.#tree = new BTree<string, Uint8Array>();
@@ -150,7 +150,7 @@ export class MemoryEngine implements Engine {
     done(this.#rejection);
   }
 
-  /** Simulates a disk failure: every later write-back fails with this error. */
+  /** Simulates a disk failure: every later background sync fails with this error. */
   rejectWriteBacks(error: Error): void {
     this.#rejection = error;
   }

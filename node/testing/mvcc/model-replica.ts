@@ -1,4 +1,4 @@
-/** One replica of the model test: a state machine with small limits, random at each start. */
+/** One replica of the model test: a state machine with small, randomly chosen size limits. */
 
 import type { EngineReader } from "../../src/mvcc/read/state-reader.ts";
 import {
@@ -48,7 +48,7 @@ export class ModelReplica {
   state: StateMachine;
   reader: EngineReader;
 
-  /** @param defer called between the steps of a range scan */
+  /** Opens a replica on `disk`. Its range scans call `defer` between their steps. */
   constructor(disk: ModelDisk, draw: Draw, defer: () => Promise<void>) {
     this.disk = disk;
     this.#draw = draw;

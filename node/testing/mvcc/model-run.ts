@@ -209,7 +209,7 @@ class ModelRun {
     const origin = draw(4) === 0 ? 1 : ORIGIN;
     const kind = draw(200);
     if (kind === 0) return noopEntry(index);
-    // A configuration at index 1 would bootstrap a cluster, which the model doesn't support.
+    // Never put a configuration entry at index 1, since the model can't bootstrap a cluster.
     if (kind === 1 && index > 1)
       return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
     if (kind < 5) {
@@ -225,7 +225,7 @@ class ModelRun {
       const { configurationIndex } = this.#leader.state;
       return commandEntry(index, { type: "changeSettings", settings, configurationIndex }, origin);
     }
-    // Don't rotate keys during a scan: that could re-encrypt values that it has already read.
+    // Rotate encryption keys only between scans, or values that a scan has read could change.
     if (kind < 20 && !this.#isListing) {
       return commandEntry(index, drawRotation(draw, this.#model), origin);
     }
@@ -359,7 +359,7 @@ class ModelRun {
       rowsOf(engine, TAG_HISTORY).map(({ key }) => decodeHistoryKey(key).segment),
     );
     const old = [...segments].filter((segment) => segment <= compactRevision);
-    // Allow one leftover history segment if an import wrote at the compacted revision.
+    // If an etcd import wrote at the compacted revision, one old history segment may remain.
     const isImported = this.#model.import.revision === compactRevision;
     const oldMax = revision === compactRevision ? Number(isImported) : 2;
     assert.ok(
@@ -387,7 +387,7 @@ class ModelRun {
     this.stats.rotations += 1;
   }
 
-  /** Checks the latest idempotency records. Their blocks may also hold older, evicted ones. */
+  /** Compares the newest stored idempotency records with the model's. Older ones are ignored. */
   #checkRecords(engine: Engine): void {
     const blocks = rowsOf(engine, TAG_IDEMPOTENCY);
     const ids = this.#model.remembered.map((id) => Buffer.from(id, "latin1"));

@@ -43,8 +43,8 @@ interface ModelReencryption {
   /** The revision at which re-encryption finished. */
   readonly revision: Revision;
   /**
-   * The number of keys that existed at revision 1, which key rotation assumes to be empty. That
-   * holds for a real cluster, but in the model, revision 1 is the first write.
+   * The number of keys that the model wrote at revision 1. Key rotation skips them, because it
+   * assumes that revision 1 is empty, as it is in a real cluster.
    */
   readonly skipped?: number;
 }

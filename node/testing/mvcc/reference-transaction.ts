@@ -25,7 +25,7 @@ function contains({ start, end }: KeySpan, key: string): boolean {
     : key >= textOf(start) && (end.length === 0 || key < textOf(end));
 }
 
-/** Each value's length before re-encryption, which decided if it's stored in its key's row. */
+/** Each value's length before re-encryption. It decides whether the value is stored inline. */
 const putLengths = new WeakMap<Uint8Array, number>();
 
 function putLength(value: Uint8Array): number {
@@ -60,7 +60,7 @@ function holds({ target, operator, operand }: MetadataComparison, record?: KvRec
 
 class Decision {
   readonly changes = new Map<string, Change>();
-  /** The transaction's first failure. All changes that are decided after it are discarded. */
+  /** The transaction's first error. Any changes that the model computes after it are discarded. */
   failure: CommandFailure | null = null;
   readonly #state: State;
   readonly #left: { keysMax: number; bytesMax: number };

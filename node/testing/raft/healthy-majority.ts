@@ -9,7 +9,7 @@ import {
 import { TestCluster } from "./test-cluster.ts";
 import { formatStatus } from "./test-format.ts";
 
-/** Progress is required within this time. */
+/** A healthy majority must make progress within this many ticks. */
 const PROGRESS_TICKS_MAX = 400;
 const PROPOSAL_TICKS = 20;
 
@@ -27,7 +27,7 @@ function sizeOf(set: NodeSet): number {
 interface PossibleConfiguration {
   readonly voters: NodeSet;
   readonly learners: NodeSet;
-  /** The node whose log has this pending configuration. Null for the applied configuration. */
+  /** The node whose log has this unapplied membership change, or null if it's already applied. */
   readonly holder: NodeSet | null;
 }
 

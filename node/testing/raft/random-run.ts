@@ -36,7 +36,7 @@ export interface RunStats {
   readonly reads: number;
   /** The number of surviving majorities that were checked for progress. */
   readonly majorities: number;
-  /** How many of the checked majorities had a membership change not known to be committed. */
+  /** How many progress checks of a majority ran while a membership change looked uncommitted. */
   readonly majoritiesInChange: number;
   /** The most ticks that any surviving majority needed to make progress. */
   readonly slowestTicks: number;

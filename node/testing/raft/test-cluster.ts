@@ -60,7 +60,7 @@ export interface TestNode {
   holdsApplies: boolean;
   /** If true, log reads finish a step late, and a snapshot installs on its second delivery. */
   holdsReads: boolean;
-  /** Queued inputs that the node processes first in its next step. */
+  /** The inputs queued for this node's Raft core, which its next step processes first. */
   inbox: Input[];
 }
 
@@ -109,7 +109,7 @@ export class TestCluster {
       testMember(at + 1, at < voters ? "voter" : "learner"),
     );
     for (const { id } of members) {
-      // Compact the log at the highest member ID, since a new member's ID is its entry's index.
+      // Start the log after the highest member ID, as a new member's ID is its entry's index.
       this.addNode(id, { members, compacted: count, entryTerms: [] });
     }
   }
@@ -344,7 +344,7 @@ export class TestCluster {
     if (isWanted) {
       disk.install(packet.snapshot);
       this.trace(`${id} installed the snapshot up to ${metadata.index}`);
-      // Put the install event ahead of queued inputs, which may refer to the snapshot's entries.
+      // Report the installed snapshot before any queued input, which may refer to its entries.
       inbox.unshift({ type: "snapshotInstalled", snapshot: metadata });
       this.step(id, []);
     }

@@ -95,7 +95,7 @@ export class Follower {
   #deferred: (() => void)[] = [];
   readonly #written: (() => void)[] = [];
   #applies: (() => void)[] = [];
-  /** The log index at which the stored state begins. */
+  /** The log index of the last snapshot that the test follower installed, or 0. */
   #stateIndex = 0;
   readonly #replica: Replica;
 

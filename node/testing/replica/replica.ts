@@ -1,4 +1,4 @@
-/** Small builders for the tests of the driver's parts. */
+/** Builders of IDs, statuses and other inputs for the unit tests of the replica's components. */
 import {
   type Acceptance,
   type LogIndex,

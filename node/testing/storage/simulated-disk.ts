@@ -118,7 +118,7 @@ export class SimulatedDisk {
   readonly random: () => number;
   readonly #options: StorageOptions;
 
-  /** @param random numbers in [0, 1) of a seeded generator; decides what a crash loses */
+  /** Creates an empty disk. @param random a seeded generator that decides what a crash loses */
   constructor(random: () => number, options: StorageOptions = SIMULATED_STORAGE) {
     this.random = random;
     this.#options = options;

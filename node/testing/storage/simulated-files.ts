@@ -66,7 +66,7 @@ export class SimulatedFiles implements Files {
   #misdirectBy = 0;
   #deferSync: (perform: () => void) => void = (perform) => perform();
 
-  /** @param random numbers in [0, 1) of a seeded generator */
+  /** Creates an empty file system. @param random a seeded generator of numbers in [0, 1) */
   constructor(random: () => number) {
     this.#random = random;
   }

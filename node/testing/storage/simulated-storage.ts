@@ -45,7 +45,7 @@ export interface SimulatedStorageSetup extends StorageListeners {
   readonly disk: SimulatedDisk;
   readonly origin: number;
   readonly time: ThreadTime;
-  /** Called when the power fails during an operation (`SimulatedFiles.crashAfter`). */
+  /** Called when a simulated power cut interrupts a storage operation. */
   readonly onPowerLoss: (error: Error) => void;
   readonly options?: StorageOptions;
   /** Returns the options for the state reader. Called once the log and the state are open. */
@@ -95,7 +95,7 @@ export function openSimulatedStorage(setup: SimulatedStorageSetup): SimulatedSto
     schedule: (task) => thread.later(hopUs, task),
     openReader: (_access, done) => thread.later(hopUs, () => done(openReader())),
     closeReader: () => undefined,
-    // Damage can be ignored here, because the caller of the read gets the error too.
+    // Ignore reports of corrupt data, because the read that found it fails with the same error.
     onDamage: () => undefined,
     onFatal: setup.onFatal,
     onTiming: setup.onTiming,

@@ -207,7 +207,7 @@ export async function startPeer(
   };
 }
 
-/** Returns a test member's incarnation ID. A recreated member gets a different one. */
+/** Returns the ID of a test member's data directory (its incarnation), derived from its node ID. */
 export function incarnationOf(id: number): Incarnation {
   return toIncarnation(id.toString(16).padStart(32, "0"));
 }

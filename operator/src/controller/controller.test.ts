@@ -77,7 +77,7 @@ test("a cluster is reconciled when it changes and again after the resync period"
   await ended;
 });
 
-test("a shard exports no conditions, because its parent reports them", async () => {
+test("a shard's KVCluster exports no condition metrics, because the parent KVCluster reports its conditions", async () => {
   const cluster = clusterWith({ shardOf: { name: "parent", uid: "a", number: 1 } });
   const { controller, metrics, stop, ended } = start(async () => ({ ...fine, cluster }));
   controller.add(key);

@@ -104,7 +104,7 @@ export class Controller {
     metrics.noteReconcile(hasFailed ? "failed" : "ok", tookMs);
     metrics.noteActions(done.length);
     const succeededAt = hasFailed ? null : clock.now();
-    // Shards export no condition metrics: the parent's cover them, and a new shard would alert.
+    // Export no condition metrics for shards: shard 0's cover them, and a new shard would alert.
     if (result.cluster.spec.shardOf === undefined) metrics.noteCluster(key, status, succeededAt);
     else metrics.noteAttempt(key, succeededAt);
     for (const failure of failures) this.#reportFailure(key, failure);
@@ -129,7 +129,7 @@ export class Controller {
     else log.warn({ ...fields, reason: message }, `could not ${attempted}`);
   }
 
-  /** Requeues with backoff, but no later than the next resync. */
+  /** Schedules a reconcile retry with backoff, but no later than the next periodic resync. */
   #retry(key: ClusterKey): void {
     const { queue, metrics, resyncMs } = this.#parts;
     metrics.noteRetry();

@@ -25,7 +25,7 @@ test("a key that is added twice before a worker takes it is processed once", asy
   assert.equal(await takeNow(queue), undefined);
 });
 
-test("a key added while it's being processed is requeued afterwards, never given to a second worker", async () => {
+test("a work item that is added while it's being processed runs again afterwards, never on two workers at once", async () => {
   const { queue } = make();
   queue.add("a");
   assert.equal(await queue.take(), "a");
@@ -78,7 +78,7 @@ test("the token bucket limits the retry rate when many keys fail at once", () =>
   assert.deepEqual(delays, [5, 5, 100, 200]);
 });
 
-test("the earliest of a key's delayed adds wins, and taking the key cancels the delay", async () => {
+test("of several delayed adds of a work item the earliest applies, and taking the item cancels a pending one", async () => {
   const { queue, clock } = make();
   queue.addAfter("a", 100);
   queue.addAfter("a", 50);

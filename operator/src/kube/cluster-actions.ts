@@ -146,7 +146,7 @@ async function change(
   }
 }
 
-/** Creates or updates a shard's KVCluster. An apply would keep spec fields that others added. */
+/** Creates or updates a shard's KVCluster. Server-side apply would keep others' spec fields. */
 async function writeShard(
   connection: KubeConnection,
   { object, uid }: ActionOf<"writeShard">,
@@ -186,7 +186,7 @@ async function promoteFollower(
 
 interface Release {
   readonly uid: string;
-  /** The kind whose owner references are removed. */
+  /** The kind of owner whose references are removed from the volume claim. */
   readonly owner: Resource;
   /** Labels or annotations to add. */
   readonly metadata: object;
@@ -274,7 +274,7 @@ async function setOwned(
   const target = { resource, key: { namespace: cluster.metadata.namespace, name } };
   const live = await readObject(connection, target, { isConcealed: true });
   if (live === null) return null;
-  // Drop all KVCluster owners: a deleted predecessor would get the object garbage-collected.
+  // Drop all owner references to KVClusters: one to a deleted KVCluster could trigger GC.
   const others = ownersOf(live.metadata).filter(({ kind }) => kind !== resources.kvCluster.kind);
   const ownerReferences = isOwned ? [...others, ownerOf(cluster, others)] : others;
   const { resourceVersion } = live.metadata;

@@ -82,7 +82,7 @@ test("fields that others added are removed by a patch before the desired object 
   await done;
 });
 
-test("a shard's KVCluster is created, or its spec is replaced if its uid is the observed one", async (t) => {
+test("the operator creates a shard's KVCluster, or replaces the spec of an existing one if its uid is unchanged", async (t) => {
   const bench = await start(t);
   const metadata = { ...KEY, annotations: { ours: "new" } };
   const object = { ...Object(wireCluster()), metadata, spec: { replicas: 3 } };
@@ -235,7 +235,7 @@ const unmanagedObject = {
 };
 const ours = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", name: "store" };
 
-test("the operator's owner reference is added and removed conditionally, keeping other owners", async (t) => {
+test("the operator adds or removes its owner reference with a resourceVersion check, and keeps other owners", async (t) => {
   const bench = await start(t);
   const patchOf = async (isOwned: boolean, owners: readonly object[]): Promise<unknown> => {
     const name = "data-store-0";
@@ -348,7 +348,7 @@ function restore(name: string, clusterName: string): object {
   };
 }
 
-test("a fresh read reads StatefulSet, pods and claims again, and lists no Secret", async (t) => {
+test("an uncached observation lists the StatefulSet, pods and claims from the API server, but never lists Secrets", async (t) => {
   const bench = await start(t);
   const looking = bench.port.observe(cluster, "fresh");
   const paths: string[] = [];
@@ -411,7 +411,7 @@ test("a fresh read reads StatefulSet, pods and claims again, and lists no Secret
   assert.equal(view.issuer.type, "unknown");
 });
 
-test("the keys of ConfigMaps that the spec names are read with list, because get isn't permitted", async (t) => {
+test("the operator reads ConfigMaps that the spec references with a list request, because it has no get permission", async (t) => {
   const bench = await start(t);
   const jwks = { configMapKeyRef: { name: "tokens", key: "dex.json" } };
   const issuer = { name: "dex", issuer: "https://dex", audiences: ["kv"], jwks };

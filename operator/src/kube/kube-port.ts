@@ -106,7 +106,7 @@ class ApiServerPort implements KubePort {
     const intent = {
       apiVersion: `${API_GROUP}/${API_VERSION}`,
       kind: "KVCluster",
-      // The resourceVersion alone guards against a recreated object. Kubernetes ignores a uid.
+      // Send the resourceVersion, so a recreated object isn't written. A uid would be ignored.
       metadata: { namespace, name, resourceVersion: version },
       status,
     };

@@ -113,7 +113,7 @@ test("a candidate creates a missing Lease with MicroTime timestamps and becomes 
   assert.equal(elector.isLeader, true);
 });
 
-test("a released Lease is taken at once, conditional on the resourceVersion that was read", async (t) => {
+test("a candidate takes a released leader Lease at once, with an update conditional on its resourceVersion", async (t) => {
   const { server, leading } = await start(t);
   const write = await exchange(server, leaseOf("", "41", { strategy: "kept" }), "42");
   const { metadata, spec } = write.json() as Record<string, Record<string, unknown>>;
@@ -189,7 +189,7 @@ test("if Lease renewals fail for 10 s, the leader aborts its work and the Lease 
   assert.equal(failures.length, 4);
 });
 
-test("a renewal counts from when it was sent, not from when the response arrived", async (t) => {
+test("the leader's Lease deadline counts from when a renewal was sent, not from when its response arrived", async (t) => {
   const { server, clock, work, end, finish } = await startLeading(t);
   clock.advance(2000);
   (await server.next()).reply(200, leaseOf("me", "2"));

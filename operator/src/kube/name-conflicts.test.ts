@@ -16,7 +16,7 @@ const object = {
 const action = { type: "apply", object, isNew: true, why: "created" } as const;
 const PATH = "/api/v1/namespaces/shop/services";
 
-test("an unrelated object that has a child's name isn't taken over", async (t) => {
+test("the operator doesn't overwrite an unrelated object that has the name of an object it wants to create", async (t) => {
   for (const metadata of [
     { labels: { app: "shop" } },
     { labels: { "kvcluster.io/cluster": "other" } },
@@ -38,7 +38,7 @@ test("an unrelated object that has a child's name isn't taken over", async (t) =
   }
 });
 
-test("a child that lost its labels, was orphaned or doesn't exist is applied", async (t) => {
+test("the operator applies an object that doesn't exist yet, or that has the cluster's owner reference or label", async (t) => {
   const owner = { apiVersion: "kvcluster.io/v1alpha1", kind: "KVCluster", name: "store" };
   for (const metadata of [
     { ownerReferences: [{ ...owner, uid: CLUSTER_UID }] },

@@ -6,7 +6,7 @@ import { execute } from "./cluster-actions.ts";
 
 const PATH = "/apis/apps/v1/namespaces/shop/statefulsets";
 
-test("a StatefulSet is deleted only if the API server would accept the next one", async (t) => {
+test("a StatefulSet is deleted for recreation only if a dry run shows that the API server accepts its replacement", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const connection = server.connect(new ManualClock());
   const object = {

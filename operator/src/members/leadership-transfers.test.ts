@@ -60,7 +60,7 @@ test("leadership transfers that leave the leader unchanged are retried with grow
   assert.deepEqual(others, [], "always the same words, or each would be a write of the status");
 });
 
-test("a leadership transfer that the leader rejects is retried without the transfer backoff", async () => {
+test("if the leader rejects a leadership transfer, the operator may try again at once, without a backoff", async () => {
   const bench = new Bench();
   bench.isRejecting = true;
   for (let time = 0; time < 2; time += 1)

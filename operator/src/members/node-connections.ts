@@ -24,7 +24,7 @@ const limits = {
   readAttemptTimeoutMs: 4_000,
   connectTimeoutMs: 1_000,
   connectionsPerEndpointMax: 4,
-  // Longer than the interval between two reconciles, so that connections are reused.
+  // Keep idle connections longer than the time between two reconciles, so that they're reused.
   idleTimeoutMs: 45_000,
   responseBytesMax: 1_048_576,
 } as const satisfies Partial<ClientLimits>;

@@ -100,7 +100,7 @@ async function transferLeadership(store: Store, to: string | null): Promise<Stor
   try {
     if (decision !== "wait") await clientOf(store, pod).admin.transferLeader(to);
   } catch (error) {
-    // The leader rejected the transfer with a reason, so the transfer backoff doesn't apply.
+    // The transfer failed with an explicit error, so allow another attempt without a delay.
     store.transfers.forget(key);
     throw error;
   }

@@ -41,11 +41,11 @@ export class StoreMembers implements MembersPort, AsyncDisposable {
 
   async queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]> {
     const clients = this.#connections.open(cluster, access);
-    // Ask every node for the shard map during a dry run, as each lists only its own clients.
+    // During a sharding dry run, ask every node, as each reports only its own clients.
     const isDryRun = cluster.status?.sharding?.dryRun !== undefined;
     const from = isDryRun ? "all" : hasSharding(cluster) ? "leader" : "none";
     const { backup, encryption, shardOf } = cluster.spec;
-    // Query the backup status before deleting old keys too, since an archive may still need them.
+    // Query the backup status if backups are on, or if old encryption keys are to be deleted.
     const withBackup =
       shardOf === undefined && (backup ?? encryption.deleteOldKeysAfter) !== undefined;
     const options = { shardsFrom: from, withBackup } as const;

@@ -50,14 +50,14 @@ export const RESTORE_CONTAINER = "restore";
 export const CLAIM_TEMPLATE = "data";
 /** Annotation on a recovery's pods and claim that names the KVRestore and the source data. */
 export const SUBJECT_ANNOTATION = "kvcluster.io/recovery-subject";
-/** Annotations on a committed recovery's new claim: the cluster IDs before and after. */
+/** Annotations on the volume claim that a recovery created: the old and the new cluster ID. */
 export const recoveredAnnotations = {
   from: "kvcluster.io/recovered-from",
   to: "kvcluster.io/recovered-as",
 } as const;
-/** Label on claims left by a recovery or a removed shard. The operator never deletes them. */
+/** Label on volume claims unused since a recovery or shard removal. The operator keeps them. */
 export const SUPERSEDED_LABEL = "kvcluster.io/superseded";
-/** The volume with the certificate that nodes show to clients. */
+/** Name of the pod volume with the TLS certificate that nodes present to clients. */
 export const TLS_VOLUME = "node-tls";
 /** Label on the pods that read an archive, of all shards: the parent's name. */
 export const ARCHIVE_LABEL = "kvcluster.io/archive-of";

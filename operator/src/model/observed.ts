@@ -100,14 +100,14 @@ export interface ObservedRestorePod {
 
 /** The pod that plans a restore from an archive. */
 export interface ObservedPlanPod extends Omit<ObservedRestorePod, "outcome"> {
-  /** The hash of the restore request that the pod plans (`REQUEST_ANNOTATION`). */
+  /** The hash of the restore settings for which the pod is making a restore plan. */
   readonly request: string | null;
   readonly outcome: PlanOutcome;
 }
 
 export type PlanOutcome =
   | RestoreOutcome
-  /** The pod has produced a restore plan, which is empty for an empty archive. */
+  /** The pod has worked out what to restore. If the archive is empty, so is the result. */
   | { readonly type: "planned"; readonly result: Omit<RestoreStatus, "mode" | "request"> };
 
 export type RestoreOutcome =
@@ -119,7 +119,7 @@ export type RestoreOutcome =
       readonly clusterId: string;
       readonly keys: number | null;
       readonly revision: number | null;
-      /** Whether the recovery used a member's data or the archive. Omitted on a repeated run. */
+      /** Whether the recovery used a member's data or the archive. Absent if the tool reran. */
       readonly newest?: { readonly source: "Member" | "Archive"; readonly reason: string };
     }
   | { readonly type: "failed"; readonly why: string }
@@ -145,7 +145,7 @@ export type RecoveryOutcome =
 
 /** A pod that inspects or salvages a member's volume. */
 export interface ObservedRecoveryPod extends Omit<ObservedRestorePod, "outcome"> {
-  /** Identifies the recovery request and the data that the pod is for (`SUBJECT_ANNOTATION`). */
+  /** The pod's annotation that says which recovery request and which data it works on. */
   readonly subject: string;
   /** When the pod's grace period ends, in ms since the epoch. Null unless it's being deleted. */
   readonly deletingUntil: number | null;
@@ -182,7 +182,7 @@ export interface ObservedClaim {
   readonly generation?: number;
   /** Whether a recovery has replaced the claim. */
   readonly isSuperseded?: boolean;
-  /** Set if a recovery created the claim. `recovered` is null until the recovery is committed. */
+  /** Set if a recovery created the volume claim. `recovered` is null until it has succeeded. */
   readonly salvage?: { readonly subject: string; readonly recovered: RecoveredIds | null };
   /** Whether an administrator has declared the claim's volume empty. */
   readonly isEmpty?: boolean;
@@ -239,7 +239,7 @@ export type NodeView =
 export interface ReportedKeys {
   /** ID of the key that encrypts new values. */
   readonly sealingKey: string | null;
-  /** Names of the members that may need each key. */
+  /** For each encryption key, the names of the members whose stored values may need it. */
   readonly needs: readonly { readonly id: string; readonly neededBy: readonly string[] }[];
 }
 
@@ -250,7 +250,7 @@ export type IssuerView =
       /** The issuers, sorted. There are several if API servers differ, as in a migration. */
       readonly issuers: readonly string[];
       readonly jwks: string;
-      /** Whether this process started too recently to be sure that it has seen every issuer. */
+      /** Whether the operator started too recently to be sure it has seen every token issuer. */
       readonly isPartial?: boolean;
     }
   | { readonly type: "unknown"; readonly why: string };
@@ -283,7 +283,7 @@ export interface ObservedSecret {
   readonly uid: string;
   readonly keys: readonly string[];
   readonly isOwned: boolean;
-  /** Whether a deleted KVCluster of this name owns the Secret, which is then deleted too. */
+  /** Whether the Secret's owner is a deleted KVCluster, so it will be garbage-collected. */
   readonly hasDeletedOwner?: boolean;
   /** The desired annotations that the Secret lacks. */
   readonly lacks?: readonly Difference[];
@@ -301,7 +301,7 @@ export type ObservedOwnership = Pick<
 
 /** A user's Secret, without the password. */
 export interface ObservedPassword extends ObservedOwnership {
-  /** The `passwordGeneration` that the password was generated for, or 0 if none is usable. */
+  /** The `passwordGeneration` that the user's password was made for; 0 if it has no usable one. */
   readonly generation: number;
   /** The hash of the current password, and that of the previous one if it's kept. */
   readonly hashes: readonly string[];
@@ -369,7 +369,7 @@ export interface Observed {
   /** How webhooks changed the children that this process applied, by `KIND/NAME`. */
   readonly mutations: ReadonlyMap<string, Mutation>;
   readonly secrets: ReadonlyMap<string, ObservedSecret>;
-  /** The Secrets of `spec.auth.users` that exist, by user. `unmanaged`: it isn't ours. */
+  /** The existing password Secrets, by user. "unmanaged" if the operator doesn't own one. */
   readonly passwords?: ReadonlyMap<string, ObservedPassword | "unmanaged">;
   /**
    * Secrets and volume claims that have one of our names but not our label, as `KIND/NAME`. They're

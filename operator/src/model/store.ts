@@ -17,7 +17,7 @@ export function storeOf({ metadata, spec }: KVCluster): { name: string; uid: str
   return { name, uid };
 }
 
-/** Whether this is a parent that has shards, or is set up for them. */
+/** Whether this KVCluster is shard 0 of a sharded store, according to its spec or status. */
 export function hasSharding({ spec, status }: KVCluster): boolean {
   return spec.sharding !== undefined || status?.sharding !== undefined;
 }
@@ -27,14 +27,14 @@ export function shardNumberOf(cluster: KVCluster): number | null {
   return cluster.spec.shardOf?.number ?? (hasSharding(cluster) ? 0 : null);
 }
 
-/** The names of this KVCluster and of the shards that it has or will have. */
+/** Returns the KVCluster names of all current and planned shards, including this one. */
 export function shardNames({ metadata, spec, status }: KVCluster): readonly string[] {
   const highest = status?.sharding?.shards.at(-1)?.number ?? 0;
   const length = Math.max(spec.sharding?.shards ?? 1, highest + 1);
   return Array.from({ length }, (_, number) => shardName(metadata.name, number));
 }
 
-/** Returns the names of a KVCluster's objects. A shard shares all but four with its parent. */
+/** Returns the names of a KVCluster's objects. A shard has four of its own, and shares the rest. */
 export function namesOf(cluster: KVCluster): ChildNames {
   const own = childNames(cluster.metadata.name);
   if (!isShard(cluster)) return own;

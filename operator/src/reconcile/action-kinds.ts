@@ -17,15 +17,15 @@ export function isStoreAction(action: Action): action is StoreAction {
 }
 
 /**
- * Kinds that are applied only after a fresh read. A StatefulSet's replicas follow from members and
- * claims, so a stale cache could shrink it below a member. A backup is restored (claim and pod)
- * only if there is no store.
+ * The object kinds that are applied only after reading from the API server instead of the cache.
+ * With a stale cache, the operator could scale a StatefulSet down and stop a member, or create a
+ * restore's volume claim and pod although the store already exists.
  */
 const decidedFresh: ReadonlySet<string> = new Set(["StatefulSet", "PersistentVolumeClaim", "Pod"]);
 
 /**
- * A repair can run on cached data, before the nodes are queried: it is idempotent
- * and takes nothing away from a member.
+ * Reports whether an action is a repair: it's idempotent and takes nothing away from a member, so
+ * it can run on cached data, before the nodes are queried.
  */
 export function isRepair(action: Action): action is KubeAction {
   switch (action.type) {
@@ -71,12 +71,12 @@ export function heldBy(cluster: string, failed: Action, code: string): Held {
     case "deleteShardObject":
       return "nothing";
     case "renewCertificates":
-      // Running nodes keep their old certificates, but a new pod must not start without one.
+      // A failed renewal holds back only the StatefulSet, as new pods need a certificate.
       return "statefulSet";
     case "apply":
       if (failed.object.kind === "Pod" || failed.object.kind === "PersistentVolumeClaim") break;
       if (!isNeededByPods(cluster, failed.object)) return "nothing";
-      // Pods still start with the existing object, but the new pod template needs the updated one.
+      // If an update failed, block only StatefulSet changes: current pods can use the old object.
       if (failed.isNew !== true) return "statefulSet";
   }
   return "everything";
@@ -89,7 +89,7 @@ export function changesStatefulSet(action: Action): boolean {
   );
 }
 
-/** Identifies an action, whichever step planned it, so that a pass doesn't execute it twice. */
+/** Returns a string that identifies an action, so that one reconcile doesn't execute it twice. */
 export function actionKey(action: Action): string {
   return JSON.stringify(action);
 }

@@ -33,7 +33,7 @@ export class ActionRunner {
     return this.#done;
   }
 
-  /** Whether an irreversible action was executed, so that the next pass should follow soon. */
+  /** Whether an irreversible action was executed, so the next reconcile should follow soon. */
   get hasChangedMuch(): boolean {
     return this.#hasChangedMuch;
   }
@@ -84,8 +84,8 @@ export class ActionRunner {
 
   async #askStore(action: StoreAction, access: StoreAccess): Promise<void> {
     const { members, decision, writer } = this.#parts;
-    // Record the replacement first, so a crash can count one too many but never miss one. The write
-    // ends the pass if the KVCluster is gone, because its members are then no longer ours.
+    // Count the replacement in the status before removing the member, so a crash never misses one.
+    // If the KVCluster was deleted, that write fails and ends the reconcile.
     if (action.type === "removeMember" && action.isReplacement) await writer.publish();
     this.#hasChangedMuch = true;
     const result = await members.execute(decision.cluster, action, access);
@@ -102,7 +102,7 @@ export class ActionRunner {
   }
 }
 
-/** The irreversible Kubernetes actions. */
+/** The actions on Kubernetes objects that can't be undone. */
 const lasting: ReadonlySet<Action["type"]> = new Set(["deletePod", "evictPod", "deleteClaim"]);
 
 function known(access: StoreAccess | null): StoreAccess {

@@ -21,12 +21,12 @@ export class Decision {
     return this.#cluster;
   }
 
-  /** The current plan. Null if planning wasn't possible, so the existing status stays valid. */
+  /** The current plan, or null if planning wasn't possible. The status is then left as it is. */
   get plan(): Plan | null {
     return this.#plan;
   }
 
-  /** The Events of the latest plan only. Earlier plans of the pass had less information. */
+  /** The Events to record. Each new plan of a reconcile replaces those of the previous plan. */
   get events(): readonly EventIntent[] {
     return this.#events;
   }
@@ -38,7 +38,7 @@ export class Decision {
     return plan;
   }
 
-  /** Discards the plan. Without node responses, the planner would treat every node as lost. */
+  /** Discards the plan and the observed cluster, so nothing is planned without node responses. */
   drop(): void {
     this.#observed = null;
     this.#plan = null;
@@ -57,9 +57,7 @@ export class Decision {
     return found;
   }
 
-  /**
-   * Plans again for the current resource. The actions and their Events are left to the next pass.
-   */
+  /** Rereads the KVCluster and replans its status. Actions are left to the next reconcile. */
   async renew(): Promise<void> {
     const cluster = await this.refresh();
     if (this.#observed === null) return;

@@ -13,7 +13,7 @@ import {
 import type { KVCluster } from "../model/index.ts";
 import { reconcile } from "./reconcile.ts";
 
-test("if there are two operators, the first to record its class manages the cluster", async () => {
+test("of two operators, the one that first writes its operatorClass to the status manages the cluster", async () => {
   const ports = new Ports();
   ports.cached = clusterWith({ operatorClass: undefined } as object);
   ports.fresh = ports.cached;

@@ -18,7 +18,7 @@ export function isManagedBy(own: string, cluster: KVCluster): boolean {
   return (classOf(cluster) ?? own) === own;
 }
 
-/** Returns an Event saying that another operator manages the cluster, unless the spec names it. */
+/** Builds the Event "another operator manages this cluster", unless `spec.operatorClass` is set. */
 export function otherOperatorEvent(own: string, cluster: KVCluster): EventIntent | null {
   if (cluster.spec.operatorClass !== undefined) return null;
   const reason: EventReason = "ManagedByOther";

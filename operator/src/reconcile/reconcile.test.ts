@@ -41,14 +41,14 @@ test("Kubernetes objects are repaired before the store is queried, even if it do
   assert.deepEqual([done.length, failures.length], [2, 0], "nothing is done twice");
 });
 
-test("a settled cluster causes neither a write nor a fresh read", async () => {
+test("reconciling a cluster that needs no change writes nothing, and reads objects only from the cache", async () => {
   const ports = new Ports();
   const result = await run(ports, always());
   assert.deepEqual(ports.calls, ["observe cached", "secret", "query nodes"]);
   assert.equal(result.requeueAfterMs, 30_000);
 });
 
-test("irreversible actions are planned again on a fresh read", async () => {
+test("before an irreversible action such as deleting a pod, the operator plans again with uncached objects", async () => {
   const ports = new Ports();
   const seen: string[] = [];
   const result = await run(ports, ({ pods, nodes }) => {
@@ -71,7 +71,7 @@ test("a node's response is attributed only to the queried pod, not to its replac
   assert.deepEqual(seen, [0, 1, 0]);
 });
 
-test("the StatefulSet is applied only after a fresh read, since caches may miss a member", async () => {
+test("the operator rereads the cluster, bypassing its cache, right before it changes the StatefulSet's replicas", async () => {
   for (const replicas of [2, 4]) {
     const ports = new Ports();
     ports.statefulSet = { replicas: 3 } as ObservedStatefulSet;
@@ -92,7 +92,7 @@ test("members are still managed when the API server keeps rejecting the pod temp
   );
 });
 
-test("failing to apply an object that pods need to start stops the pass, and is reported", async () => {
+test("if applying an object that pods need to start fails, the reconcile skips its other actions and reports Degraded", async () => {
   const ports = new Ports();
   ports.failing.set("apply ServiceAccount", codeError("forbidden", "not allowed"));
   const account = { ...apply("ServiceAccount"), isNew: true };
@@ -120,7 +120,7 @@ test("a forbidden object that no pod needs doesn't block other actions", async (
   }
 });
 
-test("a pod template is not applied without the configuration that it names", async () => {
+test("the StatefulSet isn't applied if an object that its pods need, such as the ServiceAccount, failed to apply", async () => {
   const ports = new Ports();
   ports.failing.set("apply ServiceAccount", codeError("forbidden"));
   const set = apply("StatefulSet", "apps/v1");
@@ -128,14 +128,14 @@ test("a pod template is not applied without the configuration that it names", as
   assert.deepEqual(done, ["add member demo-1"]);
 });
 
-test("when the API server doesn't respond, the pass sends it no further actions", async () => {
+test("after one request to the API server times out, the reconcile skips its remaining Kubernetes changes", async () => {
   const ports = new Ports();
   ports.failing.set("apply Service", codeError("timeout"));
   const { done } = await run(ports, always(apply("Service"), apply("PodDisruptionBudget")));
   assert.deepEqual(done, []);
 });
 
-test("a forbidden object doesn't slow a running scale-up down to the retry backoff", async () => {
+test("during a scale-up, a reconcile that gets a 403 for one object is retried after 5 s, without backoff", async () => {
   const retryOf = async (reason: string): Promise<number | undefined> => {
     const ports = new Ports();
     ports.failing.set("apply Service", codeError("forbidden"));
@@ -213,7 +213,7 @@ test("if the nodes can't be queried, the status is kept instead of reporting a l
   assert.deepEqual([ports.statuses, ports.events], [[], []]);
 });
 
-test("if the KVCluster changes during a reconcile, the recomputed status's Events are recorded before it's written", async () => {
+test("if the KVCluster changes during a reconcile, the status is recomputed and its Events are recorded before the write", async () => {
   const ports = new Ports();
   const before = clusterWith();
   ports.fresh = { ...before, metadata: { ...before.metadata, generation: 2 } };
@@ -357,7 +357,7 @@ test("a KVCluster that is deleted, terminating or recreated during a pass isn't 
   assert.ok(!successor.calls.some((call) => call.startsWith("store") || call === "status"));
 });
 
-test("a member isn't removed if its KVCluster was recreated just before", async () => {
+test("the operator doesn't remove a member if the KVCluster was deleted or recreated during the reconcile", async () => {
   const ports = new Ports();
   const reads = [ports.cached, null];
   Object.defineProperty(ports, "fresh", { get: () => reads[0] ?? null });

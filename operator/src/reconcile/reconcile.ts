@@ -26,8 +26,8 @@ import { StatusWriter } from "./status-writer.ts";
 /** The outcome of a pass, from which the controller schedules the next one. */
 export type ReconcileResult =
   /**
-   * The KVCluster is deleted or terminating, and the garbage collector deletes its children. Or
-   * another operator manages it.
+   * There is nothing to reconcile: the KVCluster is deleted or terminating, or another operator
+   * manages it.
    */
   | { readonly type: "gone" }
   | {
@@ -155,8 +155,8 @@ export class Pass {
   }
 
   /**
-   * Reports whether the pass can make progress despite a failure. Progress must not wait for the
-   * backoff of an object that may be forbidden forever.
+   * Reports whether the reconcile can make progress despite a failed action. Progress must not wait
+   * for retries of an object that the operator may never be allowed to write.
    */
   #isHarmless(failure: Failure): boolean {
     if (isRejection(failure)) return true;

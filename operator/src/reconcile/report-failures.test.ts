@@ -26,7 +26,7 @@ test("without failures the status stays as planned", () => {
   assert.equal(reportFailures(status, [], context), status);
 });
 
-test("a transient failure is added to Progressing, but only while that is True", () => {
+test("a transient failure is appended to the Progressing condition's message, but only while that condition is True", () => {
   const busy = { conditions: [condition("Progressing", "True"), condition("Degraded", "False")] };
   const status = reportFailures(busy, [failure("CHANGE_REJECTED")], context);
   assert.match(status.conditions?.[0]?.message ?? "", /^As planned\. Could not grow claim/);
@@ -47,7 +47,7 @@ test("a permanent failure makes the cluster Degraded, and a repeat keeps the tra
   assert.deepEqual(reportFailures(planned, [failure("forbidden")], later), once);
 });
 
-test("an eviction that a budget rejects is an error only after five minutes", () => {
+test("a pod eviction that the PodDisruptionBudget rejects makes the cluster Degraded only after five minutes", () => {
   const planned = {
     conditions: [condition("Progressing", "True"), condition("Degraded", "False")],
   };
@@ -98,7 +98,7 @@ test("a failed action doesn't replace the reason of a cluster that is already De
   assert.match(degraded?.message ?? "", /forbidden/);
 });
 
-test("if no status could be planned, a repeated failure is added to the old status only once", () => {
+test("a reconcile that keeps failing before it computes a new status adds its error to the old status only once", () => {
   const unplanned = { ...context, isPlanned: false };
   const first = reportFailures(
     { conditions: [condition("Degraded", "True")] },

@@ -62,8 +62,8 @@ export class StatusWriter {
     const { decision, attempts, clock, operatorClass } = this.#parts;
     const { metadata, status: live = {} } = decision.cluster;
     const planned = decision.plan?.status;
-    // The cluster ID is never dropped, because it prevents a second bootstrap. Only a recovery from
-    // that same ID replaces it.
+    // Keep the cluster ID in the status, because it prevents a second bootstrap. It's replaced only
+    // when the cluster with that ID was recovered as a new one.
     const kept = live.clusterId === planned?.recoveredFrom ? undefined : live.clusterId;
     const clusterId = kept ?? this.#newClusterId ?? planned?.clusterId;
     const status = {
@@ -134,7 +134,7 @@ const MESSAGE_CHARACTERS_MAX = 400;
 /** A transient rejection that lasts this long makes the cluster Degraded. */
 const REJECTED_FOR_MS = 300_000;
 
-/** Errors that are transient, or expected while the cluster changes. */
+/** Codes of errors that are transient, or expected during a membership or leader change. */
 const passingCodes: ReadonlySet<string> = new Set([
   ...["conflict", "notFound", "alreadyExists", "gone"],
   ...["tooManyRequests", "unavailable", "timeout", "aborted"],

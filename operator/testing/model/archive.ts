@@ -1,4 +1,4 @@
-/** What a store reports about a healthy archive. */
+/** Builds the backup status that a healthy store reports, for the operator's tests. */
 import type { BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 import { CLUSTER_ID, NOW } from "./scene.ts";
 

@@ -189,8 +189,8 @@ function deposeLeader({ store, kubernetes, random }: World): void {
 }
 
 /**
- * `kubectl set image pod/NAME`: the one way to correct a pod that must not be deleted, because its
- * volume would go with it.
+ * Fixes the image of pods that can't start, as `kubectl set image pod/NAME` would. It's for pods
+ * whose volume claim is being deleted, since deleting such a pod would lose its data.
  */
 export function correctKeptPods({ kubernetes }: World): void {
   for (const { ordinal, isDeleting } of kubernetes.claims) {

@@ -68,15 +68,15 @@ export type BadImage =
   | "huge"
   /** The container runs but never responds. */
   | "mute"
-  /** The node works, and a sidecar crashes. */
+  /** A pod defect: the store's container works, but a sidecar container crashes. */
   | "sidecar"
-  /** The node works, and a readiness gate stays closed. */
+  /** The node works, but a readiness gate keeps its pod from becoming ready. */
   | "gated"
-  /** The node waits for its encryption keys forever. */
+  /** A simulated fault: the node never gets its encryption keys, and waits forever. */
   | "keyless"
   /** The node can't reach its peers. */
   | "isolated"
-  /** The node works, and neither the operator nor clients can reach it. */
+  /** The node works with its peers, but neither the operator nor clients can reach it. */
   | "hidden";
 
 export function isBad(pod: SimPod, what: BadImage): boolean {
@@ -192,7 +192,7 @@ export class SimKubernetes {
     this.claims.push({ ...this.#newClaim(ordinal, claimSize), isLocal, storageClass });
   }
 
-  /** Creates the first claim before the StatefulSet does, to restore a backup into it. */
+  /** Creates the first pod's volume claim ahead of the StatefulSet, to restore a backup into. */
   createRestoreClaim(size: string): void {
     const claim = this.#newClaim(0, size);
     this.claims.push({ ...claim, capacity: size, isOwned: true, isForRestore: true });

@@ -92,8 +92,8 @@ export class SimNodes {
   }
 
   /**
-   * Checks that the operator never takes two voters down: every other voter must be up, caught up
-   * and not terminating. For a pod that clients can't use anyway, a majority is enough.
+   * Checks that restarting a pod doesn't take a second voter down: all others must be up, caught up
+   * and not terminating. If clients can't use the pod anyway, a majority is enough.
    */
   checkRestart(pod: SimPod): void {
     const live = this.#world.kubernetes.live();
@@ -101,13 +101,13 @@ export class SimNodes {
     const voter = this.#world.store.voters().find(({ id }) => id === disk?.nodeId);
     if (voter === undefined || disk === null || !this.#world.store.isUp(voter.id, live)) return;
     if (!this.isServing(pod) && !pod.isUp) return;
-    // Without a quorum, restarting a pod that isn't ready is allowed: it may restore the quorum.
+    // Don't flag the restart of an unready pod while there's no quorum, as it may restore one.
     if (!this.#world.store.hasQuorum(this.#world.store.members, live) && !pod.isReady) return;
     this.#world.restartsByUs += 1;
     const others = this.#world.store.voters().length - 1;
     const { replicas } = this.#world.cluster.spec;
     const needed = Math.max(this.#world.store.othersNeeded(replicas), Math.min(replicas, 3) - 1);
-    // Too few other voters is a violation, unless the operator can't reach the pod to add more.
+    // Fail if a restart leaves too few other voters, unless the operator can't reach this pod.
     if (others < needed && !isBad(pod, "hidden")) {
       throw new Violation(`${pod.name} is restarted, and only ${others} other voters exist`);
     }
@@ -182,7 +182,7 @@ export class SimNodes {
     assert.ok(pod?.isUp && claim && claim.disk === null, "the node is not blank");
     this.#checkClaim(claim);
     const id = store.addLearner(name);
-    // Sometimes the request stops halfway, which leaves a learner without a node.
+    // Sometimes fail after adding the learner, so that its node never joins.
     if (this.#world.random.chance(0.1)) throw new Error("the join was lost");
     claim.disk = store.newDisk(id);
   }
@@ -216,7 +216,7 @@ export class SimNodes {
     store.remove(id, isReplacement);
     if (!isReplacement || isMisplaced) return;
     store.replacements.push(this.#world.now);
-    // Replacements are timed by the operator's clock, which may be off by an hour either way.
+    // Check the daily limit over 22 hours, as the operator's clock may be an hour off either way.
     const recent = store.replacements.filter(
       (at) => this.#world.now - at < DAY_MS - 2 * HOUR_MS,
     ).length;

@@ -143,8 +143,8 @@ export class SimOperator {
 }
 
 /**
- * Mirrors `isRepair` in `reconcile/action-kinds.ts`. A StatefulSet applied from a stale cache could
- * shrink below a member, and it's the only child in this simulation.
+ * Whether an action may run on a stale cache, as in `reconcile/action-kinds.ts`. Applying a
+ * StatefulSet may not, because that could scale it down and remove a member's pod.
  */
 function isRepair(action: Action): boolean {
   return action.type === "apply" && action.object.kind !== "StatefulSet";

@@ -65,7 +65,7 @@ function raiseAlarms(world: World): void {
   }
 }
 
-/** Deletes the Service, and a quota keeps the operator from recreating it. */
+/** Simulates an outage: deletes the Service, and makes a quota block its recreation. */
 export function loseService(world: World): void {
   world.deleteChild(SERVICE);
   world.forbid = ({ kind, metadata }) =>

@@ -25,7 +25,7 @@ type RecoveryAction = Extract<
 >;
 
 interface SimRecoveryPod extends ObservedRecoveryPod {
-  /** The names of the claims that the pod mounts. A pod without a target only inspects. */
+  /** The volume claims that the pod reads and writes. Without a target, it only inspects. */
   readonly source: string;
   readonly target: string | null;
   readonly readsArchive: boolean;
@@ -35,7 +35,7 @@ interface SimRecoveryPod extends ObservedRecoveryPod {
 
 const RUNS_MS = 10_000;
 
-/** The parts of `World` that a recovery uses. */
+/** The parts of the simulated environment that a recovery from a lost quorum uses. */
 interface World {
   readonly cluster: KVCluster;
   readonly kubernetes: SimKubernetes;
@@ -100,7 +100,7 @@ export class SimRecovery {
     this.restores = index < 0 ? [...this.restores, saved] : this.restores.with(index, saved);
   }
 
-  /** Applies an object of a recovery. @returns false if it doesn't belong to one */
+  /** Applies a quorum recovery's pod or claim. Returns false for any other object. */
   apply(object: KubeObject): boolean {
     const { kind, metadata, spec } = object;
     const { name, annotations = {} } = metadata;

@@ -39,7 +39,7 @@ function isLasting({ kubernetes }: Scene, { id }: SimMember): boolean {
   );
 }
 
-/** Whether one more voter may lose its data for good without losing the store. */
+/** Whether a quorum would still have durable data if one more voter lost its data. */
 export function canLoseData(scene: Scene): boolean {
   const voters = scene.store.voters();
   const lasting = voters.filter((voter) => isLasting(scene, voter));
@@ -70,7 +70,7 @@ export function checkReplacement(scene: Scene, member: SimMember, replicas: numb
   throw new Violation(`${member.name} has data, and only ${rest.length} others would have it`);
 }
 
-/** Whether the spec names a storage class that the member's claim neither has nor asked for. */
+/** Whether the member must move to a new volume because the spec names another storage class. */
 export function isToMove({ kubernetes }: Scene, member: SimMember, spec: KVClusterSpec): boolean {
   const wanted = spec.storage.storageClassName;
   const claim = kubernetes.claims.find(
@@ -81,8 +81,8 @@ export function isToMove({ kubernetes }: Scene, member: SimMember, spec: KVClust
 }
 
 /**
- * @throws Violation if moving a voter leaves fewer than `spec.replicas` copies, or if no member
- *   has proven that the new class works
+ * Checks that a voter may be removed to move it to a new storage class.
+ * @throws Violation if fewer than `spec.replicas` copies remain, or no member has tried the class
  */
 export function checkMove(scene: Scene, member: SimMember, spec: KVClusterSpec): void {
   const rest = scene.store.voters().filter((one) => one.id !== member.id && isLasting(scene, one));

@@ -72,7 +72,7 @@ export class SimShardMap {
     this.#home.log.push(`map ${this.current.version}: ${phases.join(" ")}`);
   }
 
-  /** Simulates a restore's shard map, which lists the IDs that the new clusters will get. */
+  /** Simulates the shard map that a restore writes, with the new shards' future cluster IDs. */
   restore(count: number): void {
     const shards = this.#home.shards.slice(0, count).map(({ store }) => activeEntry(store.nextId));
     this.#change({ shards, prefixes: ["users/"] });

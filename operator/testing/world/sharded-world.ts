@@ -45,7 +45,7 @@ export class ShardedWorld implements Sharding {
     for (const shard of this.#dismantled) {
       if (this.map.names(shard)) throw new Violation(`${shard.name} joins while it is deleted`);
       if (shard.kubernetes.claims.some(({ disk, isSuperseded }) => disk && !isSuperseded)) continue;
-      // A later shard with the same number is a new cluster.
+      // Give the deleted shard a new cluster ID, in case its number is used again.
       shard.store = new SimStore(shard.name, `${shard.name}-${shard.kubernetes.newUid()}`);
       shard.mayLoseData = false;
       this.#dismantled.delete(shard);

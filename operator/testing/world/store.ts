@@ -44,7 +44,7 @@ export class SimStore {
   bootstraps = 0;
   /** The times at which the operator removed a voter to replace it. */
   readonly replacements: number[] = [];
-  /** The store's full number of voters, including those that were removed to be replaced. */
+  /** The expected number of voters, including those that were removed and await replacement. */
   #size = 0;
   readonly #caughtUpTicks = new Map<number, number>();
   readonly #name: string;
@@ -76,7 +76,7 @@ export class SimStore {
     return { ...disk, clusterId: clusterId ?? "", members };
   }
 
-  /** Creates a cluster of one member from the log of `source`. It isn't the store yet. */
+  /** Creates a one-member cluster from a disk's log, without making it the current store yet. */
   salvage(source: Disk, suffix: string): Disk {
     const nodeId = this.commitIndex + 1;
     const members = [{ id: nodeId, name: `${this.#name}-0`, role: "voter" } as const];
@@ -120,7 +120,7 @@ export class SimStore {
 
   /**
    * Returns how many other voters must stay up when one restarts or is removed: a majority.
-   * @param replicas From the current spec. Replaced members above it don't count.
+   * @param replicas `spec.replicas`, which caps the cluster size unless there are more voters
    */
   othersNeeded(replicas: number): number {
     const size = Math.max(Math.min(this.#size, replicas), this.voters().length);
@@ -192,7 +192,7 @@ export class SimStore {
       this.commitIndex += 1;
       const before = this.members;
       this.members = next;
-      // The promotion is committed, so it survives the loss of the leader.
+      // Tell the other nodes of the learner's promotion, so that it survives a leader loss.
       for (const { disk: other } of live) {
         if (other?.members === before) other.members = next;
       }

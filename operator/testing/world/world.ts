@@ -58,13 +58,13 @@ export interface Sharding {
   relativesOf(shard: World): Pick<KubeView, "children" | "shards" | "parent">;
   isDetached(shard: World): boolean;
   report(shard: World, pod: SimPod): ShardsReport;
-  /** Executes an action that spans shards. @returns false if it concerns only `shard` */
+  /** Executes an operator action that affects several shards. @returns false for any other */
   execute(shard: World, action: Action): boolean;
 }
 
 export class World {
   readonly name: string;
-  /** The simulation of shard 0, whose machines and Secrets this shard shares. Null in shard 0. */
+  /** The simulated world of shard 0, which shares its machines and Secrets. Null in shard 0. */
   readonly parent: World | null;
   sharding: Sharding | null = null;
   /** Revisions of the pod template whose nodes have the setting `sharding.shard`. */
@@ -93,7 +93,7 @@ export class World {
   volumeGrowth: VolumeGrowth = "done";
   /** Why the user's pod template makes every StatefulSet invalid. */
   templateError: string | null = null;
-  /** Why the StatefulSet may not be recreated: a quota, or a policy against deletions. */
+  /** The simulated error, such as a quota, that blocks recreating the StatefulSet, or null. */
   replacementError: string | null = null;
   /** Runs when an eviction arrives, before the API server handles it. */
   beforeEviction: (() => void) | null = null;
@@ -119,7 +119,7 @@ export class World {
     this.violations = parent?.violations ?? [];
   }
 
-  /** The worlds of the whole store, including this one. */
+  /** The simulations of all shards of the store, including this one. */
   get shards(): readonly World[] {
     return this.sharding?.shards ?? [this];
   }
@@ -206,7 +206,7 @@ export class World {
     for (const shard of this.shards) shard.#deleteOwned();
   }
 
-  /** Deletes only the KVCluster. The KVCluster of a shard other than 0 owns no objects. */
+  /** Deletes the KVCluster but not its objects, as for a shard whose KVCluster owns none. */
   deleteResource(): void {
     this.#cluster = null;
   }
@@ -300,7 +300,7 @@ export class World {
     const { kubernetes } = this;
     return {
       children: new Map(this.children),
-      // Changes made by admission webhooks. Empty here, because the operator tracks them itself.
+      // The objects that admission webhooks changed. Empty, as the operator tracks them itself.
       mutations: new Map(),
       secrets: new Map(this.secrets),
       unmanaged: new Set(this.unmanaged),

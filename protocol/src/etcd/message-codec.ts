@@ -156,7 +156,7 @@ export function nested<T>(number: number, inner: () => Message<T>): Field<T | un
   })(number);
 }
 
-/** The nesting depth and the remaining allowance of parts of the message being decoded. */
+/** The decoder's current nesting depth, and how many more parts the message may have. */
 let [depth, partsLeft] = [0, 0];
 
 function countPart(): void {

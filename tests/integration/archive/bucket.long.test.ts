@@ -97,7 +97,7 @@ scenario("a silent or dead bucket stops no write, and fills no disk", async (arc
   assert.deepEqual(await archive.dump(), { key: "after" });
 });
 
-scenario("turning off a failing backup releases the log", async (archive) => {
+scenario("turning off a failing continuous backup lets the node trim the Raft log entries that it kept for upload", async (archive) => {
   archive.url = server.url("off");
   const site = await archive.start({ settings: { log: SHORT_LOG } });
   proxy.fault = "5xx";
@@ -163,7 +163,7 @@ scenario("the status names wrong credentials, CA, region or settings", async (ar
 });
 
 scenario(
-  "expired backups are deleted under a nested bucket prefix, despite replaced members and denied deletes",
+  "expired backups under a nested bucket prefix are eventually deleted, despite a replaced member and denied deletes",
   async (archive) => {
     archive.url = server.url("team/prod/shop");
     const neighbor = openStore(server.url("team/prod/shop-2"));

@@ -5,7 +5,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 import { flipBit, scenario, wipe } from "./archive.test-kit.ts";
 
 scenario(
-  "archive damage fails the restore test and splits the restorable period, but old backups still expire",
+  "a damaged log file in the archive fails the restore test and leaves a gap, but old backups still expire",
   async (archive) => {
     const site = await archive.start();
     const [good, bad] = [await site.save("a"), await site.save("b")];
@@ -28,7 +28,7 @@ scenario(
   },
 );
 
-scenario("the histories of cloned volumes are never mixed", async (archive) => {
+scenario("a restore never mixes the writes of a volume and its clone, although both were backed up to one archive", async (archive) => {
   const site = await archive.start();
   const { dataDir } = site.node;
   const common = await site.save("common");

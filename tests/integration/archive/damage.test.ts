@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { contentsOf, flipBit, scenario, wipe } from "./archive.test-kit.ts";
 
-scenario("a restore works around damage, or names the last good revision", async (archive) => {
+scenario("a restore bypasses a damaged archive file if it can, and otherwise reports the last restorable revision", async (archive) => {
   const site = await archive.start();
   const good = await site.save("a");
   await site.fullBackup();
@@ -18,7 +18,7 @@ scenario("a restore works around damage, or names the last good revision", async
   await assert.rejects(archive.restore(site), new RegExp(`ARCHIVE_DAMAGED.*revision ${good}`));
   assert.deepEqual(await archive.dump(good), { a: "" });
   await assert.rejects(archive.run("test"), /ARCHIVE_DAMAGED.*log/);
-  // Repair the damaged object, as the error message advises.
+  // Flip the bit back to repair the damaged log segment, as the error message advises.
   flipBit(segment);
   await archive.run("test");
   assert.deepEqual(archive.files("*/markers/damaged-*"), []);

@@ -43,7 +43,7 @@ async function snapshotDisks(
 }
 
 scenario(
-  "a node with a rolled-back disk starts a new history in the archive, unless its cluster was replaced",
+  "after a disk rollback, a node's backups start a new branch in the archive, unless its cluster was replaced",
   async (archive) => {
     const site = await archive.start({
       settings: { backup: { name: "shop", namespace: "team-a" } },
@@ -81,7 +81,7 @@ scenario(
 );
 
 scenario(
-  "a primary that a standby replaced stays read-only, even on a disk from before a key rotation",
+  "a primary that a standby replaced stays read-only, even if its disk is rolled back to before a key rotation",
   async (archive) => {
     const site = await archive.start();
     const rollBack = await snapshotDisks(archive, [site.node]);
@@ -100,7 +100,7 @@ scenario(
 );
 
 scenario(
-  "if one shard's disk is rolled back, all shards start a new history in the archive",
+  "if one shard's disk is rolled back, the backup archive starts a new branch for the whole store",
   async (archive) => {
     const store = new ShardedStore(2, { nodes: 1, settings: await archive.settings() });
     archive.clusters.push(...store.shards);
@@ -126,7 +126,7 @@ scenario(
 );
 
 scenario(
-  "a demoted store stays read-only until its promotion has been written to the archive",
+  "a store that was demoted to read-only accepts writes again only after the archive records its promotion",
   async (archive) => {
     const { client } = await archive.start();
     await client.admin.demoteCluster();

@@ -8,7 +8,7 @@ import { readRing, writeSecretly } from "../harness/key-ring.test-kit.ts";
 import { kv } from "../local/launched.test-kit.ts";
 import { contentsOf, flipBit, loseAll, scenario } from "./archive.test-kit.ts";
 
-scenario("a point in the middle of a rotation restores into any key ring", async (archive) => {
+scenario("a revision in the middle of an encryption key rotation can be restored with the same key ring or a different one", async (archive) => {
   const site = await archive.start();
   for (let at = 0; at < 100; at += 1) await site.client.put(`large/${at}`, `${at}`.padEnd(250_000));
   const expected = { ...(await contentsOf(site.client)), new: "" };
@@ -50,7 +50,7 @@ scenario(
   },
 );
 
-scenario("a full backup replaces a damaged copy of a key", async (archive) => {
+scenario("a full backup repairs the archive's damaged copy of an encryption key", async (archive) => {
   const site = await archive.start();
   flipBit(archive.files("*/keys/*")[0]);
   await assert.rejects(archive.run("plan"), /ARCHIVE_KEY_MISSING/);
@@ -89,7 +89,7 @@ scenario(
   },
 );
 
-scenario("a leaked key reads nothing new after a post-quantum key replaces it", async (archive) => {
+scenario("after a leaked recovery key is replaced with a post-quantum one, it can't decrypt newer backups", async (archive) => {
   const site = await archive.start();
   const revision = await site.save("before");
   await site.save("before", "changed");

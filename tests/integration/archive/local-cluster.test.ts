@@ -10,7 +10,7 @@ import {
 } from "../local/archived.test-kit.ts";
 import { makeDirectory } from "../local/launched.test-kit.ts";
 
-test("a delete is undone, and the archive and a recovery key restore a lost store", async () => {
+test("a local cluster restores deleted keys from its archive, and a new one restores all data with the recovery key", async () => {
   const ARCHIVE = `file://${makeDirectory()}`;
   const first = await launch({ ARCHIVE });
   const client = await connect(first);

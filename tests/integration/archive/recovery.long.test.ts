@@ -81,7 +81,7 @@ scenario(
 );
 
 scenario(
-  "recovering a lagging member skips an archive gap with a full backup, and leaves a demoted store read-only",
+  "recovery from a lagging member's disk uses a newer full backup, and a read-only store stays read-only",
   async (archive) => {
     const { site, file, salvage } = await leaveBehind(archive);
     const bridge = archive.files("*/log/*/*");

@@ -54,7 +54,7 @@ scenario(
 );
 
 scenario(
-  "a restore handles a time without writes, in a gap, or outside the archive",
+  "a restore to a time without writes succeeds, but one to a time that the archive doesn't cover fails",
   async (archive) => {
     const early = await moment();
     const site = await archive.start();
@@ -73,7 +73,7 @@ scenario(
   },
 );
 
-scenario("the jump in revision after a restore creates no extra work", async (archive) => {
+scenario("the large revision jump after a restore causes no extra full backup, and no scan of the skipped revisions", async (archive) => {
   const site = await archive.start();
   await archive.restore(site);
   await archived(site.client);

@@ -76,7 +76,7 @@ async function startsWith(store: ShardedStore, expected: Contents): Promise<void
   assert.deepEqual(await eventually("it serves", () => contentsOf(store.via(0))), expected);
 }
 
-scenario("three shards restore to one point, also during a move", async (archive) => {
+scenario("three shards are restored to one consistent revision, even one at which keys were moving between shards", async (archive) => {
   const store = await startStore(archive);
   const writes = await writeDuringMoves(store, [1, 2, 0]);
   for (const node of store.nodes) await wipe(node);
@@ -124,13 +124,13 @@ scenario("three shards restore to one point, also during a move", async (archive
   );
   const expected = { ...at(revision), "m/new": "" };
   assert.deepEqual(await archive.dump("latest", "--timeline", timeline), expected);
-  // Reusing a restore plan is rejected, because two stores would get the same IDs in the archive.
+  // A restore plan can't be used twice, because both restored stores would get the same IDs.
   await loseAll(...store.nodes);
   await assert.rejects(restore(store.nodes[1]?.configFile), /PLAN_REQUIRED.*already/);
 });
 
 scenario(
-  "three standby shards take over from a store that is demoted while a key range moves between shards",
+  "a three-shard standby takes over from a primary that is demoted while a key range moves between shards",
   async (archive) => {
     const [store, next] = [await startStore(archive), await createStore(archive)];
     for (const shard of next.shards) await shard.addProcess();

@@ -1,4 +1,4 @@
-/** Demoted stores, forced switches, and standbys that meet damage or are killed. */
+/** Tests read-only primaries, forced failovers, and standbys that find damage or are killed. */
 import assert from "node:assert/strict";
 import {
   copyFileSync,
@@ -73,7 +73,7 @@ scenario(
 );
 
 scenario(
-  "a standby survives archive damage and a missing key, and its forced promotion stops the primary's writes",
+  "a standby survives archive damage and a missing encryption key, and its forced promotion stops the primary's writes",
   async (archive) => {
     const primary = await archive.start();
     const next = await archive.blank({ shardOf: primary.cluster });

@@ -217,7 +217,7 @@ test("the authorization matrix covers every route of the server, and no removed 
 });
 
 for (const [name, makeToken, code] of badTokens) {
-  test(`every route rejects: ${name}`, async () => {
+  test(`every protected HTTP route rejects a request with this kind of bad credentials: ${name}`, async () => {
     await using matrix = await makeMatrix();
     const token = makeToken();
     for (const route of matrix.routes.filter((one) => !isPublic(one))) {
@@ -292,7 +292,7 @@ function narrowest(verb: Verb): { readonly prefix: string; readonly verbs: reado
 }
 
 for (const [name, makeToken] of goodTokens) {
-  test(`every route accepts a valid token: ${name}`, async () => {
+  test(`every protected HTTP route accepts this kind of valid token: ${name}`, async () => {
     let routes: readonly RegisteredRoute[];
     {
       await using matrix = await makeMatrix();

@@ -53,7 +53,7 @@ export const signers: {
   readonly rsaStranger: TestKeyPair;
   /** The Kubernetes signing key that is in the key set with the kid `current`. */
   readonly kubernetes: TestKeyPair;
-  /** The Kubernetes signing key that is in the key set with the kid `next`. */
+  /** A second Kubernetes token signing key, which has the key ID "next" in the key set. */
   readonly kubernetesNext: TestKeyPair;
   /** A former Kubernetes signing key, which is no longer in the key set. */
   readonly kubernetesOld: TestKeyPair;

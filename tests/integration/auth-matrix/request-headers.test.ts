@@ -32,7 +32,7 @@ async function write(matrix: Matrix): Promise<void> {
   assert.equal(response.statusCode, 201);
 }
 
-test("every route either honors or rejects a failing conditional header, and changes nothing", async () => {
+test("a request with an unmet precondition header changes nothing: each route honors the header or returns 400", async () => {
   await using matrix = await makeMatrix();
   await write(matrix);
   const routes = matrix.routes.filter(({ url }) => url.startsWith("/v1") && url !== "/v1/login");

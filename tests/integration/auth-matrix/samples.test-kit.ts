@@ -127,8 +127,8 @@ export function sampleOf({ method, url }: RegisteredRoute): Sample {
 }
 
 /**
- * Reports whether a route's grant must cover specific keys. Any writer may use leases, whose
- * effects are checked for each key (node/src/api/http/routes/leases.test.ts).
+ * Reports whether a route needs a permission on specific keys. Lease routes don't: any writer may
+ * call them, and their effects are checked per key (node/src/api/http/routes/leases.test.ts).
  */
 export function isBoundToKeys(route: RegisteredRoute): boolean {
   return !route.url.startsWith("/v1/leases") && !isForAnyVerb(route);

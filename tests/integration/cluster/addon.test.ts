@@ -48,7 +48,7 @@ test("every function of the native add-on rejects arguments of the wrong type", 
 });
 
 if (addon.storage !== null) {
-  test("the add-on's scan accepts large limits, and a rejected scan leaves no iterator open", async () => {
+  test("the native add-on's range scan accepts huge row limits, and an invalid scan leaves no iterator open", async () => {
     using directory = mkdtempDisposableSync(join(tmpdir(), "kvcluster-addon-"));
     const engine = await RocksEngine.open(directory.path, ROCKS_DEFAULTS);
     try {

@@ -44,7 +44,7 @@ function queued(client: KVStoreClient, name: string, count: number): Promise<unk
 }
 
 test(
-  "compare-and-swaps of one key form a chain, and watches miss none during compactions",
+  "concurrent swaps of one key each return the preceding value, and watches see all of them despite compactions",
   DEADLINE,
   onShared(async (cluster) => {
     const client = cluster.client();
@@ -103,7 +103,7 @@ test(
 );
 
 test(
-  "the library and etcd's clients take turns with one lock, in the order of their keys",
+  "KVCluster's client and etcd's lock API can share one lock, and acquire it in the order of their requests",
   DEADLINE,
   onShared(async (cluster, { signal }) => {
     const token = tokenOf(cluster);
@@ -159,7 +159,7 @@ test(
 
 if (isLong) {
   test(
-    "caches and lock waiters leave a partitioned node, whose stale reads never go back in time",
+    "client caches and lock waiters switch away from a partitioned node, whose stale reads never go back in time",
     DEADLINE,
     onShared(async (cluster) => {
       const leader = await cluster.leader();

@@ -64,7 +64,7 @@ function usedBytes(bytes: Buffer): number {
   return end;
 }
 
-/** Reads all keys of the node again and again until it is corrupt. @returns acknowledged reads */
+/** Keeps reading a node's keys until it reports corruption. @returns how many reads succeeded */
 async function readUntilCorrupt(cluster: TestCluster, node: TestNode): Promise<number> {
   let responded = 0;
   await eventually(`${node.name} is corrupt`, async () => {

@@ -42,7 +42,7 @@ async function contend(
 }
 
 test(
-  "500 contenders for a Mutex need two log entries each, even if the lock was used before",
+  "500 clients that compete for an etcd Mutex cause only two Raft log entries each, in every round",
   LIMIT,
   onShared(async (cluster) => {
     const order = { load: "contend mutex", inFlight: 500 };

@@ -1,6 +1,6 @@
 /**
- * Ordinary clients see no error while nodes restart gracefully. tests/integration/ordinary-clients
- * tries the same with curl, Go and Python.
+ * Tests that plain HTTP clients see no error while nodes restart gracefully.
+ * tests/integration/ordinary-clients tests the same with curl, Go and Python.
  */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";

@@ -61,7 +61,7 @@ test(
 );
 
 test(
-  "a salvage waits for a key service that starts after it",
+  "recovering a member's data with --wait-for-key-service waits until the KMS plugin has started",
   DEADLINE,
   onCluster(
     async (cluster, t) => {

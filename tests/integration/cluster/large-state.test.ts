@@ -80,7 +80,7 @@ if (addon.storage !== null) {
     assert.partialDeepStrictEqual(await pausing(() => reader.scan(count)), { count: live.length });
   });
 
-  test("a list skips large deleted ranges of flushed keys within one time slice", async (t) => {
+  test("listing keys skips large deleted ranges in RocksDB's table files without having to yield the event loop", async (t) => {
     const engine = await openEngine(t);
     const state = fill(engine, 0);
     // Flush first, because RocksDB only seeks past deleted rows outside the tombstone's memtable.
@@ -100,7 +100,7 @@ if (addon.storage !== null) {
     [deleteAll, deleteEach].map((deletes) => [size, deletes] as const),
   );
   for (const [valueBytes, deleteKeys] of draw(deletions, 4)) {
-    test(`an idle store frees ${valueBytes}-byte values after ${deleteKeys.name}`, async (t) => {
+    test(`an idle store frees the disk space of ${valueBytes}-byte values after a deletion (${deleteKeys.name}) and a compaction`, async (t) => {
       const engine = await openEngine(t);
       const state = fill(engine, valueBytes);
       deleteKeys(state);
@@ -129,7 +129,7 @@ if (addon.storage !== null) {
     }
   });
 
-  test("a snapshot is written once, into table files", async (t) => {
+  test("an imported snapshot is written directly to RocksDB table files, bypassing the write-ahead log", async (t) => {
     const snapshot = fill(await openEngine(t), 300).exportSnapshot();
     const engine = await openEngine(t, 2 ** 24);
     const imported = new SnapshotImport(engine, snapshot.metadata);

@@ -40,7 +40,7 @@ async function assertNewestWon(cluster: TestCluster, resumed: TestNode): Promise
 
 for (const role of ["follower", "leader"] as const) {
   test(
-    `a write that waited at a paused ${role} never overwrites a newer one`,
+    `a timed-out write that was queued at a paused ${role} doesn't overwrite a newer value when it resumes`,
     DEADLINE,
     onShared(async (cluster) => {
       const leader = await cluster.leader();

@@ -24,7 +24,7 @@ const run = promisify(execFile);
 const TOKEN_SECONDS = 25;
 
 test(
-  "people sign in with a code, and their tokens are renewed by one process at a time",
+  "kv login signs in with a code from the identity provider, and only one process at a time renews the token",
   DEADLINE,
   onCluster(
     async (cluster, t) => {

@@ -24,7 +24,7 @@ const KEYS = 4;
 const VALUE = Buffer.alloc(defaultLimits.valueBytesMax, "v");
 /** The acceptable HTTP statuses: served, rejected, or timed out. */
 const EXPECTED = new Set([200, 503, 504]);
-/** Use long timeouts, so that none frees memory before the test does. */
+/** Long timeouts, so that no request times out and frees its memory during the test. */
 const settings = { timeouts: { bodyMs: 600_000, requestDefaultMs: 60_000, requestMaxMs: 60_000 } };
 
 /** Don't reuse connections: this process may be too busy to notice that an idle one closed. */
@@ -220,7 +220,7 @@ async function fillEverything(
   let usage: Usage = new Map();
   for (const kind of new Set([first, ...Object.keys(floods)])) {
     for (const client of greedy(kind)) floods[kind]?.(client, memoryMiB / SMALLEST_MIB);
-    // Expect floods to fill 60% of what they may use, which excludes the light clients' reserve.
+    // Expect a flood to use 60% of the memory it may, not counting what light clients keep.
     const halfBytes = (guaranteed.get(kind) ?? assert.fail(kind)) / 2;
     const bytesMin = 0.6 * (kind === first ? (max.get(kind) ?? 0) - halfBytes : halfBytes);
     await eventually(`${kind} is full`, async () => {

@@ -153,7 +153,7 @@ test(
 );
 
 test(
-  "an admitted node that failed to join does so when the operator repeats the action",
+  "a node that was added as a member but never joined does join when the operator retries adding it",
   DEADLINE,
   async () => {
     await using operator = new Operator();

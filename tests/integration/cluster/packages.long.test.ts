@@ -1,4 +1,4 @@
-/** Tests the packed client's documented examples in an empty directory, also on older Nodes. */
+/** Runs the documented examples against the client's npm package, also on older Node versions. */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";

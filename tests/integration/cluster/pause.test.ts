@@ -7,7 +7,7 @@ import { eventually, pause } from "../harness/polling.test-kit.ts";
 
 const onShared = shareCluster();
 
-/** How long the leader is paused, which is longer than `diskStallMs`. */
+/** How long the leader's process is stopped. It exceeds the timeout for a stalled disk. */
 const PAUSED_MS = 5_000;
 
 test(

@@ -112,7 +112,7 @@ test(
       assert.deepEqual(await node.terminate(), STOPPED_IN_ORDER);
       return !node.log().slice(before).includes('"msg":"recovered"');
     };
-    // Startup is short, so retry if the signal arrives after it has finished.
+    // Try up to 10 times to stop the node during its startup, which is short and easy to miss.
     let starts = 1;
     while (!(await isEndedEarly())) assert.ok(starts++ < 10, "never while it started");
     node.start();

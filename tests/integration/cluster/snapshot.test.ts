@@ -21,7 +21,7 @@ const settings = {
 };
 const onShared = shareCluster({ settings });
 
-/** Enough values that clients write more than the log keeps while a snapshot is being sent. */
+/** The number of large values. They make a snapshot so slow that new writes overflow the log. */
 const LARGE_VALUES = 64;
 const LARGE_VALUE_BYTES = 1_000_000;
 
@@ -83,7 +83,7 @@ if (isLong) {
   );
 
   test(
-    "a few large entries are trimmed, but not while a member that is down lacks them",
+    "a follower trims a log of a few large entries, but the leader keeps them for a member that is down",
     DEADLINE,
     onCluster(
       async (cluster) => {

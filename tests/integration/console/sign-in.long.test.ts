@@ -11,7 +11,7 @@ import { assertAccessible, keepShot, phone, visit } from "./browser.test-kit.ts"
 
 const scenario = shareCluster({ nodes: 1 });
 
-/** Signs in as a person would. The provider's pages request a font from another server. */
+/** Signs in on the identity provider's login and consent pages, as a person would. */
 async function signInAs(page: Page, name: string): Promise<void> {
   await page.getByPlaceholder("Enter any login").fill(name);
   await page.getByPlaceholder("and password").fill("any");

@@ -29,7 +29,7 @@ function installOnce(command: readonly string[], files: Record<string, string> =
   const directory = join(cache, hash("sha256", JSON.stringify([command, files])).slice(0, 12));
   if (existsSync(directory)) return directory;
   mkdirSync(cache, { recursive: true });
-  // Install into a private directory and then link to it, because test files run in parallel.
+  // Install into a temporary directory and then symlink it, as parallel tests may race.
   const own = mkdtempSync(`${directory}-`);
   try {
     for (const [name, text] of Object.entries(files)) writeFileSync(join(own, name), text);

@@ -20,7 +20,7 @@ interface Issuer {
   readonly tokens: readonly string[];
 }
 
-/** Restarts a node with the issuer's keys, and writes with each token. */
+/** Restarts a node so that it trusts a token issuer, and asserts that each token can write. */
 async function assertAccepted(site: Site, { key, match, tokens }: Issuer): Promise<void> {
   const { cluster } = site;
   const node = cluster.nodes[0] ?? assert.fail();
@@ -37,7 +37,7 @@ async function assertAccepted(site: Site, { key, match, tokens }: Issuer): Promi
   }
 }
 
-test("Vault's tokens of every algorithm work, also after many rotations", DEADLINE, async (t) => {
+test("JWTs that Vault signs are accepted for every algorithm, even after many rotations of its signing key", DEADLINE, async (t) => {
   const vault = fromCondaForge("vault=2.0.1", "vault");
   await onSite(t, { users: {} }, async (site) => {
     const address = `127.0.0.1:${await choosePort()}`;

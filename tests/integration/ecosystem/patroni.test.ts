@@ -80,7 +80,7 @@ test(
       );
       assert.equal((await cluster.client().get("/service/shop/leader"))?.text(), "second");
 
-      // Patroni 3.0.2 exits if the first host that it tries is down.
+      // Restart the killed store node first: Patroni 3.0.2 exits if its first etcd host is down.
       leader.start();
       await cluster.isReady(leader);
       const again = await startPatroni(site, "first", endpoints);

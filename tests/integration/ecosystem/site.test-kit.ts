@@ -61,7 +61,7 @@ export interface Site {
 }
 
 interface SiteOptions {
-  /** The only grant of each user. */
+  /** The users to create, by name, each with the one access grant that it gets. */
   readonly users: Readonly<Record<string, Grant>>;
   /** Nodes use TLS, and each user also has a certificate. */
   readonly hasTls?: true;

@@ -8,7 +8,7 @@ import { Merge } from "../../../cli/src/copy-etcd/merge.ts";
 import { eventually } from "../harness/polling.test-kit.ts";
 import { type Etcd, startEtcd } from "./etcd-server.test-kit.ts";
 
-/** The number of keys to copy: more than a list's first page, but less than one transaction. */
+/** How many keys to copy. They exceed a list's first page, but fit in one transaction. */
 const KEYS = 20;
 
 function nameOf(n: number): string {
@@ -59,7 +59,7 @@ async function keysOf({ ctl }: Etcd): Promise<readonly string[]> {
     .filter((line) => line !== "");
 }
 
-test("a copy doesn't write a key that was deleted before the source was compacted", async (t) => {
+test("a copy from etcd omits a key that is deleted during the copy, even if etcd then compacts the deletion away", async (t) => {
   const stores = await startStores(t);
   const { source, target } = stores;
   await putKeys(stores);
@@ -74,7 +74,7 @@ test("a copy doesn't write a key that was deleted before the source was compacte
   assert.deepEqual(await keysOf(target), await keysOf(source));
 });
 
-test("a copy drops a key whose lease ends while the key is waiting to be written", async (t) => {
+test("a copy from etcd omits a key whose lease is revoked before the key has been written to the target", async (t) => {
   const stores = await startStores(t);
   const { source, target } = stores;
   await putKeys(stores);
@@ -85,7 +85,7 @@ test("a copy drops a key whose lease ends while the key is waiting to be written
     await source.ctl("lease", "revoke", lease);
     await target.ctl("lease", "revoke", lease);
   });
-  // Each key is written once, although one of them has lost its lease.
+  // The copy writes each key only once, even the key whose lease was revoked meanwhile.
   assert.equal((await copy.synchronize()).changed, KEYS);
   assert.equal((await keysOf(source)).length, KEYS - 1);
   assert.deepEqual(await keysOf(target), await keysOf(source));

@@ -35,7 +35,7 @@ function beginImport(move: Move, onKey: (count: number) => Promise<unknown>): Pr
 }
 
 test(
-  "an import survives a killed leader, a killed command, a compaction and a key rotation",
+  "an import from etcd survives a killed leader, a killed kv process, a compaction and an encryption key rotation",
   DEADLINE,
   onCluster(
     async (cluster, t) => {
@@ -78,7 +78,7 @@ test(
 );
 
 test(
-  "250,000 imported deletes stay one revision, even if the command is killed midway",
+  "an etcd revision that deletes 250,000 keys is imported as one revision, even if kv copy-etcd is killed",
   { timeout: 600_000 },
   onCluster(async (cluster, t) => {
     const { source, target, copy } = await prepareMove(cluster, t);
@@ -145,7 +145,7 @@ test(
 );
 
 test(
-  "if an etcd revision changes one key twice, the import drops the history before that revision",
+  "if an etcd revision changes one key twice, kv copy-etcd doesn't keep the history before that revision",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const move = await prepareMove(cluster, t);
@@ -158,7 +158,7 @@ test(
 );
 
 test(
-  "a copy's comparison detects a source that was replaced by one with other values",
+  "the final check of a copy from etcd fails if the source was swapped for a cluster with different values",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const [move, other] = [await prepareMove(cluster, t), await prepareMove(cluster, t)];

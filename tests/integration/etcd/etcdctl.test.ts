@@ -12,7 +12,7 @@ const run = promisify(execFile);
 /** Runs `etcdctl` with a token that allows everything. */
 type Etcdctl = (...args: readonly string[]) => Promise<string>;
 
-/** The name of a Kubernetes service account has colons, and etcdctl splits at the first one. */
+/** A subject with colons, which matter because etcdctl splits `user:password` at the first. */
 const ACCOUNT = "system:serviceaccount:shop:app";
 
 async function environmentOf(cluster: TestCluster): Promise<NodeJS.ProcessEnv> {

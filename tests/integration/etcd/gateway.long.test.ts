@@ -10,7 +10,7 @@ const range = { key: base64("a/"), range_end: base64("a0") };
 const value = base64("v".repeat(50));
 
 test(
-  "the gateway lists and deletes 250,000 keys, and a watch gets the revision as one chunk",
+  "the JSON gateway lists and deletes 250,000 keys, and a watch gets all the deletions in one HTTP chunk",
   { timeout: 900_000 },
   onCluster(
     async (cluster) => {

@@ -78,7 +78,7 @@ function connectTo(cluster: TestCluster, t: TestContext, node = 0) {
 }
 
 test(
-  "streams and a token in use outlast the token's TTL, but end when the user is removed",
+  "a login token stays valid past its TTL while it's in use, but its streams end when the user is removed",
   DEADLINE,
   onShared(async (cluster, t) => {
     const etcdctl = etcdctlAs(cluster, `app:${app}`);

@@ -52,7 +52,7 @@ export async function startProvider(options: ProviderOptions): Promise<IdentityP
     clientBasedCORS: (_context, origin) => origin === consoleAddress,
     features: { deviceFlow: { enabled: true }, revocation: { enabled: true } },
     claims: { openid: ["sub"], email: ["email", "email_verified"], groups: ["groups"] },
-    // The ID token gets the claims of the requested scopes.
+    // Put the requested scopes' claims, such as the email address, into the ID token itself.
     conformIdTokenClaims: false,
     findAccount: (_context, sub) => ({
       accountId: sub,

@@ -86,7 +86,7 @@ export class TestNode {
   /** How the process exited, if it exited unexpectedly. */
   unexpectedEnd: Ended | null = null;
 
-  /** @param advertised the address at which peers reach the node, if not its listen address */
+  /** Sets up a test node. `advertised` is its address for peers, if not its listen address. */
   constructor(
     setup: NodeSetup,
     ports: readonly [number, number, number],

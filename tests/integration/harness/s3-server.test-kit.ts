@@ -173,5 +173,5 @@ async function createBucket(port: number, keys: S3Credentials): Promise<void> {
   client.destroy();
 }
 
-// Without a handler, a signal would skip the exit handlers.
+// Exit explicitly on a signal, so that the exit handlers run.
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));

@@ -10,7 +10,7 @@ export class ShardedStore {
   /** The clusters, by shard number. The nodes of shard 1 are `s1-node-1` and so on. */
   readonly shards: TestCluster[] = [];
 
-  /** @param options the options for each shard's cluster */
+  /** Creates `shards` clusters, each with these options. */
   constructor(shards: number, options: ClusterOptions = {}) {
     for (let shard = 0; shard < shards; shard += 1) {
       const sharding = { shard, ...options.settings?.["sharding"] };

@@ -1,4 +1,4 @@
-/** Checks acknowledged writes against the store's own history of the revisions that they got. */
+/** Checks that the revision returned for each acknowledged write really contains that write. */
 import {
   type Change,
   describeOperation,

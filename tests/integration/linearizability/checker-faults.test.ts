@@ -207,7 +207,7 @@ test("the checker matches each delete of unknown outcome to at most one revision
   assertWrong(history(account, ...writes, lost, wider), "nothing happens unasked");
 });
 
-test("the checker matches deletes of unknown outcome to the revisions they could have made", () => {
+test("the linearizability checker works out which timed-out delete can have created which revision", () => {
   const account = revisionsOf(a1, remove("a"), put("ab", "3"), put("a", "4"), remove("a"));
   const writes = [
     during([1, 2], a1, written(1)),
@@ -216,7 +216,7 @@ test("the checker matches deletes of unknown outcome to the revisions they could
   ];
   const one = during([1, 9], remove("a"), unknown);
   const ofPrefix = during([1, 9], { type: "deletePrefix", prefix: "a" }, unknown);
-  // Only the single-key delete can have made revision 5, so the prefix delete made revision 2.
+  // Two deletes have unknown outcomes. The checker must match each to a revision, in any order.
   assertRight(history(account, ...writes, one, ofPrefix));
   assertRight(history(account, ...writes, ofPrefix, one));
   assertWrong(history(account, ...writes, ofPrefix, ofPrefix), "nothing happens unasked");

@@ -104,7 +104,7 @@ interface Reading {
   readonly floor: number;
 }
 
-/** Finds the revision of an operation that observed the state without changing it. */
+/** Finds the revision at which a read, or a write that changed nothing, saw the store. */
 function linearizeRead(timeline: Timeline, reading: Reading): Position {
   const { response, floor } = reading;
   const reported = "revision" in response ? response.revision : null;

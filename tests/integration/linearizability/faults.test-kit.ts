@@ -191,7 +191,7 @@ async function lagBehindLog(scene: Scene): Promise<void> {
   await node.kill();
   const until = scene.written() + ENTRIES_FOR_A_SNAPSHOT;
   await eventually("the others write on", () => scene.written() >= until);
-  // The wait may take a minute: the leader keeps its log for a node that recently got a snapshot.
+  // Wait for the other nodes to trim their logs. After a snapshot, that may take a minute.
   await eventually(
     "the others' logs begin later",
     async () => {

@@ -40,7 +40,7 @@ test("a deleted key must not come back", () => {
   assert.deepEqual(findLostWrites(deleted, stateWith("new", 4)), ["a"]);
 });
 
-test("a write of unknown outcome may be the last one, but can't hide a later one", () => {
+test("a key's final value may come from a write of unknown outcome, but only if no acknowledged write is newer", () => {
   const uncertain = [...overwritten, operation(put("maybe"))];
   assert.deepEqual(findLostWrites(uncertain, stateWith("maybe", 5)), []);
   assert.deepEqual(findLostWrites(uncertain, stateWith("maybe", 3)), ["a"]);

@@ -39,7 +39,7 @@ export class LockContest {
     return this.#held.length;
   }
 
-  /** Stops after the lock's next acquisition, and returns violations. @throws on client errors */
+  /** Stops the clients once one more gets the lock. Returns violations, or throws their errors. */
   async end(): Promise<readonly Violation[]> {
     const before = this.taken;
     await Promise.race([this.#running, eventually("the lock is free", () => this.taken > before)]);

@@ -67,7 +67,7 @@ export class PlainClient implements Performer {
   readonly #agent: http.Agent;
 
   /**
-   * @param base the URL of a node or a load balancer
+   * Creates a client for `base`, the URL of a node or a load balancer.
    * @param token called for each request, because a token file can be renewed
    * @param agent options for opening and reusing connections
    */
@@ -163,7 +163,7 @@ export class PlainClient implements Performer {
     return { type: "ok", response: { type: "page", revision, records } };
   }
 
-  /** Gives the node a deadline shortly before the client's own. */
+  /** Sends a request whose server-side timeout is 90% of the client's timeout. */
   #exchange(call: HttpCall, timeoutMs: number): Promise<Exchanged> {
     const deadline = { "x-kv-timeout-ms": String(Math.max(1, Math.floor(timeoutMs * 0.9))) };
     return this.send({ ...call, headers: { ...deadline, ...call.headers } }, timeoutMs);

@@ -13,7 +13,7 @@ import { eventually } from "../harness/polling.test-kit.ts";
 const MIB = 1_048_576;
 /** The file is sparse: only what was written takes space. */
 const DISK_BYTES = 2_048 * MIB;
-/** Node can't call ioctl. With EXT4_GOING_FLAGS_NOLOGFLUSH, the journal isn't flushed either. */
+/** Perl that shuts down an ext4 file system without flushing its journal. Node has no ioctl. */
 const SHUTDOWN = `
   open(my $disk, "<", $ARGV[0]) or die "open: $!";
   my $flags = pack("L", 2);
@@ -50,7 +50,7 @@ export class PowerLossDisk {
     return this.#isFrozen;
   }
 
-  /** Makes all further I/O on the disk fail. The caller must then kill the disk's users. */
+  /** Makes all further I/O on the disk fail. The caller must then kill the processes using it. */
   async cutPower(): Promise<void> {
     await run("perl", ["-e", SHUTDOWN, this.#mount]);
   }

@@ -19,7 +19,7 @@ import type { Performer } from "./plain-client.test-kit.ts";
 import { CALM_TIMEOUT_MS, readState, type Workload } from "./workload.test-kit.ts";
 
 const READS_AT_ONCE = 24;
-/** Every node has applied the last revision, so each may respond without the leader. */
+/** Stale reads are safe here, because every node has already applied the last revision. */
 const OPTIONS = { timeoutMs: CALM_TIMEOUT_MS, isStale: true } as const;
 
 export interface CheckOptions {
@@ -110,7 +110,7 @@ async function watchForOthers(
   { base, options: { prefix } }: Workload,
   client: KVStoreClient,
 ): Promise<(revision: number) => boolean> {
-  // This write comes after the checked history and shows where the watch can stop.
+  // Write a final key after the checked history, so that the watch knows where to stop.
   const end = await client.set(`${prefix}end`, "", { timeoutMs: CALM_TIMEOUT_MS });
   const own = new Set<number>();
   for await (const { revision } of client.watch({ prefix, revision: base.revision + 1 })) {

@@ -140,7 +140,7 @@ class RobustnessRun {
       const faults = await contest.end();
       if (faults.length > 0) throw new ViolationError(faults, "the error");
     } finally {
-      // Clients that are still running would keep a failed run from exiting.
+      // Always stop the clients, or they would keep a failed run from exiting.
       await Promise.all([workload.stop(), contest.stop()]);
     }
     workload.throwIfFailed();

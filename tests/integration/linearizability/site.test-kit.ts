@@ -148,7 +148,7 @@ export class Site {
 
   /** Cuts the power of several nodes at once, restores it, and restarts them. */
   async losePower(nodes: readonly TestNode[]): Promise<void> {
-    // A node may see its disk fail before it's killed, so an exit is expected.
+    // Expect the nodes to exit, because one may see its disk fail before it's killed.
     const ended = nodes.filter((node) => node.isRunning).map((node) => node.ends());
     await Promise.all(nodes.map((node) => this.diskOf(node).cutPower()));
     this.powerCuts += nodes.length;

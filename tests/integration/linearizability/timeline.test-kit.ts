@@ -25,7 +25,7 @@ export class Timeline {
   readonly #changes: readonly (readonly Change[])[];
   #sortedKeys: readonly string[] | null = null;
 
-  /** @param faults receives the violations that are found in the revision history itself */
+  /** Indexes each key's versions. Adds any inconsistencies of the history to `faults`. */
   constructor(history: History, faults: Violation[]) {
     const { base, revisions } = history;
     this.baseRevision = base.revision;

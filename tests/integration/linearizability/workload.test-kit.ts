@@ -143,7 +143,7 @@ export class Workload {
     const isTransaction = performer instanceof TransactionClient;
     const seen = new Map<string, number>();
     for (let n = 0; !this.#isStopping; n += 1) {
-      // The base revision distinguishes these values from those of earlier workloads.
+      // Build a unique ID. The workload's starting revision sets it apart from earlier workloads'.
       const id = `${this.base.revision}c${client}n${n}`;
       const at = random.integer(Math.max(1, this.base.revision), this.#newestRevision + 2);
       const request = draw(random, { root, id, value: withSize(id, valueBytes), seen, at });

@@ -74,7 +74,7 @@ async function confirmAfter(local: LocalRun, command: string, meanwhile: () => P
 }
 
 for (const shards of ["1", "3"]) {
-  test(`SHARDS=${shards}: an undo skips keys written meanwhile, and a restore is exact`, async () => {
+  test(`with ${shards} shard(s), restoring a prefix skips concurrently written keys, and a full restore is exact`, async () => {
     const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
     const [before, revision] = [await contentsOf(client), await archived(client)];
     await client.deleteRange({ start: "a", end: "n" }, { atomic: false });
@@ -136,7 +136,7 @@ for (const shards of ["1", "3"]) {
   });
 }
 
-test("a standby survives a restart, and its forced promotion makes the old primary read-only", async () => {
+test("a standby cluster survives a restart, and forcing it to become the primary makes the old primary read-only", async () => {
   const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
   const killed = await launch({ FOLLOW: ARCHIVE, RECOVERY_KEY });
   await killed.shows(/has caught up/);
@@ -200,7 +200,7 @@ test("a sharded standby that is killed during its promotion doesn't import the a
   await standby.interrupt();
 });
 
-test("an undo reads each live key once, although the store is compacted meanwhile", async (t) => {
+test("the key scan for restoring a prefix reads each current key once, even if the store is compacted meanwhile", async (t) => {
   const local = await launch({});
   const client = await connect(local);
   await fill(client);
@@ -212,7 +212,7 @@ test("an undo reads each live key once, although the store is compacted meanwhil
 });
 
 for (const shards of ["1", "3"]) {
-  test(`SHARDS=${shards}: after a trial restore, kv backup still reads the original store's history`, async () => {
+  test(`after a test restore of a store with ${shards} shard(s), kv backup still reads the original store's history`, async () => {
     const { primary, client, ARCHIVE, RECOVERY_KEY } = await startPrimary(shards);
     const { timeline } = await client.admin.backupStatus();
     const drill = await launch({ RESTORE: ARCHIVE, ARCHIVE, RECOVERY_KEY });
@@ -266,7 +266,7 @@ test('a restored cluster warns that it has no backups, until ARCHIVE names a loc
   }
 });
 
-test("a shutdown replaces a lost full backup before it reports that all writes are archived", async () => {
+test("if the archive's full backup is missing, a shutdown uploads a new one before it reports all writes as archived", async () => {
   const { primary, ARCHIVE, RECOVERY_KEY } = await startPrimary("1");
   for (const path of globSync(`${new URL(ARCHIVE).pathname}/*/parts`))
     rmSync(path, { recursive: true });

@@ -59,7 +59,7 @@ test("a first start that was killed early is completed by the next start", async
   assert.equal(await local.interrupt(), 0, local.output);
 });
 
-test("samples run at the first start and on request, and leave other keys alone", async () => {
+test("the demo requests run at a local cluster's first start or with SAMPLES=1, and don't change the user's keys", async () => {
   const directory = join(makeDirectory(), "data");
   const first = await start(directory);
   assert.match(first.output, /lost update/);

@@ -58,7 +58,7 @@ async function checkSalvagedFile(directory: string): Promise<void> {
   assert.match(verified.stdout.toString(), new RegExp(`decryptedValues +${KEYS}`), verified.stderr);
 }
 
-test("RECOVER=1 uses the most advanced survivor, at whichever step the launcher is killed", async () => {
+test("RECOVER=1 rebuilds a local cluster from its most up-to-date node, even if it's killed midway and run again", async () => {
   const directory = join(makeDirectory(), "data");
   const env = { ...(await chooseClusterPorts()), KV_DATA: directory };
   const recovering = { ...env, RECOVER: "1", NODES: "3" };

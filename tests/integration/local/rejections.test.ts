@@ -56,7 +56,7 @@ test("a data directory with unrelated files is rejected and left unchanged", asy
   assert.deepEqual(readdirSync(directory), ["thesis.tex"]);
 });
 
-test("a data directory with nodes but no cluster record is rejected as half-written", async () => {
+test("a local cluster doesn't start if its data directory has node directories but no cluster.json", async () => {
   const directory = makeDirectory();
   mkdirSync(join(directory, "node-1/data"), { recursive: true });
   assert.match(
@@ -115,7 +115,7 @@ test("the launcher names each environment variable whose value is out of range",
   assert.equal(existsSync(KV_DATA), false);
 });
 
-test("a start that was interrupted before it wrote the cluster record is completed by the next", async () => {
+test("if a local cluster's first start was interrupted, the next start finishes the setup and keeps the secrets", async () => {
   const directory = join(makeDirectory(), "data");
   mkdirSync(join(directory, "secrets"), { recursive: true });
   const secret = "a-secret-that-an-earlier-start-made-and-kept\n";

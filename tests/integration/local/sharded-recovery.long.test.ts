@@ -48,7 +48,7 @@ test("a sharded store is restored, loses the quorum of one shard, and recovers",
   assert.equal(readdirSync(join(data, "removed")).filter((name) => /node-1/.test(name)).length, 2);
 });
 
-test("a shard that lost all its data is restored from the archive, and a read-only store stays read-only", async () => {
+test("a shard that lost all its data is restored from the backup archive, without making a read-only store writable", async () => {
   const [data, bucket] = [makeDirectory(), join(makeDirectory(), "bucket")];
   const env = { ...(await chooseShardedPorts()), KV_DATA: data, SAMPLES: "0", NODES: "1" };
   const first = run({ ...env, SHARDS: "2", ARCHIVE: `file://${bucket}` });

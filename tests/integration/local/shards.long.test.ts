@@ -47,7 +47,7 @@ async function killAt(launched: LocalRun, line: RegExp): Promise<void> {
   await launched.ended();
 }
 
-test("a store grows to three shards, and a restart without SHARDS completes the growth", async () => {
+test("an interrupted growth to three shards is completed by a restart, even without the SHARDS variable", async () => {
   const first = start();
   await first.isUp();
   await client.batch(keys.map((key) => ({ type: "put", key, value: valueFor(key) })));
@@ -78,10 +78,10 @@ test("a shard that was removed from the shard map, but still has its data, can j
   await verifyAndStop(start("3"), 3);
 });
 
-test("a local cluster can change SHARDS and NODES in the same restart", () =>
+test("a local cluster can change its number of shards and its number of nodes in the same restart", () =>
   verifyAndStop(start("2", "2"), 2));
 
-test("the store shrinks to one shard, and then runs without sharding", async () => {
+test("a local store shrinks from two shards to one, and then runs with sharding turned off", async () => {
   await killAt(start("1"), /shards from 2 to 1/);
   await verifyAndStop(start(), 1);
   await verifyAndStop(start(), 1);

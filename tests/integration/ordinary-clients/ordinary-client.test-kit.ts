@@ -10,7 +10,7 @@ import { createInterface } from "node:readline";
 import { pause } from "../harness/polling.test-kit.ts";
 import { PlainClient } from "../linearizability/plain-client.test-kit.ts";
 
-/** Longer than the store's own deadline, so that the client sees the store's response. */
+/** The client's timeout. It exceeds the store's deadline, so that the store responds first. */
 const TIMEOUT_MS = 15_000;
 const CURL_REQUESTS_PER_SECOND = 8;
 const RECONNECT_PAUSE_MS = 150;

@@ -1,7 +1,7 @@
 /**
- * Real nodes whose disks lose their power while clients write: one node, the leader, all at the
- * same moment. No acknowledged write may be missing, and the state hashes must agree. A node whose
- * state has a gap refuses to start, which fails the run. See also the long test.
+ * Cuts the disk power of real nodes while clients write: one node, the leader, or all at once. No
+ * acknowledged write may be missing, and the state hashes must agree. A node whose state has a gap
+ * refuses to start, which fails the run.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";

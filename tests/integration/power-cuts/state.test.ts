@@ -53,7 +53,7 @@ class Writer {
   }
 }
 
-test("the state has no missing entries after each power cut under load", async (t) => {
+test("the state machine keeps all synced entries through repeated power cuts under write load", async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "kvcluster-power-"));
   const disk = new PowerLossDisk(directory);
   const random = new Random(seed);

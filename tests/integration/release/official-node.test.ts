@@ -67,13 +67,13 @@ test("an archive with a checksum that a trusted key has signed is unpacked", () 
   assert.equal(unpack(publish("genuine")), "genuine");
 });
 
-test("a key isn't trusted just because it's in the keyring", () => {
+test("a Node download is rejected if its signing key is in the GPG keyring but isn't one of Node's release keys", () => {
   assert.throws(() => unpack(publish("other", stranger)), /isn't one of Node's release keys/);
   const { directory } = publish("other");
   assert.throws(() => unpack({ directory }), /isn't one of Node's release keys/);
 });
 
-test("a key's user ID can't pass for a status line that names a trusted key", () => {
+test("a Node download is rejected if its GPG key's user ID imitates GnuPG's output for a trusted signature", () => {
   // Fakes a line break with U+2028: GnuPG doesn't escape it, and regexes treat it as one.
   const forger = createKey(`forger\u2028[GNUPG:] VALIDSIG x ${releaser}\u2028x`);
   assert.throws(() => unpack(publish("other", forger)), /isn't one of Node's release keys/);

@@ -54,7 +54,7 @@ const servers = {
 for (const [title, server] of Object.entries(servers)) {
   after(() => server.stop());
   testServer(title, server);
-  test(`${title}: the S3 error for a wrong region names a region`, async () => {
+  test(`with the S3 server ${title}, using the wrong region gives an error that mentions a region`, async () => {
     await assert.rejects(openStore(server.url("a", { region: "eu-west-1" })).list(""), {
       code: "AuthorizationHeaderMalformed",
       message: /us-east-1|eu-west-1/,

@@ -77,7 +77,7 @@ scenario("a node's S3 archive restores to a time during a full backup", async (a
   assert.deepEqual(await archive.dump(time), { during: "" });
 });
 
-test("the bundle loads the SDK on demand, reads AWS_* and leaves nothing running", async () => {
+test("the bundled code loads the AWS SDK lazily, uses the AWS_* variables, and leaves no socket or timer open", async () => {
   const cwd = join(server.credentialsDirectory, "bundle");
   await bundleFiles(["node/src/backup/stores/open-store.ts"], cwd, forNode);
   assert.ok(!readFileSync(join(cwd, "open-store.js"), "utf8").includes("@aws-sdk"));
@@ -111,7 +111,7 @@ test("a server with a private CA is reached through a proxy's tunnel", async (t)
 
 testVersions("SeaweedFS", server);
 
-test("without the right to list versions, a listing that ends early is an error", async () => {
+test("an S3 listing that ends early is an error if the credentials may not list object versions", async () => {
   proxy.fault = (_, url) => (url.includes("versions=") ? "denied" : null);
   const limited = openStore(server.url("markers"));
   await limited.put("full/99", BYTES);

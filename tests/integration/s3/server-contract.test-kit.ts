@@ -10,7 +10,7 @@ import type { S3Server } from "../harness/s3-server.test-kit.ts";
 export function testServer(title: string, server: S3Server): void {
   testStoreContract(title, () => openStore(server.url(`nested/${crypto.randomUUID()}`)), 510);
 
-  test(`${title}: a missing bucket is an error, not an empty archive`, async () => {
+  test(`with the S3 server ${title}, a missing bucket is an error, not an empty archive`, async () => {
     const store = openStore(server.url("a").replace(server.bucket, "missing"));
     await assert.rejects(store.list(""), { code: "NoSuchBucket" });
     await assert.rejects(store.get("a"), { code: "NoSuchBucket" });
@@ -27,7 +27,7 @@ export function testServer(title: string, server: S3Server): void {
     assert.equal(String(await store.get("a")), "old");
   });
 
-  test(`${title}: wrong credentials are reported, and corrected ones are used`, async () => {
+  test(`with the S3 server ${title}, wrong credentials cause an error, and work once their files are corrected`, async () => {
     const credentialsDirectory = mkdtempSync(join(server.credentialsDirectory, ".other-"));
     const store = openStore(server.url("a", { credentialsDirectory }));
     await assert.rejects(store.get("a"), { code: "ENOENT", message: /AWS_ACCESS_KEY_ID/ });

@@ -33,7 +33,7 @@ export async function nextSecond(): Promise<void> {
 }
 
 export function testVersions(title: string, server: S3Server): void {
-  test(`${title}: reading a bucket as of a past time ignores later deletes, overwrites and forgeries`, async () => {
+  test(`with the S3 server ${title}, reading a bucket as of a past time ignores later changes to its objects`, async () => {
     const url = server.url("past");
     const store = openStore(url);
     const before = (timeMs: number) => server.url("past", { asOf: new Date(timeMs).toISOString() });

@@ -16,7 +16,7 @@ import { CertificateDirectory, expired } from "./certificates.test-kit.ts";
 import { DEADLINE } from "./target.test-kit.ts";
 
 test(
-  "a client certificate gets its policy's grants, but not in cross-site browser requests",
+  "a client certificate authorizes requests according to its policy, except cross-site browser requests",
   DEADLINE,
   async (t) => {
     const [files, clients] = [await CertificateDirectory.make(), await CertificateDirectory.make()];

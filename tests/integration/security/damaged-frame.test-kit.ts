@@ -41,7 +41,7 @@ function aimField(value: unknown, name: string, at: LogPosition): unknown {
   return Object.fromEntries(fields.map(([key, field]) => [key, aimField(field, key, at)]));
 }
 
-/** Sets the terms and indexes in a value to numbers near the cluster's current ones. */
+/** Sets a fuzzed value's Raft terms and indexes to numbers near the cluster's current ones. */
 function aim<T>(value: T, at: LogPosition): T {
   return aimField(value, "", at) as T;
 }

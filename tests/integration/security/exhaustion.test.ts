@@ -66,7 +66,7 @@ test(
     };
     const running = target.endpoints.flatMap(({ name, url }) =>
       Object.entries(attacks).map(async ([attack, [start, rest]]) => {
-        // Starts timing before the node does, so that a busy machine can only lengthen the result.
+        // Start timing before connecting, so a busy machine can't make the timeout look early.
         const begin = performance.now();
         const connection = await RawConnection.open(t, url);
         connection.write(start);

@@ -39,7 +39,7 @@ const sources = globSync("{protocol,node,client,operator}/src/**/*.ts", { cwd: r
 const letters = [..."aA0 \t\n\r-_.,:;/\\\"'=+%*#?&@[]{}()<>|~$^!\0", "é", "\u2028", "😀"];
 const SIZE = 20_000;
 
-/** The characters that patterns treat specially most often, for inputs that alternate two. */
+/** Characters that regular expressions often treat specially. Test inputs alternate two of them. */
 const pairs = [...'aA0 -_.,/"='];
 
 /** Long runs of one character or of two alternating ones, with an ending that rarely matches. */

@@ -63,7 +63,7 @@ async function attackAsPeer(
     if (response.ok) position = ((await response.json()) as ClusterStatus).node;
     const at = { random, term: position.term, index: position.appliedIndex };
     const purpose = random.pick(["messages", "messages", "snapshot", "urgent"] as const);
-    // Skips connections that the node refuses, such as a second one for snapshots.
+    // Go on if the node refuses the connection, as it does a second one for snapshots.
     const peer = await port.proved(t, { self, purpose }).catch(() => null);
     if (peer === null) continue;
     const { socket } = peer.connection;

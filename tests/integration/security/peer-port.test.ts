@@ -145,7 +145,7 @@ test("a forwarded command that does not decode is never appended", DEADLINE, asy
   const command = {
     type: "put",
     key: Buffer.from("forwarded"),
-    // The value must name the cluster's encryption key, or the node wouldn't store it.
+    // Start the value with the ID of the cluster's encryption key, or the node would reject it.
     value: Buffer.concat([Buffer.from([1, active.length]), Buffer.from(active), Buffer.alloc(64)]),
     condition: { type: "none" },
   } as const;

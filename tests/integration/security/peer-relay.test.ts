@@ -24,11 +24,11 @@ const ATTACK_TERM = toTerm(Number.MAX_SAFE_INTEGER);
 
 interface Relay {
   readonly address: string;
-  /** The number of connections that the dialing node closed after an injection. */
+  /** The number of connections that the dialing node closed after the relay injected data. */
   readonly rejected: number;
 }
 
-/** Returns the bytes that the relay injects after those it has forwarded to the dialing node. */
+/** Given the bytes already relayed to the dialing node, returns the bytes to inject next. */
 type Injection = (passed: Buffer) => Uint8Array;
 
 function countRecords(stream: Buffer): number {
@@ -46,7 +46,7 @@ function asRecord(frame: Uint8Array): Uint8Array {
   return Buffer.concat([header, frame]);
 }
 
-/** Starts a relay that uses one injection on each established connection, until none is left. */
+/** Starts a relay that injects the next fault of a list into each new peer connection. */
 async function startRelay(
   t: TestContext,
   member: string,

@@ -187,7 +187,7 @@ async function startRelay(t: TestContext): Promise<HostPort> {
 }
 
 test(
-  "a relay with all members' certificates can't forward a proof of the peer secret",
+  "a man in the middle with valid member certificates can't authenticate by relaying a proof of the peer secret",
   DEADLINE,
   async (t) => {
     await isRejected(t, { shows: await issue(MEMBER), at: await startRelay(t) }, /"wrongProof"/);

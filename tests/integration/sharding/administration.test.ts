@@ -86,7 +86,7 @@ scenario("an admin change that doesn't name its shard is rejected", async () => 
   assert.match(await response.text(), /name one with \?shard=/);
 });
 
-scenario("a shard that is down is reported everywhere", async () => {
+scenario("a shard that is down is reported by the metrics, kv check, kv status and kv shards", async () => {
   const home = store.shard(0).node("node-1");
   const available = () => metric(home, 'kvcluster_shard_available{target="1",shard="0"}');
   await eventually("shard 1 is up", async () => (await available()) === 1);

@@ -183,7 +183,7 @@ scenario(
 );
 
 scenario(
-  "a backup from stopped nodes' disks needs every shard, and picks one owner for a range that two claim",
+  "a backup from stopped nodes' disks needs every shard, and takes a range found on two shards from only one",
   async () => {
     const [home = assert.fail(), other = assert.fail()] = store.nodes;
     await http("/v1/kv/b/expiring?ttl=5000", { method: "PUT" });
@@ -203,13 +203,13 @@ scenario(
     assert.deepEqual([pointInTime, incompleteRanges], [false, []]);
     await restore(2);
     await eventually("the lease expires", async () => !(await store.via(0).get("b/expiring")));
-    // The outdated copy of the deleted key must not come back.
+    // Moving the range must not revive a deleted key from the shard's outdated copy.
     await store.move("m/", 1);
     assert.deepEqual(await listKeys(), saved);
   },
 );
 
-scenario("a store that is back to one shard has an ordinary backup", async () => {
+scenario("a store that has shrunk back to one shard is backed up and restored like an unsharded store", async () => {
   await store.configure(1);
   await assert.rejects(backUp(1), { code: "NOT_BOOTSTRAPPED" });
   await writeFile(file, (await backUp(0)).bytes);

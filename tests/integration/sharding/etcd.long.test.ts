@@ -110,7 +110,7 @@ scenario(
 );
 
 scenario(
-  'a get of "c" returns a revision that covers the writes under "c/" on another shard',
+  "reading key \"c\" returns a revision no lower than that of earlier writes to \"c/k\" on another shard",
   async () => {
     for (const via of SHARDS) {
       using client = gateway(via);
@@ -140,7 +140,7 @@ scenario("Txn and DeleteRange over two partitions are InvalidArgument", async ()
   assert.equal((await client.call("kv/txn", { success: [write] })).succeeded, true);
 });
 
-scenario("a contended lock has one holder at a time while it moves", async () => {
+scenario("a contended lock has one holder at a time while its keys move between shards", async () => {
   const tokens: bigint[] = [];
   let isMoving = true;
   const contend = async (via: number): Promise<void> => {
@@ -175,20 +175,20 @@ scenario("a shard that is down stalls only its own watches on a stream", async (
     await stream.receives("a/w");
     assert.match((await stream.create("c/new")).cancelReason, /SHARD_UNAVAILABLE: shard 2/);
     await stream.receives("a/w");
-    // If a stream's only watch is on the shard that is down, the stream ends so the client retries.
+    // If a stream's only watch needs the unavailable shard, the stream fails, so clients retry.
     await assert.rejects(watchStream(client).create("c/new"), /SHARD_UNAVAILABLE/);
   });
   await stream.receives("c/w");
 });
 
 scenario(
-  "a shard that is down blocks only the lease renewals that need it to authorize the lease's keys",
+  "while a shard is down, a lease renewal fails only if authorizing it needs to look up keys on that shard",
   async () => {
     using client = grpc(1);
     using json = gateway(1);
     const [healthy, affected] = [await grant(), await grant()];
     await json.call("kv/put", { key: base64("c/own"), lease: `${healthy}` });
-    // This lease has keys under two granted prefixes, so its renewal must look its keys up.
+    // Put this lease's keys under two prefixes, so that renewing it requires looking them up.
     await json.call("kv/put", { key: base64("a/leased"), lease: `${affected}` });
     await json.call("kv/put", { key: base64("c/leased"), lease: `${affected}` });
     await whileDown(2, async () => {

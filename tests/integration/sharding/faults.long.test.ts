@@ -41,7 +41,7 @@ after(async () => {
   network.close();
 });
 
-/** Yields the kinds in random order. Every kind comes once before any is repeated. */
+/** Yields the kinds of faults in random order. Each comes once before any is repeated. */
 function* deal<T>(kinds: Readonly<Record<string, T>>, from: Random): Generator<[string, T], never> {
   for (;;) yield* from.shuffle(Object.entries(kinds));
 }

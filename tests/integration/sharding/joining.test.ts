@@ -35,7 +35,7 @@ async function readBothWithEtcd(subject: string): Promise<void> {
 }
 
 scenario(
-  "the sharding dry run records only the HTTP and etcd requests that sharding would reject",
+  "the dry run before sharding records exactly the HTTP and etcd requests that a sharded store would reject",
   async () => {
     const client = store.via(0);
     await client.batch(PUTS);
@@ -54,7 +54,7 @@ scenario(
 );
 
 scenario(
-  "the sharding dry run remembers only the latest clients, and resets when the prefixes change",
+  "the list of clients whose requests sharding would reject is bounded, and is cleared when the prefixes change",
   async () => {
     await store.via(0).batch(PUTS);
     for (let at = 1; at < DRY_RUN_CLIENTS_MAX; at += 1) await readBothWithEtcd(`client-${at}`);

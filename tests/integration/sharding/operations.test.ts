@@ -40,7 +40,7 @@ async function http(shard: number, path: string, init: RequestInit = {}): Promis
   return await fetch(`${address}${path}`, { ...init, headers: { ...init.headers, authorization } });
 }
 
-scenario("any node serves any key, and a revision names its shard", async () => {
+scenario("a node of any shard serves any key, and a write's revision modulo 16 is the number of the key's shard", async () => {
   for (const via of SHARDS) {
     for (const [owner, key] of ["a/1", "b/1", "c/1"].entries()) {
       assert.equal((await store.via(via).put(key, `${via}`)).revision % 16, owner);
@@ -49,7 +49,7 @@ scenario("any node serves any key, and a revision names its shard", async () => 
   }
 });
 
-scenario("a list over shards is one snapshot, with counts and groups", async () => {
+scenario("a paginated list across shards reads one consistent revision, and supports counts and delimiters", async () => {
   const pages = store.via(1).pages({ pageSize: 1, count: true });
   const { value: page } = await pages.next();
   assert.equal(page?.count, 3);
@@ -63,7 +63,7 @@ scenario("a list over shards is one snapshot, with counts and groups", async () 
   );
 });
 
-scenario("an atomic request over two partitions is rejected, even on one shard", async () => {
+scenario("an atomic request that spans two key partitions is rejected, even if both are on the same shard", async () => {
   const puts = ["b1/k", "b2/k"].map((key) => ({ type: "put", key, value: "" }) as const);
   const rejection = { code: "CROSS_PARTITION", message: /"b1\/" and "b2\/"/ };
   await assert.rejects(store.via(0).batch(puts), rejection);
@@ -129,7 +129,7 @@ scenario("watches get each write once and in order while a range keeps moving", 
     );
 });
 
-scenario("a lease's keys go from all shards when it's revoked or expires", async () => {
+scenario("a lease's keys are deleted from all shards when the lease is revoked or expires", async () => {
   const keys = ["a/leased", "b/leased", "l/leased"];
   const lease = await store.via(1).lease({ ttlMs: 60_000 });
   for (const key of keys) await store.via(2).put(key, "", { lease: lease.id });
@@ -140,7 +140,7 @@ scenario("a lease's keys go from all shards when it's revoked or expires", async
   await eventually("the key expires", async () => (await store.via(0).get("b/short")) === null);
 });
 
-scenario("bad prefixes and moves are rejected", async () => {
+scenario("invalid partition prefixes, and range moves that split a partition or name an unknown shard, are rejected", async () => {
   const { admin } = store.via(1);
   const invalid = (message: RegExp) => ({ code: "SHARDING_INVALID", message });
   await assert.rejects(

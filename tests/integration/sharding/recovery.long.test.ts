@@ -96,7 +96,7 @@ scenario(
 );
 
 scenario(
-  "a shard is recovered from a disk that predates range moves to and from it, and open watches end",
+  "a shard can be recovered from a disk older than its latest range moves, and open watches end as compacted",
   async () => {
     await store.move("out/", 1);
     for (const key of ["out/key", "out/deleted", "in/key"]) await store.via(0).put(key, "old");
@@ -147,7 +147,7 @@ scenario(
 
 for (const [role, lost] of Object.entries({ source: 1, target: 2, coordinator: 0 })) {
   scenario(
-    `the store recovers if a range move's ${role} shard is lost during the copy`,
+    `the store recovers if the ${role} shard of a range move is lost while the keys are being copied`,
     async () => {
       await store.move("large/", 1);
       for (let at = 0; at < 20; at += 1) await put(`large/${at}`, role.padEnd(200_000));

@@ -37,7 +37,7 @@ async function startWatch() {
   return { sees, [Symbol.dispose]: () => stop.abort() };
 }
 
-scenario("a node serves its clients while its shard leaves and returns", async () => {
+scenario("a node keeps serving its clients while its shard is removed from the store and added again", async () => {
   using watch = await startWatch();
   await store.configure(1, { retainMs: 1000 });
   await watch.sees("b/removed");
@@ -56,7 +56,7 @@ scenario("a node of a removed shard keeps reporting the store's current revision
 });
 
 scenario(
-  "a removed shard's node forwards requests for its shard number to the new shard with that number",
+  "after a shard is removed and its number is reused, its old node forwards that number's requests to the new shard",
   async () => {
     const settings = { sharding: { shard: 1 } };
     const next = new TestCluster({

@@ -12,7 +12,7 @@ after(async () => {
   network.close();
 });
 
-test("a range move finishes over a link so slow that the handover outlasts the initial write freeze", () =>
+test("a key range moves to another shard even if a slow link makes the first pause of its writes time out", () =>
   store.check(async () => {
     await store.form();
     await store.configure();

@@ -53,7 +53,7 @@ async function entries(): Promise<Entry[]> {
 }
 
 scenario(
-  "a non-atomic batch over 2,000 partitions uses only one revision on each shard",
+  "a non-atomic batch of 2,000 keys in separate partitions creates only one revision on each shard",
   async () => {
     const keys = [...numbered("p/a", DELETE_MAX), ...numbered("p/b", DELETE_MAX)];
     const response = await store.via(1).batch(puts(...keys), SPLIT);
@@ -65,7 +65,7 @@ scenario(
 );
 
 scenario(
-  "a non-atomic delete of all keys still deletes the keys of the default partition in one revision",
+  "a non-atomic delete of all keys deletes the keys outside the partitioned prefixes in a single revision",
   async () => {
     const client = store.via(1);
     const { revision } = await client.batch(puts("a", "p/b", "z"), SPLIT);
@@ -99,7 +99,7 @@ scenario("an invalid or forbidden request changes no partition", async () => {
   assert.deepEqual(await entries(), []);
 });
 
-scenario("a quota counts the whole batch, and the keys that it replaces on any shard", async () => {
+scenario("a quota counts all keys of a batch that spans shards, but doesn't count overwritten keys as new", async () => {
   const write = (...keys: readonly string[]) => store.via(0).batch(puts(...keys), SPLIT);
   await assert.rejects(write("p/qa", "p/qb", "p/qc", "p/qd"), { code: "QUOTA_EXCEEDED" });
   await write("p/qa", "p/qb", "p/qc");
@@ -121,7 +121,7 @@ scenario("a quota holds for writes that alternate between shards without a pause
 });
 
 scenario(
-  "the error of a non-atomic write says so if some partitions were already written",
+  "a non-atomic range delete that fails after deleting some keys reports that it was partly applied",
   async () => {
     const client = store.via(0);
     await client.batch(puts("p/a", ...numbered("p/b", DELETE_MAX + 1)), SPLIT);
@@ -176,7 +176,7 @@ scenario(
   },
 );
 
-scenario("kv copy-etcd splits transactions, and keeps the order of creation", async (t) => {
+scenario("kv copy-etcd splits transactions that span shards, and preserves the order of the keys' create revisions", async (t) => {
   const { source, copy } = await prepareMove(store.shard(0), t);
   // Shard 0 writes more often, so its revisions run ahead.
   const keys = Array.from({ length: 60 }, (_, at) => `p/${at % 4 === 3 ? "b" : "a"}${at}`);
@@ -190,7 +190,7 @@ scenario("kv copy-etcd splits transactions, and keeps the order of creation", as
   );
 });
 
-scenario("nothing is written if a shard is known to be down", async () => {
+scenario("a non-atomic batch across shards writes nothing if one of its shards is already known to be down", async () => {
   const client = store.via(0);
   await store.nodes[1]?.kill();
   await eventually("it's down", async () => !(await client.admin.shards()).shards[1]?.available);

@@ -61,7 +61,7 @@ function puts(prefix: string, count: number) {
   );
 }
 
-scenario("a quota counts all shards, and a moving range only once", {}, async (store) => {
+scenario("a key quota counts the keys on all shards, and counts keys that are moving between shards only once", {}, async (store) => {
   const policiesFile = join(store.shard(0).directory, "policies.json");
   writeSecretly(policiesFile, { policies: [], quotas: [{ prefix: "", keys: 110 }] });
   await restart(store, { auth: { policiesFile } });
@@ -91,7 +91,7 @@ const rotation = {
 };
 
 scenario(
-  "a key rotation waits for all shards, and ends while ranges move",
+  "an encryption key rotation waits until all shards have the new key, and finishes while key ranges move",
   rotation,
   async (store, [home, other]) => {
     for (const prefix of ["a/", "b/", "m/"]) await store.via(0).batch(puts(prefix, 100));
@@ -146,7 +146,7 @@ scenario(
 );
 
 scenario(
-  "a range move to a shard without enough disk space is rejected",
+  "moving a key range to a shard that has too little disk space is rejected",
   {},
   async (store, [, target]) => {
     await store.via(0).put("m/k", "v");

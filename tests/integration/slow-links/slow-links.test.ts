@@ -5,7 +5,7 @@ import { runCommand } from "../../program.test-kit.ts";
 const NAMESPACES = ["--net", "--pid", "--mount-proc", "--fork", "--kill-child"];
 
 for (const scenario of ["largest-batches", "large-store"]) {
-  test(`the scenario ${scenario} passes over slow network links`, () => {
+  test(`the test file scenarios/${scenario}.ts passes in a network namespace with slow links`, () => {
     const node = [
       process.execPath,
       "--test",

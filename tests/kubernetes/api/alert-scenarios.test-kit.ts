@@ -93,7 +93,7 @@ const healthyBackup = backup({
   gaps_total: steady(1),
   restorable_since_timestamp_seconds: steady(-DAY),
   next_full_timestamp_seconds: steady(600),
-  // Means "never tested": the test's clock starts at 0, so this is 1,000 days earlier.
+  // A last restore test 1,000 days before the test's clock starts, which stands for "never".
   last_test_timestamp_seconds: steady(-1000 * DAY),
 });
 
@@ -191,7 +191,7 @@ const withoutStats = Object.fromEntries(
     .map((series) => [series, null]),
 );
 
-/** Adds a further shard, whose three nodes all have these values. */
+/** Returns a metric's series for the three pods of shard 1, all with the same values. */
 function otherShard(metric: string, values: string, more = {}): Record<string, string> {
   return Object.fromEntries(
     pods.map((pod) => [of(metric, `s1-${pod}`, { shard: "1", ...more }), values]),
@@ -241,7 +241,7 @@ const shardScenarios: readonly Scenario[] = [
     quietAt: 29,
     firesAt: 32,
   },
-  // A healthy shard must not hide the problems of another one.
+  // Alerts must fire for one shard's problem even if the other shards are healthy.
   {
     alert: "KVClusterNoLeader",
     ill: otherShard("kvcluster_has_leader", steady(0)),

@@ -139,7 +139,7 @@ test("there is a scenario for every alert", () => {
 });
 
 for (const [i, scenario] of draw([...scenarios.entries()], 6)) {
-  test(`${scenario.alert} fires on time, and no other alert does (${i + 1})`, async () => {
+  test(`alert scenario ${i + 1}: the alert ${scenario.alert} fires on time, and no other alert does`, async () => {
     await assertFires(rules, healthy, scenario);
   });
 }

@@ -74,7 +74,7 @@ function uidOf(what: readonly string[]): Promise<string> {
 const clusterRole = `${namespace}-${release}-kvcluster-operator`;
 
 for (const helm of helms) {
-  test(`${helm} keeps the CRD and the KVClusters through upgrade and uninstall`, async () => {
+  test(`upgrading or uninstalling the operator's chart with the Helm binary ${helm} keeps the CRD and KVClusters`, async () => {
     await helmDo(helm, "install");
     await isServed(DEFINITION_NAME);
     const manifest = "apiVersion: kvcluster.io/v1alpha1\nkind: KVCluster\nmetadata: {name: store}";
@@ -117,7 +117,7 @@ test("deleting a KVCluster is rejected until the operator has applied whenDelete
       },
       { withinMs: 60_000 },
     );
-    // Deleting a shard's KVCluster deletes no data.
+    // Check the deletion of a KVCluster that is one shard of another, which deletes no data.
     const shard = ["kvcluster", "store-s1", "-n", namespace];
     const spec = "spec: {shardOf: {name: store, uid: a, number: 1}}";
     const shardManifest = `${manifest.replace("store", "store-s1")}\n${spec}`;

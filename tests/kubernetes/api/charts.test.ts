@@ -87,13 +87,13 @@ test("each value of the operator's chart is tested with a non-default setting", 
 
 for (const helm of helms) {
   for (const chart of [operatorChart, clusterChart]) {
-    test(`${helm} finds no error in ${chart.slice(root.length + 1)}`, async () => {
+    test(`the Helm binary ${helm} lints the chart ${chart.slice(root.length + 1)} without errors`, async () => {
       const images = chart === operatorChart ? ["--set", imageValues.join(",")] : [];
       await mustRun(helm, ["lint", "--strict", chart, ...images]);
     });
   }
 
-  test(`the API server accepts what ${helm} renders, whatever the options`, async () => {
+  test(`the API server accepts the operator chart as ${helm} renders it, with various chart values`, async () => {
     for (const values of draw(options, 5)) {
       const text = await render({ helm, chart: operatorChart, namespace, values });
       await kubectl(["apply", "--dry-run=server", "--validate=strict", "-f", "-"], text);

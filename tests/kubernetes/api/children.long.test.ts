@@ -48,7 +48,7 @@ before(async () => {
 after(() => arrived?.leave());
 
 for (const [name] of specs) {
-  test(`${name}: every child object is stored as desired, and needs no further update`, async () => {
+  test(`with the "${name}" spec, the API server stores the operator's objects as desired, so none is reapplied`, async () => {
     for (const child of family(name).children) {
       const live = await stage().apply(child);
       assert.equal(differsFrom(child, live), null, childKey(child));

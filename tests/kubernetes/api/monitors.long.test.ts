@@ -84,7 +84,7 @@ const specs: Readonly<Record<string, Json>> = {
 };
 
 for (const [name, spec] of Object.entries(specs)) {
-  test(`the monitoring objects of the ${name} cluster are stored unchanged`, async (t) => {
+  test(`with the "${name}" spec, the API server stores the monitoring objects exactly as the operator sends them`, async (t) => {
     const monitors = await monitorsOf(await create(name, spec));
     for (const intent of monitors) {
       const live = await apply(intent);

@@ -106,7 +106,7 @@ export class RecordedRights {
     if (method === "PATCH" && status === 201) this.used.add(right.replace("patch ", "create "));
   }
 
-  /** Records the permission that OwnerReferencesPermissionEnforcement requires, if it's enabled. */
+  /** Records the extra RBAC permission that setting an owner reference needs on some clusters. */
   #noteOwners(request: IncomingMessage): void {
     let body = "";
     request.on("data", (chunk: Buffer) => {

@@ -186,7 +186,7 @@ function holds(what: string, check: () => Promise<boolean>): Promise<unknown> {
   return becomes(what, async () => (await check()) || new NotYet("no"), { withinMs: 90_000 });
 }
 
-/** Returns a spec with all optional features turned on, or all turned off. */
+/** Returns a KVCluster spec with all optional features turned on, or all turned off. */
 function switched(enabled: boolean): object {
   return {
     replicas: 1,
@@ -320,7 +320,7 @@ test("the chart's permissions cover the actions that only a running store trigge
   );
 });
 
-test("the chart's permissions cover the start of a restore", { timeout: 60_000 }, async () => {
+test("the operator's RBAC rules from the Helm chart let it create the volume claim and the pod for a restore", { timeout: 60_000 }, async () => {
   const metadata = { name: "restored", namespace };
   const labels = { "kvcluster.io/cluster": key.name };
   const size = { requests: { storage: "1Gi" } };

@@ -348,7 +348,7 @@ test("a sharded store's name leaves room for the names of its shards", async () 
   assert.equal((await server().tryCreate({ shardOf }, `${name}-s15`)).type, "accepted");
 });
 
-test("a shard must be named after its parent, and can't become another shard", async () => {
+test("a shard's KVCluster must be named <parent>-s<number>, and its parent and number can't be changed", async () => {
   for (const name of ["s", "other-s1", "store-s", "store-s11", "store-s1-s1"]) {
     const says = "only the operator sets spec.shardOf";
     assertRejected(await server().tryCreate(shardSpec, name), { field: "<nil>", says });
@@ -469,7 +469,7 @@ test("the CRD validates an archive's location, schedules and restore target", as
   }
 });
 
-test("a standby's restore can be removed only after all shards are restored", async () => {
+test("spec.bootstrap can be removed from a standby KVCluster only after all of its shards are restored", async () => {
   await server().create({ paused: true, ...archiveSpecs.standby }, "standby");
   const removeWith = async (status: object): Promise<Response> => {
     await server().kube.patch(`${server().pathOf("standby")}/status`, { status });

@@ -8,7 +8,7 @@ import { clusterChart, helms, kubectl } from "./helm.test-kit.ts";
 const server = atApiServer("store-chart");
 
 for (const [i, helm] of helms.entries()) {
-  test(`${helm} doesn't start a store that kubectl has stopped`, async () => {
+  test(`an upgrade with ${helm} refuses to scale up a store that was scaled to 0 with kubectl`, async () => {
     const name = `store-${i}`;
     const at = ["-n", server().namespace];
     const upgrade = (replicas: number): Promise<string> =>
@@ -25,13 +25,13 @@ for (const [i, helm] of helms.entries()) {
     await assert.rejects(upgrade(3), /was scaled to 0 outside of Helm/);
     assert.equal(await readReplicas(), "0");
 
-    // Helm may scale the store up again once its own values have also set replicas to 0.
+    // Once Helm itself has set the replicas to 0, it's allowed to scale the store up again.
     await upgrade(0);
     await upgrade(3);
     assert.equal(await readReplicas(), "3");
   });
 
-  test(`${helm} installs a sharded store, but refuses to install a shard by itself`, async () => {
+  test(`the Helm binary ${helm} installs a sharded store, but rejects values that define a single shard of one`, async () => {
     const upgrade = (values: string): Promise<string> =>
       mustRun(helm, [
         ...["upgrade", "--install", `sharded-${i}`, clusterChart, "-n", server().namespace],

@@ -9,7 +9,7 @@ import { atApiServer } from "./api-server.test-kit.ts";
 
 const server = atApiServer("users");
 
-/** Updates a user's Secret and returns its contents. @param user null: removed from the spec */
+/** Updates a user's Secret and returns its contents. A null `user` means a removed user. */
 async function update(name: string, user: JsonObject | null) {
   const config = loadKubeConfig(process.env);
   const connection = new KubeConnection({ config, clock: systemClock, random: () => 0.5 });

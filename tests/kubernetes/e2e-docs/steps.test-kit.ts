@@ -48,7 +48,7 @@ async function stopWatchingApplication(context: StepContext): Promise<void> {
   context.application = null;
 }
 
-/** Guards commands that act on all namespaces, in case somebody else uses the same cluster. */
+/** Fails if other namespaces have KVClusters, which cluster-wide commands could affect. */
 export async function requireNoOtherStores({ stage }: StepContext): Promise<void> {
   const { items = [] } = (await stage.kube.find<{ items: KubeItem[] }>(`${API}/kvclusters`)) ?? {};
   const others = items
@@ -125,7 +125,7 @@ async function runBackupJob({ stage, terminal, workspace }: StepContext): Promis
   const sample = workspace.read(`${SAMPLES}/backup.yaml`).replace("10Gi", "512Mi");
   const input = sample.replace(/^( *)kv snapshot save .*$/m, `$&\n$1${rename}`);
   await stage.kube.kubectl(["apply", "-n", stage.namespace, "-f", "-"], { input });
-  // Labels the claim as a Helm release or an Argo CD application named after the store would.
+  // Give the claim the labels that Helm or Argo CD would set for a release named "store".
   await terminal.run(
     `kubectl label pvc backups app.kubernetes.io/name=kvcluster app.kubernetes.io/instance=store &&
     kubectl create job --from=cronjob/store-backup now &&
@@ -170,7 +170,7 @@ async function addKeyService(context: StepContext): Promise<void> {
 async function addMonitoring(context: StepContext): Promise<void> {
   const { kube, namespace } = context.stage;
   const api = "/apis/monitoring.coreos.com/v1";
-  // Only Prometheus's CRDs are needed, and they remain after it's removed.
+  // Install and remove Prometheus, which leaves behind the CRDs that this test needs.
   if ((await kube.find(api)) === null) await (await Prometheus.install(kube)).remove();
   await becomes(
     "the operator has created the ServiceMonitor",

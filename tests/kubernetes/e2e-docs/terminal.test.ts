@@ -10,7 +10,7 @@ function open(t: TestContext): Terminal {
   return terminal;
 }
 
-test("a failure in any part of a command is reported", async (t) => {
+test("the shell that runs documented commands fails if any part of a pipeline, list or loop fails", async (t) => {
   const terminal = open(t);
   for (const command of [
     "false && true",
@@ -33,7 +33,7 @@ test("shell variables survive a Ctrl-C and a log search that finds nothing", asy
   assert.equal(await terminal.run("echo $A"), "1\n");
 });
 
-test("a command with input runs on a terminal, with the page's variables", async (t) => {
+test("a documented command that needs input runs on a terminal, and sees the variables that earlier commands set", async (t) => {
   const terminal = open(t);
   await terminal.run("A=1");
   assert.match(await terminal.run('[ -t 0 ] && read B && echo "$A$B"', { input: "it's" }), /1it's/);

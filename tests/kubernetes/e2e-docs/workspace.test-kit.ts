@@ -24,7 +24,7 @@ import { Terminal } from "./terminal.test-kit.ts";
 const root = join(import.meta.dirname, "../../..");
 const LINKED = ["Makefile", "charts", "crds", "local", "node", "node_modules", "scripts"];
 
-/** Features that are enabled in the sample store, so that their pages need no rolling update. */
+/** The sample store enables these features up front, so docs tests need no rolling update. */
 const STORE_SPEC = {
   raft: TEST_SPEC.raft,
   etcd: { enabled: true },
@@ -69,7 +69,7 @@ export class Workspace {
       ...ports,
       PATH: `${this.path(".bin")}:${env["PATH"]}`,
       KUBECONFIG: this.path(".kubeconfig"),
-      // The developer's own `kv` contexts must not redirect it to a real store.
+      // Use a private config directory, so that `kv` can't pick up the developer's real stores.
       XDG_CONFIG_HOME: this.path(".config"),
       npm_config_update_notifier: "false",
     };

@@ -209,13 +209,13 @@ for (const [name, shards, promote] of [
 ] as const) {
   const options = { timeout: 900_000 };
   let store: ShardedStore;
-  test(`${name}: the same manifest restores a deleted namespace`, options, async (context) => {
+  test(`${name}: after a store's namespace is deleted, applying the same manifest restores it from backups`, options, async (context) => {
     store = await loseNamespace(context, shards);
   });
-  test(`${name}: a restore to a time undoes a range delete`, options, async () => {
+  test(`${name}: a point-in-time restore brings back the keys that a range delete removed`, options, async () => {
     store = await undoDelete(store, shards);
   });
-  test(`${name}: the periodic restore test of the archive passes`, options, () =>
+  test(`${name}: the scheduled job that test-restores the store's backups succeeds`, options, () =>
     runRestoreTest(store),
   );
   if (shards === 1) {
@@ -223,7 +223,7 @@ for (const [name, shards, promote] of [
       breakCredentials(store),
     );
   }
-  test(`${name}: a standby takes over (${promote})`, options, () =>
+  test(`${name}: a standby cluster replaces the primary when its promotion mode is set to ${promote}`, options, () =>
     switchOver(store, shards, promote),
   );
 }

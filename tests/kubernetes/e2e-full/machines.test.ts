@@ -1,4 +1,4 @@
-/** Tests machines that are partitioned, are lost for good, or take the quorum with them. */
+/** Tests a store whose machines are partitioned or lost for good, including a majority. */
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 import { inflict, undo, undoAll } from "../harness/lab.test-kit.ts";

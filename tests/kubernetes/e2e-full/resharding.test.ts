@@ -53,7 +53,7 @@ test("resharding with a crashing operator and a lost machine loses no write", {
   timeout,
 }, async (t) => {
   const { operator, kube } = stage();
-  // Turns leader election off below, because a killed operator's Lease would expire too slowly.
+  // Turn leader election off, so that a new operator needn't wait for a killed one's Lease.
   await operator.upgrade(["--set-json", `nodeSelector={"kubernetes.io/hostname":"node-0"}`]);
   const deployment = ["-n", operator.namespace, `deployment/${RELEASE}`];
   await operator.scale(1);

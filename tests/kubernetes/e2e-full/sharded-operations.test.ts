@@ -35,7 +35,7 @@ async function podUids(): Promise<readonly string[]> {
   return (await store.pods()).map(({ metadata }) => metadata.uid).sort();
 }
 
-test("the dry run names a client whose requests sharding would reject", options, async () => {
+test("the sharding dry run lists, in the status, a client whose requests would fail once the store is sharded", options, async () => {
   const shell = await stage().startShell(store.parent, "shell");
   const deleteAll = () => shell.curl("-X DELETE", "/v1/kv?prefix=load/");
   assert.equal((await deleteAll()).status, 200);
@@ -62,7 +62,7 @@ test("editing and deleting a shard's KVCluster restarts no pod", options, async 
   assert.doesNotMatch(JSON.stringify((await edited.resource()).spec), /where/);
 });
 
-test("replicas and volumes grow in all shards, and the leaders spread", options, async () => {
+test("all shards scale up and grow their volumes under load, and each shard's leader ends up on its own machine", options, async () => {
   const { failures } = await store.underLoad(async () => {
     const tls = { certificateLifetime: "24h" };
     await store.change({ replicas: 3, storage: { size: "600Mi" }, tls });

@@ -74,7 +74,7 @@ export class ShardedStore {
     return this.ask("/shards");
   }
 
-  /** Waits as `kubectl wait --for=condition=Ready` does. */
+  /** Waits until the KVCluster's Ready condition is true for its current generation. */
   async isReady(): Promise<void> {
     const probe = async (): Promise<true | NotYet> => {
       const { metadata, status } = await this.parent.resource();

@@ -84,7 +84,7 @@ if (isLong) {
   );
 
   step("scrape: Prometheus finds every pod and evaluates the alerts", async (t) => {
-    // On a new cluster, the CRDs appear only now, and the running operator has to notice them.
+    // On a new cluster, this installs Prometheus's CRDs, which the running operator must notice.
     const prometheus = await Prometheus.install(stage().kube);
     const { seconds } = await timed(() => checkScraped(prometheus, store));
     const alerts = await checkAlerts(prometheus, store);

@@ -238,7 +238,7 @@ export async function deleteDefinitions(...which: readonly string[]): Promise<vo
   const found = await mustRun("kubectl", ["get", ...which, "--ignore-not-found", "-o", "name"]);
   const names = found.match(/(?<=\/)\S+/g) ?? [];
   if (names.length === 0) return;
-  // Turns paging off, because the API server serves a paged list without waiting for its cache.
+  // Wait for the API server's cache of these CRDs to fill. Only an unpaged list waits for it.
   await mustRun("kubectl", ["get", names.join(), "--all-namespaces", "--chunk-size=0"]);
   await mustRun("kubectl", ["delete", "crd", ...names, "--timeout=60s"]);
 }

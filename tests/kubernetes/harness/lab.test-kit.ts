@@ -10,7 +10,7 @@ const INSTALL_MS = 60 * 60_000;
 const UP_MS = 10 * 60_000;
 const FAULT_MS = 3 * 60_000;
 const NODES = 3;
-/** The wait for Ready nodes. One that an earlier test powered on may not have reported yet. */
+/** How long to wait for Ready Kubernetes nodes, since one may have just been powered on. */
 const NODES_READY_S = 60;
 
 /** Returns the local test cluster's directory. Not cached, because LAB_HOME may change. */

@@ -53,7 +53,7 @@ export interface LoadWindow {
   readonly rejected: number;
   /** Longest time between two acknowledgements, all writers together. */
   readonly longestGapMs: number;
-  /** Sum of the gaps of more than 250 ms. */
+  /** The total length of all periods of more than 250 ms in which no write succeeded. */
   readonly unavailableMs: number;
   /** Number of failed writes by error code. */
   readonly reasons: Readonly<Record<string, number>>;
@@ -75,7 +75,7 @@ export interface LoadReport {
   readonly ordinary: { readonly requests: number; readonly failures: readonly string[] };
 }
 
-/** A pause in acknowledgements that a client would call unavailability. */
+/** A gap between acknowledged writes that is longer than this counts as unavailability. */
 const GAP_MS = 250;
 const VIOLATIONS_REPORTED_MAX = 5;
 
@@ -132,7 +132,7 @@ function ordinaryRequests(): number {
   return ordinary.reduce((sum, { requests }) => sum + requests, 0);
 }
 
-/** Ends the current measurement window. An open gap is split between it and the next one. */
+/** Ends the current measurement window. An ongoing write outage is split at the boundary. */
 function closeWindow(): LoadWindow {
   const { fromMs, fromOperation } = window;
   window = { fromMs: performance.now(), fromOperation: workload.operations.length };

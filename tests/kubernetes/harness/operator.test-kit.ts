@@ -90,7 +90,7 @@ export class Operator {
     const policies = "validatingadmissionpolicies,validatingadmissionpolicybindings";
     const kinds = `clusterroles,clusterrolebindings,${policies}`;
     const listed = await this.#kube.kubectl(["get", kinds, "-l", SELECTOR, "-o", "name"]);
-    // Filters by name, because releases in other namespaces have the same labels.
+    // Delete only this release's objects, by name: other namespaces' have the same labels.
     const own = listed.split("\n").filter((name) => name.includes(`/${this.namespace}-${RELEASE}`));
     if (own.length > 0) await this.#kube.kubectl(["delete", ...own]);
   }

@@ -89,7 +89,7 @@ export class Stage {
   async close(): Promise<void> {
     try {
       await undoAll();
-      // The operator is removed last, because deleting a KVCluster cleanly needs it.
+      // Empty the test namespaces before removing the operator, which deleting a KVCluster needs.
       await Promise.all(this.#namespaces.map((name) => emptyNamespace(this.kube, name)));
       await this.#clearOperator(emptyNamespace);
       await this.operator.forgetDefinition();
@@ -139,8 +139,8 @@ async function removeNamespace(kube: Kube, name: string): Promise<void> {
 }
 
 /**
- * Deletes a namespace, but only waits for what runs in it. Kubernetes would delete the pods, and
- * then wait half of their grace period before it deletes the rest, however soon they end.
+ * Deletes a namespace, and waits only until its pods and KVClusters are gone. Waiting for the
+ * namespace itself would take at least half of the pods' grace period.
  */
 async function emptyNamespace(kube: Kube, name: string): Promise<void> {
   await kube.kubectl(["delete", "namespace", name, "--wait=false", "--ignore-not-found"]);
@@ -173,7 +173,7 @@ export interface StageOptions {
 export function setStage(area: string, options: StageOptions = {}): () => Stage {
   let opened: Stage | null = null;
   let stage: Stage | null = null;
-  // Uses a single hook, because node:test doesn't wait for one before it starts the next.
+  // Do all setup in one `before` hook, because node:test would run several concurrently.
   before(
     async () => {
       opened = await Stage.open(area, options.operatorNamespace);

@@ -27,7 +27,7 @@ const SPREAD_TRIES_MAX = 3;
 export const TEST_SPEC = {
   replicas: 3,
   storage: { size: "512Mi" },
-  // The tests count elections, so a busy machine must not cause any.
+  // Use a long timeout, so that a busy machine causes no elections. The tests count them.
   raft: { electionTimeoutMs: 3_000 },
   auth: {
     policies: [
@@ -325,7 +325,7 @@ function whatIsMissing({ metadata, spec, status }: KVClusterItem): string | null
   return off === undefined ? null : `${off.name} is a ${off.health} ${off.role}`;
 }
 
-/** Checks the pods directly, because the operator may not have noticed a missing one yet. */
+/** Describes missing or unready pods, or returns null. The operator's status may lag behind. */
 function whichPodIsMissing({ spec }: KVClusterItem, pods: readonly Pod[]): string | null {
   const ready = pods.filter(isReady).length;
   const isWhole = ready === spec.replicas && pods.length === spec.replicas;

@@ -34,7 +34,7 @@ export async function observeChange(
   load: Load,
   change: () => Promise<void>,
 ): Promise<UnderLoad> {
-  // What happened earlier, such as the start of the load's own pod, doesn't count.
+  // Discard the load's statistics so far, so that only the effects of the change are measured.
   await load.progresses();
   await load.window();
   const termBefore = await store.term();
@@ -56,7 +56,7 @@ export async function observeChange(
   };
 }
 
-/** @throws AssertionError when an acknowledged write is lost, or a plain client sees an error */
+/** Runs a change under load. Fails if a write is lost, or an ordinary client sees an error. */
 export async function underLoad(
   stage: Stage,
   store: Store,

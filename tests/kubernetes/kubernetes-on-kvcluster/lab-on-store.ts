@@ -58,7 +58,7 @@ export async function createStore(): Promise<Store> {
 /** Makes this process's lab run without etcd, and passes these flags to its API server. */
 export function useLabOn(lab: string, etcdFlags: readonly string[]): void {
   useLabWith(lab, {
-    // An idle stand-in for etcd. It names the test cluster's directory, so teardown finds it.
+    // Replace etcd with an idle process. Teardown finds it by the directory in its arguments.
     etcd: `exec tail -f ${home}/run/nodes`,
     etcdctl: "exit 0",
     // Drops the first two arguments, which are the lab's own `--etcd-servers` and its value.

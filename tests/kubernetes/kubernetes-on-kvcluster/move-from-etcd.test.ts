@@ -121,7 +121,7 @@ test("Kubernetes moves from etcd with one restart of its API server", async (t) 
   await eventually("the API server is ready", () => kube.text("/readyz"), { everyMs: 250 });
   t.diagnostic(`the API server was ready after ${Date.now() - stoppedAtMs} ms`);
 
-  // A controller that loses its lease exits, and nothing restarts it here.
+  // Check that no controller lost its Lease, because it would exit and never be restarted.
   assert.deepEqual(await tenuresAfter(kube, stoppedAtMs + LEASE_MS), tenures);
   await assertSameVersions(kube, lists);
   await deploy(kube, "after");

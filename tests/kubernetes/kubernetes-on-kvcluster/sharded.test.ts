@@ -10,7 +10,7 @@ import { CertificateDirectory } from "../../integration/security/certificates.te
 import { Random } from "../../simulation/random.test-kit.ts";
 
 const PREFIXES = ["/registry/", "/registry/configmaps/"];
-/** ConfigMaps are spread by namespace, and Secrets move as a whole. */
+/** The resources and namespaces to write to. Only ConfigMaps are partitioned by namespace. */
 const WRITERS = [
   ["configmaps", "default"],
   ["configmaps", "kube-public"],

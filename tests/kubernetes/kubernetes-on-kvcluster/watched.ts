@@ -19,7 +19,7 @@ export class Watched {
   /** The error that ended the watch, unless `close` ended it. */
   #error: unknown = null;
 
-  /** @param url the URL of a watch, including the version at which it starts */
+  /** Starts a Kubernetes watch. @param url includes the resourceVersion at which it starts */
   constructor(url: string) {
     this.#ended = this.#follow(url).catch((error: unknown) => {
       if (!this.#stop.signal.aborted) this.#error = error;

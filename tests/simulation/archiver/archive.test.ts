@@ -39,7 +39,7 @@ for (const { name, Simulator, seeds } of RUNS) {
   const light =
     Simulator === Simulation ? { thinkUs: 60_000, rounds: 1 } : { votersWanted: 1, machines: 1 };
   for (const seed of seeds) {
-    test(`the archive of ${name} keeps every guarantee with seed ${seed}`, async () => {
+    test(`the backup archive violates no invariant in a simulation of ${name} with seed ${seed}`, async () => {
       const outcome = await new Simulator(system, seed, { ...light, isArchived: true }).run();
       assert.ok(outcome.violation === null, describeFailure(outcome));
       reached.add(outcome.coverage);

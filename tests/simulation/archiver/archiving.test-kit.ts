@@ -29,7 +29,7 @@ const CATCH_UP_US = 60_000_000;
 /** The state of a member that survives its restarts. */
 interface Member {
   readonly keys: MemberKeys;
-  /** The last entry that the member has dropped because of the log limit or a snapshot. */
+  /** The last log index that the member has dropped, due to its log size limit or a snapshot. */
   lostIndex: number;
 }
 
@@ -67,7 +67,7 @@ export class Archiving {
   #demoteAtUs = Number.POSITIVE_INFINITY;
   #hasFullSchedule = true;
 
-  /** @param hasKeys whether to rotate encryption keys, which a shard's model doesn't support */
+  /** Adds backups to a run. @param hasKeys whether to rotate encryption keys (not with shards) */
   constructor(world: Surroundings, truth: () => Truth, hasKeys: boolean) {
     const random = world.random.fork("archive");
     this.#world = { ...world, random };
@@ -150,7 +150,7 @@ export class Archiving {
     if (this.#ring.length > 0 && random.chance(0.08)) this.#ring.push(`k${this.#ring.length + 1}`);
   }
 
-  /** Heals the bucket, and waits for the end of a demotion. */
+  /** Stops the bucket's faults, and waits until no switch to read-only is pending or active. */
   async endFaults(runFor: (spanUs: number) => Promise<unknown>): Promise<void> {
     this.#bucket.isFaulty = false;
     await this.#require(runFor, () => {

@@ -22,11 +22,11 @@ export class Auditor {
   readonly #world: Surroundings;
   readonly #setup: AuditorSetup;
   readonly #restores: Restores;
-  /** The time at which each moved range left its source shard, keyed by that revision. */
+  /** When each moved key range left its old shard, by the revision of the handover. */
   readonly #releases = new Map<number, number>();
   /** A simulated standby, which keeps its listings and restored states for the whole run. */
   readonly #standby: { readonly timelines: Timelines; readonly states: Map<string, ArchivedState> };
-  /** A restore that has listed the archive, and downloads at the next check. */
+  /** A simulated restore that has listed the archive, and downloads it at the next check. */
   #running: { readonly store: StoreCatalog; readonly endsAtUs: number } | null = null;
 
   constructor(world: Surroundings, setup: AuditorSetup) {

@@ -29,7 +29,7 @@ export type BucketClient = Pick<NodeProcess, "host" | "isAlive" | "later">;
 export const LATE_US_MAX = 1_500_000;
 
 export class Bucket {
-  /** Direct access to the bucket's objects, for checks that take no simulated time. */
+  /** The bucket's objects, which checks can read without simulated delays or faults. */
   readonly contents: MemoryStore;
   /** Every path that was ever stored. */
   readonly history: string[] = [];
@@ -44,7 +44,7 @@ export class Bucket {
   readonly #directories: Set<string> | null;
   readonly #untilUs = { outage: 0, slowness: 0, "denied deletes": 0 };
 
-  /** @param contents the stored objects, which other simulated buckets may share */
+  /** Creates a bucket. @param contents its objects, which other simulated buckets may share */
   constructor(world: Surroundings, contents: MemoryStore = new MemoryStore()) {
     const { random } = world;
     this.contents = contents;

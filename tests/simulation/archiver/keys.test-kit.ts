@@ -19,7 +19,7 @@ export class MemberKeys implements SealingKeys {
   sealingId = "";
   readonly #retired = new Set<string>();
 
-  /** @param ids the key IDs of the ring. If it's empty, values aren't sealed. */
+  /** Creates a fake key ring with these key IDs. Without any, values aren't encrypted. */
   constructor(ids: readonly string[]) {
     this.ids = ids;
   }

@@ -78,7 +78,7 @@ export class Restores {
     this.#archive = { store, cipher: { open, seal: (_, plain) => plain } };
   }
 
-  /** Whether no clock has jumped. After a jump, a time can match several positions in the logs. */
+  /** Whether the run had no clock jump, which could make a restore's target time ambiguous. */
   get areClocksRight(): boolean {
     return this.#world.coverage.get("fault clockJump") === 0;
   }
@@ -212,7 +212,7 @@ export class Restores {
     const { appliedIndex } = summary;
     const included = log.timesMs.slice(this.areClocksRight ? 0 : full.index + 1, appliedIndex + 1);
     const next = log.timesMs.slice(appliedIndex + 1).find((timeMs) => timeMs > 0);
-    // A restore to a full backup's own time may lack later entries if the log has a gap there.
+    // A restore to exactly a full backup's time may omit later entries, if the log has a gap.
     const isBackup = target.timeMs === full.timeMs;
     const isComplete =
       isBackup || !this.areClocksRight || next === undefined || next > target.timeMs;

@@ -49,7 +49,7 @@ class ArchivedCluster implements Archive {
     this.cluster = cluster;
   }
 
-  /** @param tickMs overrides the archiver's tick, so that a simulated day takes fewer steps */
+  /** Starts an archiver on a node. @param tickMs its tick; raise it to simulate days faster */
   start(at: number, options: Partial<ArchiverOptions> = {}, tickMs = 100): Archiver {
     const { runtime, ...parts } = this.cluster.partsOf(at);
     const archiver = new Archiver({
@@ -116,7 +116,7 @@ async function startSingle(keys = new MemberKeys([])): Promise<ArchivedCluster> 
   return new ArchivedCluster(cluster, keys);
 }
 
-test("the archive handles two leaders' overlapping segments, wherever a backup ends", async () => {
+test("a backup stays restorable when an old and a new leader upload overlapping parts of the log", async () => {
   const cluster = await startTrio();
   const archive = new ArchivedCluster(cluster);
   const archivers = cluster.living.map((at) => archive.start(at, { intervalMs: 200 }));
@@ -241,7 +241,7 @@ test("a demoted store can't add a shard, because the new shard would accept writ
   }
 });
 
-test("a backup from a clock that was a year ahead doesn't suspend the schedule", async () => {
+test("a backup that was taken while the clock was a year ahead doesn't delay the next scheduled backup", async () => {
   const archive = await startSingle();
   const archiver = archive.start(0);
   for (const errorMs of [365 * DAY_MS, 0]) {
@@ -257,7 +257,7 @@ for (const [code, withinMs] of [
   ["QuotaExceeded", 60_000],
   ["InternalError", 1_500_000],
 ] as const) {
-  test(`if a full bucket rejects uploads with ${code}, space is freed within the grace period`, async () => {
+  test(`if a full bucket rejects uploads with ${code}, expired backups are deleted without waiting for the grace period`, async () => {
     const archive = await startSingle();
     const archiver = archive.start(0, { retentionMs: 0, fullBackupsMin: 2 }, 1000);
     await archive.pass(20_000);

@@ -8,7 +8,7 @@ import { BranchingSimulation } from "./simulation.test-kit.ts";
 import { type BranchingScenario, ORDINARY_EVENTS } from "./world.test-kit.ts";
 
 const SMALL = { shards: 1, votersWanted: 1, eventCount: 3, thinkUs: 200_000 } as const;
-/** The most seeds to try. Most scenarios reach their coverage goal with one or two. */
+/** The most seeds to try per scenario. Most produce all required situations in one or two. */
 const SEEDS_MAX = 20;
 
 /** Each scenario, and the counters that its seeds must reach. */
@@ -32,7 +32,7 @@ const system = await loadSystem(shippedSource);
 for (const [run, ...wanted] of RUNS) {
   const scenario = { ...SMALL, ...run };
   const store = scenario.shards === 1 ? "a cluster" : "a sharded store";
-  test(`${store} keeps every guarantee through: ${run.events?.join(", ")}`, async () => {
+  test(`${store} and its archive violate no guarantee in a simulation of these events: ${run.events?.join(", ")}`, async () => {
     const reached = new Coverage();
     const missed = (): readonly string[] => wanted.filter((what) => reached.get(what) === 0);
     for (let seed = 1; seed <= SEEDS_MAX && missed().length > 0; seed += 1) {

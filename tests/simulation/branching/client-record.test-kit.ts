@@ -6,7 +6,7 @@ import type { RestoreTarget } from "@kvcluster/protocol";
 import { fromBound } from "../../../node/src/kv/index.ts";
 import type { StateReader } from "../../../node/src/replica/index.ts";
 
-/** The revision of each key. */
+/** A store's contents, as a map from each key to the revision at which it was written. */
 export type Contents = ReadonlyMap<string, number>;
 
 /** The key prefix of each shard. A store with one shard has all of them. */
@@ -32,7 +32,7 @@ export class ClientRecord {
     return record;
   }
 
-  /** Creates the record for a clone of this store, in which every write is possible but unseen. */
+  /** Copies the record for a cloned store, where each write so far may or may not be present. */
   fork(): ClientRecord {
     const record = new ClientRecord();
     for (const [key, { sentMs }] of this.writes) record.expect(key, sentMs);
@@ -67,7 +67,7 @@ export class ClientRecord {
     return [...this.writes.keys()].filter((key) => !contents.has(key));
   }
 
-  /** Describes how the contents differ from this history at a point. Empty if they match. */
+  /** Describes how restored keys differ from the clients' writes up to `target`. Empty if equal. */
   compare(contents: Contents, target: Exclude<RestoreTarget, { type: "latest" }>): string {
     for (const [key, revision] of contents) {
       const write = this.writes.get(key);

@@ -161,7 +161,7 @@ export class Events {
     };
   }
 
-  /** Leaves one survivor per shard, which was cut off for a while or is an earlier disk copy. */
+  /** Simulates a lost quorum. Each shard's last member was cut off or has an older disk copy. */
   async #loseQuorum(site: Site): Promise<void> {
     const random = this.#random;
     const survivor = random.pick(site.volumes);
@@ -171,7 +171,7 @@ export class Events {
     const origin =
       this.#world.scenario.votersWanted === 1 && random.chance(0.7) ? earlier : site.snapshot();
     site.destroy();
-    // Picks one disk per shard: the survivor's, or the first member's if that one is empty.
+    // Restore each shard from the surviving host's disk, or from its first disk if that is empty.
     const volumes = [...Map.groupBy(origin.volumes, ({ shard }) => shard).values()].flatMap(
       (all) => {
         const own = all.find(({ host }) => host === survivor.host);
@@ -213,7 +213,7 @@ export class Events {
     await Promise.all([later(() => this.#cancel(site)), later(() => this.#promote("planned"))]);
   }
 
-  /** Forces a promotion. If the primary is down, it returns later, with or without its disks. */
+  /** Forces a standby's promotion. The old primary may crash first, and may lose its disks. */
   async #force(site: Site): Promise<void> {
     const isDown = this.#random.chance(0.5);
     if (isDown) site.crash();

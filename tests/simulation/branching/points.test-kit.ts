@@ -24,7 +24,7 @@ export class Points {
   /** The listing of each archived history (timeline), as of the last check. */
   readonly #listed = new Map<string, StoreCatalog>();
   #restored: Restored[] = [];
-  /** The restorable periods that `kv backup list` would have shown for each listing. */
+  /** For each listing of the archive, the restorable periods that `kv backup list` would show. */
   readonly #settled = new WeakMap<StoreCatalog, readonly RestorablePeriod[]>();
 
   constructor(world: World, sites: readonly Site[]) {
@@ -70,7 +70,7 @@ export class Points {
         this.#requireListed(store, period, PROPERTIES.restorable);
   }
 
-  /** Restores three points: a listed one, one that a leader reports, and one restored before. */
+  /** Tests three restore points: one from the listing, one from a leader, and one used before. */
   async checkSome(): Promise<void> {
     const random = this.#random;
     const stores = (await this.checkListings()).filter((one) => this.#advertised(one).length > 0);

@@ -29,7 +29,7 @@ function pathsOf({ contents }: World, part: string): readonly string[] {
   return [...contents.objects.keys()].filter((path) => path.includes(part));
 }
 
-test("a clone's shard 0 uploads nothing to the original's archive if another shard there is ahead of the clone", () =>
+test("shard 0 of a cloned store uploads nothing if the shared archive has newer data of another shard than the clone", () =>
   play({ shards: 2 }, async ({ world, sites, first }) => {
     const log = `${first.leader(0)?.archiver.report()?.directory}/log/`;
     first.crash(first.nodes.filter(({ volume }) => volume.shard === 0));
@@ -50,7 +50,7 @@ test("a clone's shard 0 uploads nothing to the original's archive if another sha
     assert.deepEqual(pathsOf(world, log), before);
   }));
 
-test('a shard\'s leader uploads its latest object under "states/" again after the bucket has lost it', () =>
+test("a shard's leader uploads its latest shard state record again if the archive bucket has lost it", () =>
   play({ shards: 2 }, async ({ world, sites, first }) => {
     const states = `${first.leader(1)?.archiver.report()?.directory}/states/`;
     await sites.require(

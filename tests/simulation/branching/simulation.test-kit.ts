@@ -76,7 +76,7 @@ export class BranchingSimulation {
     }
   }
 
-  /** Asserts that after the faults, a store accepts and archives writes, unless it's demoted. */
+  /** Asserts that after the faults, a store accepts and archives writes, unless it's read-only. */
   async #requireArchived(site: Site): Promise<void> {
     const world = this.#world;
     site.isWriting = false;
@@ -85,7 +85,7 @@ export class BranchingSimulation {
     if (!site.origin.isArchived) return;
     await this.#sites.require(site, "the archive", async () => {
       const status = site.status();
-      // A read-only clone with outdated data passes if it reports why it has stopped uploading.
+      // Accept an incomplete archive if the store is read-only and reports why uploads stopped.
       const problems = status?.shards.flatMap((shard) => shard.problems) ?? [];
       if (site.isDemoted && problems.some(({ code }) => STOPPED.includes(code))) return true;
       const written = Math.max(0, ...[...site.record.writes.values()].map((one) => one.revision));

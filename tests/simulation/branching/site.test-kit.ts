@@ -20,7 +20,7 @@ export const DEADLINE_MS = 2000;
 const GROW_EVERY_US = 200_000;
 const WRITER = { issuer: "simulation", subject: "client" };
 
-/** One period in which a shard was read-only, and the simulated stores that inherited it. */
+/** One switch of a shard to read-only mode, and the simulated stores whose data includes it. */
 export interface Demotion {
   readonly shard: number;
   readonly sites: Set<Site>;
@@ -35,9 +35,9 @@ export interface Origin {
   readonly clockErrorMs: number;
   /** The highest revision that clients had seen before the site's restore or recovery began. */
   readonly revisionMin: number;
-  /** IDs of the archived histories that this store descends from. A takeover of one stops it. */
+  /** IDs of this store's ancestor backup histories. A standby's takeover of one stops it. */
   readonly ancestors: readonly string[];
-  /** For each shard, the switch to read-only (demotion) that its disks may have recorded. */
+  /** For each shard, the switch to read-only mode that may be stored on its disks, if any. */
   readonly demotions: readonly (Demotion | undefined)[];
   readonly isCopy: boolean;
   readonly isArchived: boolean;
@@ -73,7 +73,7 @@ export class Site implements NodeSite {
   readonly bucket: Bucket;
   /** The IDs of the archived histories (timelines) that this store has written, oldest first. */
   readonly timelines: string[] = [];
-  /** Each shard's latest period of being read-only (demoted), which may have ended. */
+  /** For each shard, the latest period in which it was read-only. The period may have ended. */
   readonly demotions: (Demotion | undefined)[] = [];
   /** The highest revision that this store has acknowledged, by archived history (timeline). */
   readonly revisions: Map<string, number> = new Map();
@@ -91,7 +91,7 @@ export class Site implements NodeSite {
   readonly #random: Random;
   readonly #volumes: Volume[];
   readonly #nodes = new Map<Volume, Node>();
-  /** For each shard, the last index and demotion state that its leaders have applied. */
+  /** For each shard: the last index that a leader applied, and whether it was then read-only. */
   readonly #latest: { readonly index: number; readonly isDemoted: boolean }[] = [];
   #writes = 0;
 
@@ -227,7 +227,7 @@ export class Site implements NodeSite {
       void queue.schedule(this.#random.exponential(meanUs), () => {
         if (this.isDestroyed || !this.isWriting) return;
         this.write(this.#random.pick(PREFIXES)).catch(failed);
-        // Writes every 60 ms on average just after a start, when bugs are most likely.
+        // Write every 60 ms on average just after the store starts, when bugs are most likely.
         next(queue.nowUs < this.startedUs + 500_000 ? 60_000 : scenario.thinkUs);
       });
     next(10_000);

@@ -18,18 +18,18 @@ interface Fence {
 interface Claim {
   readonly store: StoreCatalog;
   readonly contents: Contents;
-  /** The shards' switches to read-only that were in effect at the end of the archived log. */
+  /** The times that shards were made read-only, if still in effect where the archived log ends. */
   readonly demotions: readonly Demotion[];
 }
 
 export class Takeovers implements SiteEvents {
-  /** Restored stores that must reject writes, because a standby had replaced their source. */
+  /** Stores restored from a primary that a standby had replaced. They must reject writes. */
   readonly readOnly: Set<Site> = new Set();
   readonly #world: World;
   readonly #sites: readonly Site[];
   readonly #fences: Fence[] = [];
   readonly #claims: Claim[] = [];
-  /** For each uploaded log segment, by path: its shard's last switch to read-only at the time. */
+  /** For each uploaded log segment's path, when its shard had last become read-only. */
   readonly #demotions = new Map<string, Demotion | undefined>();
 
   constructor(world: World, sites: readonly Site[]) {
@@ -74,7 +74,7 @@ export class Takeovers implements SiteEvents {
     this.#fences.push({ store, standby, atUs: this.#world.queue.nowUs });
   }
 
-  /** Records a promotion's claim that no write was lost, for `checkClaims`. */
+  /** Records that a standby's promotion reported no lost writes, so that this can be checked. */
   addClaim(store: StoreCatalog, contents: Contents): void {
     const { contents: objects } = this.#world;
     const demotions: Demotion[] = [];

@@ -1,6 +1,6 @@
 /**
- * Simulates one run of the backup tool: a restore, a recovery or a standby. The real code makes the
- * decisions, over a faulty route to the bucket. Only its replays take no simulated time.
+ * Simulates one run of the backup tool: a restore, a recovery or a standby. It runs the real code
+ * with injected bucket faults. Simulated time is paused while it replays the log.
  */
 import type { RestoreTarget } from "@kvcluster/protocol";
 import type { History, ObjectStore, Promotion } from "../../../node/src/archive/index.ts";
@@ -50,7 +50,7 @@ export class Tool {
     });
   }
 
-  /** Simulates the automatic restore of a store that starts empty. @returns null on failure */
+  /** Simulates an empty store's automatic restore from its archive. Returns null on failure. */
   restoreImplicitly({ origin }: Site): Promise<Site | null> {
     return this.#attempt("an implicit restore", () => this.#restore(null, LATEST, origin.store));
   }
@@ -196,7 +196,7 @@ export class Tool {
     return writes.filter((keys, at) => at === 0 || keys.length > 0);
   }
 
-  /** Builds a shard's state from the surviving disk, or from the archive if that is newer. */
+  /** Rebuilds a shard from a surviving member's disk, or from the archive if that is newer. */
   async #salvage(
     history: History,
     { disk, shard }: Volume,
@@ -216,7 +216,7 @@ export class Tool {
     return { engine, sharding, firstRevision };
   }
 
-  /** Builds the store from a fresh listing of the timeline, as each shard's restore does. */
+  /** Simulates a restore: lists a backup history again, and replays it up to `target`. */
   #build(timeline: string, target: RestoreTarget): Promise<BuiltStore> {
     const world = this.#world;
     return world.pause(async () => {
@@ -250,7 +250,7 @@ export class Tool {
     return new this.#world.system.archive.Timelines(this.#store).readAll();
   }
 
-  /** Runs an attempt of the backup tool. An expected error ends it without failing the run. */
+  /** Runs one restore or promotion. An expected error ends it without failing the simulation. */
   async #attempt(what: string, work: () => Promise<Site | null>): Promise<Site | null> {
     const world = this.#world;
     world.record(`tool ${this.#id}`, `begins ${what}`, this.#timeline ?? "");

@@ -151,7 +151,7 @@ export class World implements Surroundings {
     this.trace.record({ atUs: this.queue.nowUs, who, what, details });
   }
 
-  /** Reports whether the bucket has lost an object of this timeline whose path matches. */
+  /** Reports whether the bucket lost an object of this backup history that matches `pattern`. */
   hasLost({ catalogs }: StoreCatalog, pattern: RegExp): boolean {
     return this.lost.some((path) => catalogs.has(path.slice(0, 8)) && pattern.test(path));
   }
@@ -176,7 +176,7 @@ export class World implements Surroundings {
     return true;
   }
 
-  /** Stops simulated time for work that waits for real turns of the event loop, as replays do. */
+  /** Pauses simulated time while `work` runs on the real event loop, as a log replay does. */
   pause<T>(work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => this.#pauses.push(() => work().then(resolve, reject)));
   }

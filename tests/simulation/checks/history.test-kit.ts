@@ -187,7 +187,7 @@ export class History {
     if (at === null) this.#raise(result.revision);
   }
 
-  /** Checks, at the end of a run, that no rejected command took effect. */
+  /** Checks, at the end of a run, that no write that a client saw rejected took effect. */
   finish(): void {
     const committed = new Set<string>();
     for (let revision = 1; revision <= this.#model.revision; revision += 1) {
@@ -220,7 +220,7 @@ export class History {
     }
   }
 
-  /** Reports whether the key had this record at some revision at or after `floor`. */
+  /** Reports whether a key's history has the given record at revision `floor` or later. */
   #hadRecord(
     versions: ReturnType<Model["versions"]>,
     record: KvRecord | undefined,
@@ -231,7 +231,7 @@ export class History {
     for (let position = versions.length - 1; position >= 0; position -= 1) {
       const version = versions[position];
       if (version !== undefined && sameRecord(version.record, record)) return true;
-      // All older versions were overwritten before `floor`, so they can't match.
+      // Stop here: older versions were replaced before the oldest revision the read may see.
       if (version !== undefined && version.revision <= floor) return false;
     }
     return false;

@@ -163,7 +163,7 @@ export const authBugs: readonly Mutant[] = [
       },
     ],
     caughtBy: byVerifier(
-      "only tokens of a trusted key grant themselves rights; policies apply to all",
+      "a token's own grants count only if its signing key is trusted for that, but policies apply to every token",
     ),
   },
   {

@@ -181,7 +181,7 @@ export const electionBugs: readonly Mutant[] = [
     ],
     caughtBy: byUnit(
       "node/src/replica/snapshots/transfer.test.ts",
-      "a snapshot that opens after its sender has lost leadership is never sent (seed 5095)",
+      "a snapshot isn't sent if the node loses leadership while the snapshot is being opened (seed 5095)",
     ),
   },
 ];

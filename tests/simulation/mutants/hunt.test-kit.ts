@@ -55,7 +55,7 @@ async function runTests(root: string, { files, test: wanted }: ByTests): Promise
   const results = await readResults(root, files);
   const at = results.findIndex(({ name, isOk }) => !isOk && name === wanted);
   const failed = results.filter(({ isOk }) => !isOk).map(({ name }) => name);
-  // A mutated copy that fails to load runs no such test, which doesn't count as detection.
+  // Require the expected test to fail. A mutant that merely fails to load isn't detected.
   assert.ok(at >= 0, `not noticed by "${wanted}"; of ${results.length}, failed: ${failed}`);
   return { by: wanted, after: `test ${at + 1} of ${results.length}` };
 }

@@ -33,7 +33,7 @@ export const leaseBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/write/leases.test.ts"],
-      test: "the end of a lease doesn't end a later one with the same ID",
+      test: "a delayed expiry command for a revoked lease doesn't end a newer lease that has the same ID",
     },
   },
   {

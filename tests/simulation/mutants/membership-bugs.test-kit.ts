@@ -8,7 +8,7 @@ const byRandomRuns = byUnit(
   "random runs keep every safety property, and every healthy majority makes progress",
 );
 
-/** Edits that let a node that is no longer a voter take part in elections with its whole log. */
+/** Code edits that plant a bug: a removed voter still votes and campaigns with its whole log. */
 const wholeLog: readonly Edit[] = [
   {
     file: "raft/election/vote.ts",

@@ -43,7 +43,7 @@ export interface Mutant {
 }
 
 export interface Caught {
-  /** What detected the mutant: a property of the simulation, or the name of a test. */
+  /** The simulation property or the test that detected the injected bug (mutant). */
   readonly by: string;
   /** When the mutant was detected: the seed and steps, or how many tests ran before. */
   readonly after: string;

@@ -7,7 +7,7 @@ const STEPS = "kv/apply/shard.ts";
 const FENCE = "kv/shard/fence.ts";
 const PLAN = "shards/moves/plan.ts";
 const PROTOCOL = "the move protocol";
-/** The citation for mutants of move rules that ADR 13 redesigned. */
+/** The source cited by mutants that break the protocol for moving key ranges between shards. */
 const REPLACED = "the move protocol, ADR 13";
 const STORAGE = "ranges that return, ADR 13";
 

@@ -65,7 +65,7 @@ export const snapshotBugs: readonly Mutant[] = [
     ],
     caughtBy: byUnit(
       INSTALL_RACE,
-      "entries that arrive while a snapshot is installed are not written before it",
+      "log entries that arrive during a snapshot install aren't written to disk before the install finishes",
     ),
   },
   {
@@ -80,7 +80,7 @@ export const snapshotBugs: readonly Mutant[] = [
     ],
     caughtBy: byUnit(
       INSTALL_RACE,
-      "appends that waited during a snapshot install are checked against the new log",
+      "appends that arrive during a snapshot install are processed afterwards, and only newer entries are written",
     ),
   },
   {

@@ -96,7 +96,7 @@ export const stateBugs: readonly Mutant[] = [
     caughtBy: {
       suite: "storage",
       files: ["node/src/mvcc/history/compaction.test.ts"],
-      test: "a history segment has a size limit, survives restarts, and never splits a revision",
+      test: "the MVCC history is divided into size-limited segments that survive a restart and never split a revision",
     },
   },
   {

@@ -15,7 +15,7 @@ function archiving(archive?: object): Partial<KVClusterSpec> {
   return { backup, bootstrap, replicas: 1 };
 }
 
-/** Creates a store that restores from an archive. @param shards how many the archive has */
+/** Creates a store that restores from a backup archive with `shards` shards. */
 function begin(shards: number, spec: Partial<KVClusterSpec>, seed = 1): ShardedStage {
   const stage = new ShardedStage({ seed });
   stage.parent.restore.archive.shards = shards;
@@ -28,7 +28,7 @@ function reaches(stage: ShardedStage, pattern: RegExp): Promise<void> {
   return stage.until(() => pattern.test(condition(stage.parent, "Progressing")));
 }
 
-/** Asserts that exactly the first `count` shards were restored, with the recorded plan. */
+/** Asserts that only the first `count` shards were restored, using the plan in the status. */
 async function assertRestored(stage: ShardedStage, count: number, pattern: RegExp): Promise<void> {
   await stage.settle();
   const { plan } = stage.parent.cluster.status?.restore ?? {};
@@ -51,7 +51,7 @@ async function losePods(stage: ShardedStage): Promise<void> {
   stage.isErratic = false;
 }
 
-test("a new store starts blank only after it has found the archive empty", async () => {
+test("a new store with a backup archive starts empty only after it has confirmed that the archive holds no backup", async () => {
   const stage = begin(0, { ...archiving(), ...sharded(2) });
   stage.parent.restore.archive.error = "AccessDenied: no";
   await stage.wait(3);
@@ -70,7 +70,7 @@ test("all shards are restored to the same planned point, whichever restore pods 
   }
 });
 
-test("a sharded archive needs spec.sharding", async () => {
+test("restoring a backup of a sharded store fails until spec.sharding is set", async () => {
   const stage = begin(2, archiving());
   await reaches(stage, /^False RestoreFailed: the archive has 2 shards/);
   stage.parent.editSpec(sharded(2));
@@ -103,7 +103,7 @@ test("retained volumes take precedence over the archive, and don't need the buck
   assert.equal(parent.cluster.status?.clusterId, status?.clusterId);
 });
 
-test("blank volumes that already exist are bootstrapped only over an empty archive", async () => {
+test("if backups are enabled before the first bootstrap, the store starts empty only if the archive is empty", async () => {
   for (const shards of [0, 1]) {
     const stage = begin(shards, { replicas: 1 });
     await stage.until(() => stage.parent.kubernetes.statefulSet !== null);
@@ -113,7 +113,7 @@ test("blank volumes that already exist are bootstrapped only over an empty archi
   }
 });
 
-test("a standby follows with every shard, and a promotion reuses its restore pods", async () => {
+test("every shard of a standby store follows the archive, and a promotion reuses the running restore pods", async () => {
   const stage = begin(3, { ...archiving({ follow: true }), ...sharded(3) });
   const [parent, , last] = stage.world.shards;
   await reaches(stage, /^False Standby/);
@@ -131,7 +131,7 @@ test("a standby follows with every shard, and a promotion reuses its restore pod
   assert.equal(parent.cluster.status?.restore?.lostSecondsMax, 0);
 });
 
-test("a planned promotion can be forced, also after the primary was resharded", async () => {
+test("a standby's pending planned promotion can be changed to a forced one, even if the primary's shard count changed", async () => {
   const shardCounts = [
     [2, 3],
     [3, 2],

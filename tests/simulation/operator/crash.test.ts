@@ -15,7 +15,7 @@ function killsAround(writes: readonly string[]): readonly Kill[] {
 }
 
 for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
-  test(`${name}: killing the operator around any write doesn't change the result`, async (t) => {
+  test(`the scenario "${name}" ends in the same state if the operator is killed before or after any of its writes`, async (t) => {
     const undisturbed = await runUndisturbed(steps);
     assert.equal(undisturbed.world.store.bootstraps, 1);
     const wanted = endState(undisturbed.world);
@@ -48,12 +48,12 @@ async function loseTwo(kill: Kill | null): Promise<readonly string[]> {
   return stage.writes;
 }
 
-test("the daily replacement limit holds wherever in a replacement the operator is killed", async () => {
+test("the daily limit on member replacements holds even if the operator is killed in the middle of a replacement", async () => {
   const writes = await loseTwo(null);
   const removal = writes.findIndex((write) => write.startsWith("removeMember"));
   assert.ok(removal > 0);
   const crashPoints = [...writes.keys()].slice(removal - 2);
-  // Always kills at the writes around the member's removal, and samples the later ones.
+  // Kill the operator at each write around the member's removal, and at some later writes.
   for (const write of [...crashPoints.slice(0, 4), ...draw(crashPoints.slice(4), 12)]) {
     await loseTwo({ write, moment: "after" });
   }

@@ -24,7 +24,7 @@ function awayFrom({ world }: Stage): number {
   );
 }
 
-test("the budget rejects a restart during a node drain, and the operator retries it later", async () => {
+test("if the disruption budget blocks a pod's restart during a node drain, the operator retries it later", async () => {
   const stage = await installed();
   const { world } = stage;
   world.beforeEviction = () => {

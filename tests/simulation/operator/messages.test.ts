@@ -169,7 +169,7 @@ async function messagesOf(
 }
 
 for (const [name, situation] of Object.entries(situations)) {
-  test(`the documentation quotes the message about ${name}`, async () => {
+  test(`the operations docs quote the operator's actual status message for this situation: ${name}`, async () => {
     const meant = quotes.filter((quote) => quote.includes(situation.about));
     assert.ok(meant.length > 0, `docs/operations quotes nothing about "${situation.about}"`);
     const isFound = (seen: readonly string[]): boolean =>

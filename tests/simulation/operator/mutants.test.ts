@@ -26,7 +26,7 @@ test("a buggy planner that never removes a learner which failed to join is caugh
   await assert.rejects(killed, /does not settle|not deeply equal/);
 });
 
-test("a planner that forgets a child object after a crash is caught", async () => {
+test("the simulation detects a buggy operator that never creates a missing Service after a crash", async () => {
   const faulty = without(
     (action, { secrets }) =>
       action.type === "apply" && action.object.kind === "Service" && secrets.size > 0,
@@ -35,7 +35,7 @@ test("a planner that forgets a child object after a crash is caught", async () =
   await assert.rejects(killed, /does not settle/);
 });
 
-test("a planner that bootstraps the store whenever the first node is blank is caught", async () => {
+test("the simulation detects a buggy operator that bootstraps the store again whenever the first node has no data", async () => {
   const eager: Planner = (observed, defaults) => {
     const planned = plan(observed, defaults);
     const first = observed.nodes.find(({ pod }) => pod === "demo-0");
@@ -54,7 +54,7 @@ test("a planner that bootstraps the store whenever the first node is blank is ca
   }, /bootstrapped twice/);
 });
 
-test("a planner that removes a member which clients still reach is caught", async () => {
+test("the simulation detects a buggy operator that removes a member while the Service still sends clients to it", async () => {
   const hasty: Planner = (observed, defaults) => {
     const planned = plan(observed, defaults);
     const actions = planned.actions.map((action): Action => {

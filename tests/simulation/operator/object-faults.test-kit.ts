@@ -56,7 +56,7 @@ export function disturb(world: World, random: Random): void {
 export function repairObjects(world: World, random: Random): void {
   allow(world, random);
   removeWebhook(world, random);
-  // If there is no volume, the operator recreates the Secrets itself.
+  // Restore deleted Secrets only if volumes exist. Without any, the operator recreates them.
   if (world.kubernetes.claims.length === 0) return;
   for (const { name, key } of generated) {
     if (world.secrets.has(name)) continue;

@@ -21,7 +21,7 @@ import { SimKubeError } from "../../../operator/testing/world/error.ts";
 import type { Random } from "../../../operator/testing/world/random.ts";
 import type { World } from "../../../operator/testing/world/world.ts";
 
-/** Where in a write the process is killed. `middle`: a member is added and has not joined. */
+/** When the operator is killed in a write. "middle": a member is added but hasn't joined. */
 export type Moment = "before" | "middle" | "after";
 
 export interface Kill {
@@ -68,7 +68,7 @@ export class OperatorProcess {
   readonly #world: World;
   readonly #options: ProcessOptions;
   readonly #history: Snapshot[] = [];
-  /** For each object kind, the number of the newest snapshot that its cache has shown. */
+  /** For each object kind, the newest version of the world that the operator's cache has shown. */
   readonly #seen = new Map<string, number>();
   #taken = 0;
   readonly #mutations = new MutationMemory();
@@ -110,7 +110,7 @@ export class OperatorProcess {
     while (this.#history.length > kept) this.#history.shift();
   }
 
-  /** Returns the snapshot in one kind's cache. It never goes back, and lags by at most `lateBy`. */
+  /** Returns what the cache of one object kind shows: a state up to `lateBy` snapshots old. */
   #cached(kind: string): Snapshot {
     const { lateBy = 0, random } = this.#options;
     // Half of the time, the cache has the maximum lag, as if an event had been lost.
@@ -174,7 +174,7 @@ export class OperatorProcess {
     };
   }
 
-  /** Returns a KVCluster's parent or shards. Only KVClusters can be read bypassing the cache. */
+  /** Returns a KVCluster's parent or shards. Their pods and claims always come from the cache. */
   #observeRelatives(cluster: KVCluster, mode: ReadMode): Pick<KubeView, "shards" | "parent"> {
     const { sharding } = this.#world;
     if (sharding === null) return {};

@@ -195,7 +195,7 @@ const cases: Readonly<Record<string, Case>> = {
 };
 
 for (const [name, { begin, afterMs, expected, message }] of Object.entries(cases)) {
-  test(`the status reports ${name}`, async () => {
+  test(`the Available, Degraded and Stalled conditions describe this outage: ${name}`, async () => {
     const stage = await installed();
     const { world } = stage;
     begin(world);

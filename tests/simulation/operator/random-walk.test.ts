@@ -28,7 +28,7 @@ function enabled(random: Random): { enabled: boolean; labels: Record<string, str
   };
 }
 
-/** Returns a random valid spec. It always sets the image, because a cluster keeps its last one. */
+/** Returns a random valid spec. It names an image, or the cluster would keep its previous one. */
 function randomSpec(random: Random): KVClusterSpec {
   const whenDeleted = random.pick(["Retain", "Delete"] as const);
   return makeSpec({

@@ -77,7 +77,7 @@ async function loseTwoAndRecover(
   return { stage, from };
 }
 
-test("the survivor's data becomes a new cluster, and the old volumes are kept", async () => {
+test("recovery from a lost quorum builds a new cluster from the surviving member's data, and keeps the old volumes", async () => {
   const stage = await install();
   const { world } = stage;
   const before = world.store.clusterId;
@@ -127,7 +127,7 @@ test("killing the operator around any write doesn't change the result of a recov
   }
 });
 
-test("lagging caches only delay a recovery", async () => {
+test("stale operator caches delay a recovery from quorum loss, but don't change its result", async () => {
   const wanted = endState((await loseTwoAndRecover()).stage.world);
   for (const offset of draw([0, 1, 2], 3)) {
     const { stage } = await loseTwoAndRecover({ lateBy: 8, seed: seed + offset });
@@ -136,7 +136,7 @@ test("lagging caches only delay a recovery", async () => {
 });
 
 for (const best of [1, 3]) {
-  test(`the most advanced of two survivors is used: demo-${best}`, async () => {
+  test(`recovery uses the surviving member with the longer log, when that member is demo-${best}`, async () => {
     const stage = await install({}, { replicas: 5 });
     await lose(stage, 0, 2, 4);
     const { disk } = stage.world.kubernetes.claimAt(best) ?? {};
@@ -160,7 +160,7 @@ test("a recovery request fails while there is a quorum, and doesn't run in a lat
   assert.equal(world.kubernetes.statefulSet?.replicas, 3);
 });
 
-test("a recovery request for another cluster ID, a second one or a repeated one has no effect", async () => {
+test("a KVRestore has no effect if it names another cluster ID, if one is already running, or if it has run before", async () => {
   const stage = await install();
   const { world } = stage;
   await lose(stage, 0, 1);
@@ -206,7 +206,7 @@ test("deleting a KVRestore at any point either cancels the recovery or lets it f
   assert.deepEqual([...outcomes], [0, 1]);
 });
 
-test("a recovery waits for a volume on a lost machine until its member is skipped", async () => {
+test("a quorum recovery waits for a member's volume on a dead machine until the user adds it to skipMembers", async () => {
   const stage = await install();
   const { world } = stage;
   const { kubernetes } = world;
@@ -225,7 +225,7 @@ test("a recovery waits for a volume on a lost machine until its member is skippe
   assertReady(world);
 });
 
-test("a log that can't be replayed stalls the recovery until its member is skipped", async () => {
+test("a member's damaged log stalls a quorum recovery until the user skips that member", async () => {
   const stage = await install({}, { replicas: 5 });
   const { world } = stage;
   await lose(stage, 0, 1, 2);
@@ -255,7 +255,7 @@ test("without a usable volume, the recovery fails and the nodes start again", as
   assert.deepEqual([world.kubernetes.pods.length, world.recovery.pods], [3, []]);
 });
 
-test("no node stops while its pod holds the only copy of its data or of the keys", async () => {
+test("a recovery doesn't stop a surviving pod if its volume claim or the encryption key Secret was deleted", async () => {
   const hazards: readonly (readonly [RegExp, (world: World) => void])[] = [
     [/demo-keyring/, ({ secrets }) => void secrets.delete("demo-keyring")],
     [/data-demo-2 was deleted/, (w) => Object.assign(w.kubernetes.claimAt(2) ?? {}, deleted)],
@@ -292,7 +292,7 @@ test("a recreated KVCluster uses the recovered volumes, never the superseded one
   assert.equal(world.kubernetes.claimAt(0)?.name, "data2-demo-0");
 });
 
-test("a KVRestore that is re-applied with its namespace doesn't start a recovery while the nodes start", async () => {
+test("a KVRestore that comes back with a restored namespace doesn't start a quorum recovery while the nodes start up", async () => {
   const stage = await install();
   const { world } = stage;
   const clusterId = world.store.clusterId ?? "";
@@ -307,7 +307,7 @@ test("a KVRestore that is re-applied with its namespace doesn't start a recovery
   assert.equal(world.recovery.commits, 0);
 });
 
-test("a recovery never runs while nodes are ready but reject the operator's requests", async () => {
+test("a quorum recovery doesn't start if the nodes are ready and merely reject the operator's requests", async () => {
   const stage = await install();
   const { world } = stage;
   world.nodes.rejectsOperator = true;
@@ -320,7 +320,7 @@ test("a recovery never runs while nodes are ready but reject the operator's requ
   assert.equal(world.kubernetes.statefulSet?.replicas, 3);
 });
 
-test("an accepted recovery doesn't stop a quorum that returned during a pause", async () => {
+test("a recovery is abandoned without stopping any pod if the quorum returned while the KVCluster was paused", async () => {
   const stage = await install();
   const { world } = stage;
   const { kubernetes } = world;
@@ -351,7 +351,7 @@ test("a recovery doesn't use a volume that an earlier scale-down left behind", a
   assert.match(messageOf(world), /demo-3, demo-4 .*no longer members/);
 });
 
-test("pods of the old members are stopped if they start just as a recovery becomes final", async () => {
+test("old members' pods are replaced if they start just as the operator commits to a quorum recovery", async () => {
   const stage = await install();
   const { world } = stage;
   const { kubernetes } = world;
@@ -388,7 +388,7 @@ test("a recovery reports that a quota rejects its volume claim", async () => {
   await until(stage, isRecovered);
 });
 
-test("a finished KVRestore that is applied again succeeds, in an outage or a new KVCluster", async () => {
+test("a completed KVRestore that is applied again reports success, even during an outage or for a recreated KVCluster", async () => {
   const { stage } = await loseTwoAndRecover();
   const { world } = stage;
   const { salvage } = world.recovery.get().spec;
@@ -398,14 +398,14 @@ test("a finished KVRestore that is applied again succeeds, in an outage or a new
   world.recovery.request("recovery", salvage);
   await stage.settle("the recreation");
   assert.equal(stateOf(world), "Succeeded Recovered");
-  // The re-applied KVRestore must succeed, or `kubectl kv recover` would wait for it forever.
+  // Applying a finished KVRestore again must succeed, or `kubectl kv recover` would hang.
   await lose(stage, 0, 1);
   world.recovery.request("recovery", salvage);
   await passes(stage, 2);
   assert.equal(stateOf(world), "Succeeded Recovered");
 });
 
-test("losing the new volume before its node starts stalls the recovery", async () => {
+test("a recovery is reported as stalled if the volume with the recovered data is lost before its node starts", async () => {
   const stage = await install();
   const { world } = stage;
   await lose(stage, 0, 1);
@@ -416,7 +416,7 @@ test("losing the new volume before its node starts stalls the recovery", async (
   assert.match(messageOf(world), /demo-0 is blank.*old volume claims/);
 });
 
-test("a recovery during a storage class migration needs no extra member afterwards", async () => {
+test("a quorum recovery during a storage class migration ends with spec.replicas members, not one more", async () => {
   const stage = await install();
   const { world } = stage;
   world.editSpec({ storage: { ...world.cluster.spec.storage, storageClassName: "fast" } });
@@ -461,7 +461,7 @@ async function recoverArchived(archive: World["recovery"]["archive"]): Promise<S
   return stage;
 }
 
-test("a recovery reads the archive, and reports that it was ahead of the survivor", async () => {
+test("a quorum recovery reads the backup archive, and reports that it had newer writes than the surviving member", async () => {
   const stage = await recoverArchived("ahead");
   await until(stage, isRecovered);
   assert.equal(stage.world.recovery.get().status?.newest?.source, "Archive");

@@ -39,7 +39,7 @@ for (const deletion of ["delete", "orphan"] as const) {
     await stage.settle("the recreation");
   };
 
-  test(`${deletion}: the CA, its successor and the certificates are kept`, async () => {
+  test(`a KVCluster that is deleted (${deletion}) and recreated keeps its old and new CAs and its certificates`, async () => {
     const stage = await install({ tls }, { lateBy: 3 });
     const { world } = stage;
     world.tick(2_500 * DAY_MS);
@@ -54,7 +54,7 @@ for (const deletion of ["delete", "orphan"] as const) {
     assert.deepEqual(world.certificates.observe(), before);
   });
 
-  test(`${deletion}: the nodes keep their image under a newer operator`, async () => {
+  test(`a KVCluster that is deleted (${deletion}) and recreated keeps its image, even if the operator's default changed`, async () => {
     let image = "kv:1";
     const upgradable: Planner = (observed, defaults) => plan(observed, { ...defaults, image });
     const stage = await install({}, { plan: upgradable });
@@ -72,7 +72,7 @@ for (const deletion of ["delete", "orphan"] as const) {
     );
   });
 
-  test(`${deletion}: replacements still count against the daily limit`, async () => {
+  test(`after a KVCluster is deleted (${deletion}) and recreated, earlier member replacements count against the daily limit`, async () => {
     const stage = await install({});
     loseVolume(1)(stage.world);
     await stage.settle("the replacement");
@@ -82,7 +82,7 @@ for (const deletion of ["delete", "orphan"] as const) {
     assert.deepEqual(stage.world.cluster.status?.replacements, before);
   });
 
-  test(`${deletion}: the next key rotation isn't postponed`, async () => {
+  test(`recreating a KVCluster (${deletion}) doesn't postpone the next encryption key rotation`, async () => {
     const stage = await install({ encryption: { rotateEvery: "720h" } });
     const { world } = stage;
     const secret = world.secrets.get("demo-keyring") ?? assert.fail("no key ring");
@@ -96,7 +96,7 @@ for (const deletion of ["delete", "orphan"] as const) {
   });
 }
 
-test("an orphaned cluster is adopted without a restart, and keeps its disruption budget", async () => {
+test("a KVCluster that is recreated after an orphaning delete restarts no pod and keeps its disruption budget", async () => {
   const stage = await install({});
   const { world } = stage;
   world.restartPods();
@@ -117,7 +117,7 @@ test("an orphaned cluster is adopted without a restart, and keeps its disruption
   assert.deepEqual(podUids(world), pods);
 });
 
-test("the CA's retention follows a change of whenDeleted, even after TLS was disabled", async () => {
+test("the CA's Secrets are kept or deleted according to the latest whenDeleted, even after TLS was disabled", async () => {
   const stage = await install({ tls, storage: storage("Delete") });
   const { world } = stage;
   world.editSpec({ storage: storage("Retain") });
@@ -158,7 +158,7 @@ const recreations: Readonly<Record<string, (world: World) => void>> = {
 };
 
 for (const [how, recreate] of Object.entries(recreations)) {
-  test(`a StatefulSet that is recreated ${how} neither repeats nor drops a restart`, async () => {
+  test(`a requested rolling restart happens exactly once, even if the StatefulSet is recreated ${how}`, async () => {
     const stage = await install({ updatePolicy: { pause: true } }, { lateBy: 3 });
     const { world } = stage;
     world.restartPods();

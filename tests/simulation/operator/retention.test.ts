@@ -22,7 +22,7 @@ test("data is kept if whenDeleted changes to Retain right before the KVCluster i
   }
 });
 
-test("a paused KVCluster can be deleted although its Secrets lack an annotation", async () => {
+test("a paused KVCluster can be deleted, keeping its Secrets, even if the operator has pending updates for them", async () => {
   const stage = new Stage();
   const { world } = stage;
   world.create({ storage: storage("Retain") });

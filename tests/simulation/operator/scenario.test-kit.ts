@@ -50,7 +50,7 @@ export class Stage {
     return [...this.#writes, ...this.#process.writes];
   }
 
-  /** Reconciles once and advances time. @param kill at which write of this pass, from 0 */
+  /** Reconciles once and advances time. `kill` names a write at which the operator dies. */
   async pass(kill: Kill | null = null): Promise<ReconcileResult | "killed"> {
     if (kill !== null) this.#restart(kill);
     const result = await this.#process.pass();
@@ -66,7 +66,7 @@ export class Stage {
     this.#process = new OperatorProcess(this.world, { ...this.#options, kill });
   }
 
-  /** Reconciles and advances time until the operator has nothing left to write or do. */
+  /** Runs reconciles and advances time until the operator has nothing left to write or do. */
   async settle(what: string): Promise<void> {
     let quiet = 0;
     let last: ReconcileResult | "killed" = "killed";

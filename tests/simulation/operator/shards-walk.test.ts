@@ -75,7 +75,7 @@ const recreateParent: Change = ({ parent, world }) => {
   parent.create({ ...spec, bootstrap: {} });
 };
 
-/** Deletes the shards that an earlier parent left outside the map, as the conditions advise. */
+/** Follows the status's advice: deletes shards of a deleted KVCluster that aren't in use. */
 function discardLeftovers({ parent, world }: ShardedStage): void {
   const { status, metadata } = parent.cluster;
   if (metadata.uid === "uid-demo-1") return;
@@ -129,7 +129,7 @@ async function begin(stage: ShardedStage): Promise<void> {
   await stage.settle();
 }
 
-test("after random events, the store has the shards of the last spec and is idle", () =>
+test("after random spec edits and faults, the store settles with the number of shards in its final spec", () =>
   forEachSeed(async (stage) => {
     const { parent, world } = stage;
     await begin(stage);
@@ -147,7 +147,7 @@ test("after random events, the store has the shards of the last spec and is idle
     });
   }));
 
-test("any shards recover from a lost quorum while the user changes the store", () =>
+test("randomly chosen shards recover from a lost quorum while the user keeps editing the KVCluster", () =>
   forEachSeed(async (stage) => {
     const { parent, world } = stage;
     await begin(stage);
@@ -159,7 +159,7 @@ test("any shards recover from a lost quorum while the user changes the store", (
     await stage.settle(() => discardLeftovers(stage));
   }));
 
-test("a write that keeps failing on any shard shows in the conditions of the parent", () =>
+test("a Kubernetes write that keeps failing for any shard is reported in the parent KVCluster's conditions", () =>
   forEachSeed(async (stage) => {
     const { parent, world } = stage;
     parent.create(sharded(2));

@@ -55,7 +55,7 @@ test("a sharded store with TLS grows, shrinks, and grows again despite retained 
   assert.equal(parent.cluster.status?.sharding, undefined);
 });
 
-test("a bad image reaches only shard 0, a good one rolls out shard by shard, and leaders spread over machines", async () => {
+test("a bad image stops at shard 0, a good one rolls out shard by shard, and shard leaders spread over machines", async () => {
   const stage = new ShardedStage();
   const { parent, shards } = stage.world;
   for (const machine of [3, 4, 5]) parent.kubernetes.nodes.delete(`node-${machine}`);
@@ -78,7 +78,7 @@ test("a bad image reaches only shard 0, a good one rolls out shard by shard, and
   assert.deepEqual(machines?.sort(), ["node-0", "node-1", "node-2"]);
 });
 
-test("a shard that lacks a member still waits for its turn in a rolling update", async () => {
+test("a shard with a missing pod doesn't get a new image until the shards before it have been updated", async () => {
   const stage = await installed({
     ...sharded(2),
     repair: { ...makeSpec().repair, enabled: false },
@@ -93,7 +93,7 @@ test("a shard that lacks a member still waits for its turn in a rolling update",
   assert.equal(imageOf(child), "kv:1");
 });
 
-test("a shard doesn't join with a spec that has failed on shard 0", async () => {
+test("a new shard doesn't join the store while a rollout of a bad image is stuck on shard 0", async () => {
   const stage = await installed(small);
   stage.parent.editSpec(sharded(3));
   await stage.until(() => stage.world.shards[2].findCluster() !== null);
@@ -102,7 +102,7 @@ test("a shard doesn't join with a spec that has failed on shard 0", async () => 
   assert.equal(stateOf(stage, 2), "Starting");
 });
 
-test("the conditions report a drain that is stuck, and a shard that lost everything", async () => {
+test("the parent KVCluster's conditions report a shard whose keys can't be moved away, and a shard that lost its data", async () => {
   const stage = await installed(small);
   const [parent, child] = stage.world.shards;
   stage.world.map.isFull = true;
@@ -127,7 +127,7 @@ async function loseShard(stage: ShardedStage, shard: World): Promise<void> {
   await stage.wait(3);
 }
 
-test("a parent that is recreated without spec.sharding drains its shards first", async () => {
+test("a sharded KVCluster that is recreated without spec.sharding empties its extra shards before removing them", async () => {
   for (const remove of ["delete", "orphan"] as const) {
     const stage = await installed(small);
     stage.parent[remove]();
@@ -137,7 +137,7 @@ test("a parent that is recreated without spec.sharding drains its shards first",
   }
 });
 
-test("a shard's orphaned objects are deleted if it's removed before it adopts them", async () => {
+test("a shard's leftover objects are deleted if the store is recreated with fewer shards after an orphaning delete", async () => {
   const stage = await installed(small);
   stage.parent.orphan();
   stage.parent.create({ ...small, ...sharded(1) });
@@ -160,7 +160,7 @@ test("hibernation also stops a shard that is being removed", async () => {
   );
 });
 
-test("the parent KVCluster can't be deleted until its shards have applied whenDeleted: Retain", async () => {
+test("deleting a sharded KVCluster is rejected until all its shards have applied a change to whenDeleted: Retain", async () => {
   const stage = await installed(small);
   const [parent, child] = stage.world.shards;
   retain(parent, { whenDeleted: "Delete" });
@@ -178,7 +178,7 @@ async function restored(): Promise<ShardedStage> {
   return stage;
 }
 
-test("the recreated KVCluster of a restored shard retains its volumes", async () => {
+test("a restored shard keeps its volume claims even if its KVCluster is recreated and the store is then deleted", async () => {
   const stage = await restored();
   const [parent, child] = stage.world.shards;
   parent.editSpec({ replicas: 0 });
@@ -189,7 +189,7 @@ test("the recreated KVCluster of a restored shard retains its volumes", async ()
   assert.equal(child.kubernetes.claimAt(0)?.isDeleting, false);
 });
 
-test("a recreated parent doesn't restore a lost shard from the old backup", async () => {
+test("after the store's KVCluster is recreated, a lost shard isn't restored from the store's original backup", async () => {
   const stage = await restored();
   const [parent, child] = stage.world.shards;
   const { spec } = parent.cluster;
@@ -199,7 +199,7 @@ test("a recreated parent doesn't restore a lost shard from the old backup", asyn
   assert.match(condition(parent, "Available"), /^False ShardUnavailable/);
 });
 
-test("shard 0 is recovered if it loses its quorum before the status has recorded a newly added shard", async () => {
+test("shard 0 can be recovered if it loses its quorum just after a shard was added, before the status lists that shard", async () => {
   const stage = new ShardedStage();
   const [parent, child] = stage.world.shards;
   parent.create({ ...small, replicas: 2 });
@@ -209,7 +209,7 @@ test("shard 0 is recovered if it loses its quorum before the status has recorded
   await stage.settle();
 });
 
-test("shard 0 rejoins the store if the parent KVCluster is recreated right after shard 0's recovery", async () => {
+test("shard 0 rejoins the store if the store's KVCluster is recreated right after shard 0 recovers its quorum", async () => {
   const stage = await installed({ ...small, replicas: 2 });
   const { parent } = stage;
   loseQuorum(parent);
@@ -220,12 +220,12 @@ test("shard 0 rejoins the store if the parent KVCluster is recreated right after
   await stage.settle();
 });
 
-test("recovering shard 0 from a survivor that never knew the other shards deletes none of them", async () => {
+test("no shard is deleted when shard 0 is recovered from a member whose shard map doesn't list the other shards", async () => {
   const stage = await installed({ ...small, replicas: 2 });
   const { parent, map } = stage.world;
   loseQuorum(parent);
   parent.tick();
-  // Gives the survivor a map with no shards but a higher version, as membership changes can.
+  // Give the surviving node a shard map that lists no shards but has a higher version.
   map.salvaged = { ...map.current, shards: [], version: map.current.version + 1 };
   await stage.settle();
   assert.equal(map.salvaged, null);
@@ -239,7 +239,7 @@ function believing(part: keyof Observed, from: RegExp, to: string): Planner {
   };
 }
 
-test("a planner that deletes a draining shard is caught", async () => {
+test("the simulation detects a buggy operator that deletes a shard before its keys have moved away", async () => {
   const hasty = believing("nodes", /"phase":"draining",(?=[^{}]*"number")/g, "");
   const stage = await installed(small, { plan: hasty });
   stage.world.map.isFull = true;
@@ -247,12 +247,12 @@ test("a planner that deletes a draining shard is caught", async () => {
   await assert.rejects(stage.wait(3), /the map names demo-s1/);
 });
 
-test("a planner that lets a shard join with learners is caught", async () => {
+test("the simulation fails for a deliberately broken planner that adds a shard whose members are still learners", async () => {
   const hasty = believing("shards", /"learner"/g, '"follower"');
   await assert.rejects(installed(sharded(2), { plan: hasty }), /joins with \d healthy voters/);
 });
 
-test("a planner that bootstraps a shard which is already in the shard map is caught", async () => {
+test("the simulation detects a buggy operator that bootstraps an existing shard again as an empty one", async () => {
   const forgetful = believing("cluster", /(?<=joined\\?":)true/g, "false");
   const stage = await installed(small, { plan: forgetful });
   await assert.rejects(loseShard(stage, stage.world.shards[1]), /starts empty again/);

@@ -1,6 +1,6 @@
 /**
- * Tests caches that lag and lose events until the next list. The result must be the same, and no
- * safety rule may be violated on the way.
+ * Tests the operator with informer caches that lag and lose events until the next list. The cluster
+ * must end up as it does with fresh caches, and no safety rule may be violated.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -13,7 +13,7 @@ const SEEDS = isLong ? 4 : 1;
 const LATE_BY = 8;
 
 for (const [name, steps] of Object.entries(scenarios)) {
-  test(`${name}: lagging caches only delay the result`, async () => {
+  test(`the scenario "${name}" ends in the same state if the operator's caches are stale`, async () => {
     const wanted = endState((await runUndisturbed(steps)).world);
     for (let seed = firstSeed; seed < firstSeed + SEEDS; seed += 1) {
       const { world } = await run(steps, { lateBy: LATE_BY, seed });
@@ -31,7 +31,7 @@ test("a settled cluster causes no write at all", async () => {
   assert.deepEqual(stage.writes.slice(before), []);
 });
 
-test("a store is never bootstrapped twice, even if the cache doesn't show the first time", async () => {
+test("a store is never bootstrapped twice, even if the operator's stale cache doesn't show the first bootstrap", async () => {
   for (let seed = firstSeed; seed < firstSeed + (isLong ? 12 : 2); seed += 1) {
     const stage = new Stage({ lateBy: LATE_BY, seed });
     const { world } = stage;

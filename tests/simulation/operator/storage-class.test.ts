@@ -61,7 +61,7 @@ test("members change storage class one at a time, the leader last, with no voter
   assert.deepEqual([replacements, storageMove], [undefined, undefined]);
 });
 
-test("a single node changes storage class although repairs are disabled", async () => {
+test("a single-node cluster migrates to a new storage class even if automatic repairs are disabled", async () => {
   const repair = { enabled: false, replaceAfterSeconds: 60, replacementsPerDayMax: 1 };
   const stage = await install({ replicas: 1, repair });
   setStorageClass(stage.world, "fast");
@@ -74,7 +74,7 @@ for (const [correction, classes] of [
   [undefined, "standard standard standard"],
   ["fast", "fast fast fast"],
 ] as const) {
-  test(`a missing storage class costs no member its volume, and ${correction} corrects it`, async () => {
+  test(`a nonexistent storage class removes no member, and setting storageClassName to ${correction} unblocks the cluster`, async () => {
     const stage = await install();
     setStorageClass(stage.world, "missing");
     await until(stage, () => isBlocked(stage));
@@ -88,7 +88,7 @@ for (const [correction, classes] of [
   });
 }
 
-test("a storage class that runs out of volumes stops the migration, and reverting heals it", async () => {
+test("a storage class migration stops if the new class can't provide volumes, and reverting the class undoes it", async () => {
   const stage = await install();
   const { world } = stage;
   setStorageClass(world, "fast");
@@ -100,7 +100,7 @@ test("a storage class that runs out of volumes stops the migration, and revertin
   await until(stage, () => classesOf(stage) === "standard standard standard");
 });
 
-test("a volume that is lost while its storage class is missing is replaced after the correction", async () => {
+test("a volume that is lost while the spec names a nonexistent storage class is replaced once the spec is corrected", async () => {
   const stage = await install();
   const { world } = stage;
   setStorageClass(world, "missing");
@@ -111,7 +111,7 @@ test("a volume that is lost while its storage class is missing is replaced after
   await until(stage, () => classesOf(stage) === "standard standard standard");
 });
 
-test("without room for an extra member, deleting one claim at a time changes the storage class", async () => {
+test("if no extra pod can be scheduled, the user can change the storage class by deleting one claim at a time", async () => {
   const stage = await install();
   const { kubernetes, store } = stage.world;
   kubernetes.unschedulableFrom = 3;
@@ -125,7 +125,7 @@ test("without room for an extra member, deleting one claim at a time changes the
   await until(stage, () => classesOf(stage) === "fast fast fast");
 });
 
-test("a paused update starts no storage class migration, and finishes only the current member", async () => {
+test("pausing updates keeps a storage class migration from starting, or stops it after the current member", async () => {
   const stage = await install({ updatePolicy: { pause: true } });
   const { world } = stage;
   setStorageClass(world, "fast");

@@ -37,7 +37,7 @@ test("an upgrade of the operator recreates no StatefulSet, and restarts no pod",
 });
 
 for (const unlabelled of ["Secret/demo-auth", "PersistentVolumeClaim/data-demo-1"]) {
-  test(`a StatefulSet is recreated although ${unlabelled} lacks the operator's label`, async () => {
+  test(`a StatefulSet is recreated for larger volumes even if the object ${unlabelled} lacks the operator's label`, async () => {
     const stage = await installed();
     const { world } = stage;
     const { kubernetes } = world;
@@ -70,7 +70,7 @@ test("a StatefulSet that can't be recreated is still scaled and updated", async 
   await stage.settle("the quota is raised");
 });
 
-test("removing spec.image reverts an image that never ran, but keeps one that did", async () => {
+test("removing spec.image rolls back an image that never started, but keeps an image that was rolled out", async () => {
   const stage = await installed();
   const { world } = stage;
   const images = (): readonly string[] => world.view().pods.map(({ image }) => image);

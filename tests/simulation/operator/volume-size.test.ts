@@ -30,7 +30,7 @@ function degradedIn({ world }: Stage): string {
   return `${reason}: ${message}`;
 }
 
-test("a StatefulSet stays until the API server accepts the one with larger volumes", async () => {
+test("to grow volumes, the StatefulSet isn't deleted until the API server would accept its replacement", async () => {
   const stage = await installed();
   const { world } = stage;
   const { kubernetes } = world;

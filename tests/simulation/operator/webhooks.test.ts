@@ -30,7 +30,7 @@ test("a webhook that rewrites the pod template keeps no cluster from updating or
   assert.deepEqual(stage.writes.slice(before), []);
 });
 
-test("manual edits are still reverted after a webhook has changed an object", async () => {
+test("the operator still reverts manual edits to an object that an admission webhook has also changed", async () => {
   const stage = new Stage();
   const { world } = stage;
   mutate(world);

@@ -32,7 +32,7 @@ class Socket implements Channel {
 
   open(accept: ChannelAcceptor): void {
     this.#process.onEnd(() => {
-      // Sometimes the peer isn't notified of the crash, as after a power cut.
+      // When the process dies, usually close the link. Otherwise go silent, as in a power cut.
       if (this.#network.random.chance(0.7)) this.close("the process has ended");
       this.#isClosed = true;
     });

@@ -78,7 +78,7 @@ export class Oracle {
   readonly expired: Set<string> = new Set();
   readonly #state = new ReferenceState();
   readonly #changes: Change[] = [];
-  /** For each key, the highest revision at which clients could already read it. */
+  /** For each key, the highest revision at which a client may already have read it. */
   readonly #closed = new Map<string, number>();
   readonly #writers = new Map<number, number>();
   /** Each request's result, or null if its client was told that it had no effect. */
@@ -164,7 +164,7 @@ export class Oracle {
     if (!page.more && page.groups.length === 0) this.close(interval, revision);
   }
 
-  /** Checks a failed read. At an existing revision, only a compaction may make it fail. */
+  /** Asserts that a read at an existing revision failed only because that was compacted. */
   checkFailure(revision: number, code: string): void {
     const isRight = code === "REVISION_COMPACTED" && revision < this.compactRevision;
     assertProperty(isRight, PROPERTIES.past, () => {

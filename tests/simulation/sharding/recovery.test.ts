@@ -180,7 +180,7 @@ function simulate(random: Random): void {
   const store = new Store(random);
   store.work(random.integer(0, 120));
   store.lost = random.pick([[0], [0], [1], [2], [0, 1], [1, 2], NUMBERS]);
-  // In half of the runs, range copies make no progress, as when a compaction overtakes one.
+  // In half of the runs, copying a range between shards stalls, as after a compaction.
   store.copies = random.chance(0.5);
   const missedMax = random.pick([0, 5, 60]);
   const shards = store.shards.map((shard, number) =>
@@ -200,7 +200,7 @@ function simulate(random: Random): void {
   }
 }
 
-test("a recovery gives each key one owner, and loses only what the survivors have missed", () => {
+test("after shards are recovered, each key belongs to one shard, and only writes that no surviving member had are lost", () => {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     try {
       simulate(new Random(seed));

@@ -77,7 +77,7 @@ export class Requests {
     this.#world = world;
     this.#oracle = world.oracle;
     this.#random = world.random.fork("requests");
-    // A value above 1 KiB is stored in its own row. The largest make a copy take several pages.
+    // Values above 1 KiB get their own rows. The largest make a range move take several batches.
     const hasPages = world.scenario.votersWanted === 1 && this.#random.chance(0.2);
     this.#valueBytes = [ID_BYTES, 100, 1100, hasPages ? 90_000 : 1100];
   }
@@ -186,7 +186,7 @@ export class Requests {
     assertProperty(!isLeft, PROPERTIES.leaseEnds, () => `${key} outlives a revocation`);
   }
 
-  /** Changes a key in a range, either directly or by revoking its lease. */
+  /** Writes to a key range through a client request: changes a key, or revokes a key's lease. */
   async disturb(shards: Shards, range: Interval): Promise<void> {
     const keys = KEYS.filter((key) => hasKey(range, key));
     const lease = keys
@@ -280,7 +280,7 @@ export class Requests {
   }
 
   #condition(key: string): Condition {
-    // Keys ending in 3 are only put if absent, so they often move away and back unchanged.
+    // Write keys ending in 3 only once, so they often return from another shard unchanged.
     if (key.endsWith("3")) return { type: "absent" };
     if (this.#random.chance(0.7)) return { type: "none" };
     const revision = this.#oracle.current(key)?.modRevision;

@@ -153,7 +153,7 @@ export class ShardModel implements StateView, EffectSink {
     return this.#rows((key) => this.#records.get(key)?.lease === id);
   }
 
-  /** Returns a lease. It counts each key as one byte, since no lease nears its size limit here. */
+  /** Returns a lease, with its key count as its size. No test gets near the lease size limit. */
   lease(id: bigint): StoredLease | undefined {
     const lease = this.#leases.get(id);
     return lease && { ...lease, keyBytes: this.leased(id).length };
@@ -184,7 +184,7 @@ export class ShardModel implements StateView, EffectSink {
   }
 
   grantLease(id: bigint, lease: Omit<StoredLease, "keyBytes">): void {
-    // Ends any old lease with this ID first, since another shard's lease may reuse the ID.
+    // End any old lease with this ID first, since a lease from another shard may reuse the ID.
     this.endLease(id);
     this.#leases.set(id, lease);
     if (!isGuest(lease)) this.#setup.oracle.leases.add(id);

@@ -27,11 +27,11 @@ import { Shard, type World } from "./shard.test-kit.ts";
 import { checkOwners } from "./shard-model.test-kit.ts";
 import { Workload } from "./workload.test-kit.ts";
 
-/** Time limit for progress. It exceeds a read's deadline and the pause after a canceled move. */
+/** How long the store may take to progress: over a read's deadline and a canceled move's pause. */
 const PROGRESS_US = 90_000_000;
 const CHECK_US = 50_000;
 const STEPS_MAX = 5_000_000;
-/** The faults that are also injected across shard boundaries. */
+/** The faults that can hit the machines of several shards at once. */
 const STORE_FAULTS: readonly FaultName[] = ["crashAll", "isolate", "split", "oneWay", "cutOff"];
 
 interface CommittedStep {
@@ -132,7 +132,7 @@ export class ShardedSimulation {
       machines[0]?.bootstrap();
     }
     await this.#require("progress", () => this.#shards.every((one) => one.hasConverged));
-    // The store has keys, leases and requests under way when it becomes sharded.
+    // Start the load first, so that the store has keys, leases and requests when it's sharded.
     this.#workload.start();
     await this.#runFor(200_000);
     await this.#requireSuccess(() => this.#workload.configure(this.#shards.length));
@@ -186,7 +186,7 @@ export class ShardedSimulation {
     const shards = this.#shards.slice(0, count);
     await this.#requireSuccess(() => workload.configure(count));
     await this.#require(PROPERTIES.ends, () => this.#haveMovesEnded(shards));
-    // Repeats old steps of moves at the end, when no later move could hide their damage.
+    // Replay old range move commands last, so that no later move can hide any harm that they do.
     for (const one of this.#steps.filter(({ step }) => "move" in step).slice(-30))
       this.#repeat(one);
     await this.#require("progress", () => workload.pending.length === 0);
@@ -231,7 +231,7 @@ export class ShardedSimulation {
     );
   }
 
-  /** Called when a step is committed, before any node has applied it. */
+  /** Called when a sharding command is committed, before any node has applied it. */
   #onStep(shard: Shard, step: ShardStep, hasSucceeded: boolean): void {
     const { queue, random, coverage, trace, oracle } = this.#world;
     if (step.type === "advance" || step.type === "widenLease") return;

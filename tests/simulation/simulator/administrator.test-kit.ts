@@ -78,7 +78,7 @@ export class Administrator {
       return;
     }
     if (members.length < this.#setup.votersWanted) this.#admitOne(members);
-    // Don't remove a member from a cluster that may be about to lose one.
+    // Remove members only while all machines are well, or the cluster could lose two at once.
     if (!this.#setup.machines.every(({ isWell }) => isWell)) return;
     if (members.length > this.#setup.votersWanted) this.#removeOne(members);
     else if (this.#mayDisturb) this.#disturb(members);
@@ -96,7 +96,7 @@ export class Administrator {
     if (machine.incarnation === member.incarnation) machine.join(member.id, members);
   }
 
-  /** Reports whether a member's disk is lost or unusable, so it can't return with the same ID. */
+  /** Reports whether a member's disk is lost or unusable, so that it must be replaced. */
   #isLost({ id, incarnation, name }: Member): boolean {
     const machine = this.#setup.machines.find((candidate) => candidate.name === name);
     if (machine === undefined) return true;

@@ -39,7 +39,7 @@ export interface Found {
   readonly who: string;
 }
 
-/** Compares each key that ever existed with the model, now and at one past revision. */
+/** Checks a replica against the model: every key ever written, now and at one past revision. */
 export function checkState({ reader, summary, who }: Found, model: Model, random: Random): void {
   const { revision, compactRevision } = summary;
   const keys = model.keysEver().map(toKey);
@@ -81,7 +81,7 @@ export interface MachineSetup {
   readonly diskUs: number;
   readonly clockSkew: number;
   readonly wipedKeepTheirId: boolean;
-  /** Checks what a process finds on an intact disk. */
+  /** Checks the stored state that a starting node reads from an undamaged disk. */
   readonly checkState: (found: Found, random: Random) => void;
   /** Creates the node's router and shard logic. Set only in a sharded store. */
   readonly createShards?: (nodeProcess: NodeProcess) => Shards;
@@ -139,7 +139,7 @@ export class Machine {
   get hasRot(): boolean {
     return this.#disk.hasRot;
   }
-  /** The machine's incarnation ID, which changes with each wipe. */
+  /** The ID of the machine's data directory, which changes whenever its disk is wiped. */
   get incarnation(): Incarnation {
     return this.#incarnation;
   }
@@ -228,7 +228,7 @@ export class Machine {
     this.#disk = this.#createDisk();
   }
 
-  /** Marks the disk as corrupt. That may crash the process, but must cause nothing worse. */
+  /** Notes that a fault has corrupted the disk, so the test tolerates this process crashing. */
   damaged(): void {
     this.#isDamaged = true;
   }

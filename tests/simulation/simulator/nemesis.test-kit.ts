@@ -250,7 +250,7 @@ export class Nemesis {
     machine.damaged();
     if (fault === "flipBit") machine.disk.flipBit();
     if (fault === "misdirect") machine.disk.misdirectNextWrite();
-    // A read or a repair finds a corrupt row, so this fault needs no crash.
+    // Corrupt a row without crashing the machine, because a running node finds such damage.
     if (fault === "corruptState") return machine.disk.corruptState();
     const { queue, random } = this.#setup;
     // Crashes the machine soon, so that the restart reads the damaged data.

@@ -228,7 +228,7 @@ export class Network {
     return readPeerMessage(message.type, body, direction);
   }
 
-  /** Encodes and decodes the start of a snapshot with the codec of the real transport. */
+  /** Passes a snapshot transfer's first message through the real encoder and decoder. */
   carryBegin(begin: SnapshotBegin): SnapshotBegin {
     const { writeSnapshotBegin, readSnapshotBegin } = this.#codec;
     return readSnapshotBegin(encoded(this.#codec, (out) => writeSnapshotBegin(out, begin)));

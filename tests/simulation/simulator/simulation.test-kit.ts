@@ -74,7 +74,7 @@ export class Simulation {
   #violation: Violation | null = null;
   #steps = 0;
 
-  /** @param releases the releases that replace `system` in the first round, machine by machine */
+  /** Sets up a run. `releases` are code versions that the machines upgrade to, one by one. */
   constructor(
     system: System,
     seed: number,
@@ -211,12 +211,12 @@ export class Simulation {
 
   /** Returns the fewest voters that any node may assume, since uncommitted removals count too. */
   #fewestVoters(committed: number): number {
-    // A leader may still accept a removal that is in flight, so assume one voter fewer.
+    // While a membership change is in flight, assume one voter fewer, as it may be a removal.
     if (this.#administrator.isBusy) return committed - 1;
     const counts = this.#machines.map(({ nodeId, nodeProcess }) => {
       if (nodeId === null) return committed;
       const members = nodeProcess?.watch.status?.configuration.members;
-      // A node that is down may have a removal in its log, so assume one voter fewer.
+      // A node that is down may have logged a member's removal, so assume one voter fewer.
       return members?.filter(({ role }) => role === "voter").length ?? committed - 1;
     });
     return Math.min(committed, ...counts.filter((count) => count > 0));
@@ -248,7 +248,7 @@ export class Simulation {
     this.#coverage.count("runs that converged");
   }
 
-  /** Runs until `isReached` or for `spanUs`. @returns whether it was reached */
+  /** Simulates until `isReached` is true, for at most `spanUs`. Returns whether it became true. */
   async #runUntil(spanUs: number, isReached: () => boolean): Promise<boolean> {
     const endUs = this.#queue.nowUs + spanUs;
     let checkAtUs = this.#queue.nowUs;
@@ -258,7 +258,7 @@ export class Simulation {
       this.#queue.step();
       this.#steps += 1;
       if (this.#steps > STEPS_MAX) throw new Violation("bounded work", `${STEPS_MAX} steps`);
-      // Lets the promises that this event has settled continue before the next event.
+      // Yield, so that promise callbacks triggered by this event run before the next event.
       await undefined;
       await undefined;
       await undefined;

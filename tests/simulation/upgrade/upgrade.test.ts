@@ -18,7 +18,7 @@ import {
 
 const SEEDS = isLong ? 3 : 1;
 const PEACE = { votersWanted: 3, machines: 3, faults: [], churnEveryUs: 0 } as const;
-/** No fault replaces a member, since a new one must support the cluster's feature version. */
+/** The faults. None replaces a member, as a joining node needs the cluster's feature version. */
 const FAULTS: Partial<Scenario> = {
   ...PEACE,
   faults: ["crash", "pause", "isolate", "split", "oneWay", "stall", "slowDisk", "storm"],
@@ -50,7 +50,7 @@ test("a release that writes new commands too early stops old nodes with an upgra
   assert.doesNotMatch(violation.message, /CORRUPT|remove the member/);
 });
 
-test("a record format that changes node by node is detected as a state mismatch", async () => {
+test("the simulation detects diverging replicas if upgraded nodes write a new record format before the others", async () => {
   const releases = [await load(hastyRecords)];
   const { violation } = await new Simulation(shipped, 1, PEACE, releases).run();
   assert.equal(violation?.property, "same state");

@@ -27,7 +27,7 @@ export interface Measurement {
   readonly apiServerCores: number;
   /** The CPU cores that the store's three members use together. */
   readonly storeCores: number;
-  /** The resident memory of the largest member. */
+  /** The highest resident memory of any member, in MiB. */
   readonly memoryMiB: number;
   /** The mean disk usage of the members. */
   readonly diskMiB: number;

@@ -43,7 +43,7 @@ export class Recorder implements Disposable {
     clearInterval(this.#timer);
   }
 
-  /** Starts recording a step. Returns a function that ends the step. */
+  /** Starts measuring one phase of the test. Returns a function that ends the measurement. */
   begin(number: number, name: string): (outcome: Outcome) => Promise<void> {
     const { latencies } = this.#site.load;
     const [minute, sample, put] = [this.#minute, this.#samples.length, latencies.length];

@@ -9,7 +9,7 @@ import { forEachAtMost } from "../../integration/harness/polling.test-kit.ts";
 import { KEYS, keyOf, VALUE_BYTES } from "./dataset.test-kit.ts";
 
 export const PUTS_PER_SECOND = 100;
-/** Requests are sent in bursts, so that the store batches them and leaves CPU for the steps. */
+/** Requests per burst. The store batches a burst, which leaves CPU for the measured work. */
 const BURST = 20;
 /** The step between written keys. It's a prime, so that its multiples reach every key once. */
 const STRIDE = 15_485_863;

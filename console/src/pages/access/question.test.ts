@@ -30,7 +30,7 @@ test("an access query can be recovered from its request path", () => {
   }
 });
 
-test("the access page's headline gives the query's result, or else the most severe problem", () => {
+test("the access page's headline summarizes the user's permission query, or without one the worst policy problem", () => {
   assert.equal(sentenceOf("verb=write&key=a", policy), "1 policy allows writing a");
   assert.equal(sentenceOf("verb=read&key=a"), "No policies allow reading a");
   assert.equal(sentenceOf("verb=read&key=a", dead), "No policies allow reading a");

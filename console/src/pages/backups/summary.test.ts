@@ -30,7 +30,7 @@ test("the backups page's headline calls a time restorable only if the archive is
   ]);
 });
 
-test("a demotion is shown even if backups are off", () => {
+test("the backups page shows that the store is demoted to read-only even if continuous backups are off", () => {
   assert.deepEqual(judge({ isEnabled: false, hasKeyRecovery: false, demotedAt: 0 }), [
     "warn: Continuous backups are off",
     "The store is demoted",

@@ -110,8 +110,8 @@ export interface Tenure {
 }
 
 /**
- * Combines the members' views of the leadership. A tenure begins when the first member learns of a
- * term's leader, and ends when the next one begins or a member reports that there is no leader.
+ * Returns the periods of leadership, merged from all members' reports. One begins when any member
+ * learns of a term's leader, and ends with the next one or when a member reports no leader.
  */
 export function tenuresOf(members: readonly MemberHistory[], nowMs: number): readonly Tenure[] {
   const terms = new Map<number, LeaderChange>();

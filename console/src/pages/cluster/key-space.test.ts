@@ -11,7 +11,7 @@ function bar(...ranges: readonly ShardRange[]): readonly string[] {
   );
 }
 
-test("the moving range has its own segment before, during and after it changes shards", () => {
+test("the key space chart shows a key range as its own segment throughout its move to another shard", () => {
   const expected = ['start to "b/": 0', '"b/" to "b0": moving', '"b0" to end: 0'];
   const [before, after] = [rangeOf("", "b/", 0), rangeOf("b0", null, 0)];
   assert.deepEqual(bar(rangeOf("", null, 0)), expected);

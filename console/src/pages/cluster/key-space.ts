@@ -25,7 +25,7 @@ export function segmentsOf({ ranges, move }: Pick<ShardsResponse, "ranges" | "mo
       ...(orderOf(range.start) < start ? [{ ...range, end: move.start }] : []),
       ...(move.end !== null && end < orderOf(range.end) ? [{ ...range, start: move.end }] : []),
     ];
-    // Splits the size of the range's unmoved parts evenly, because only their total is known.
+    // Estimate the sizes of the range's parts that aren't moving, by splitting their total evenly.
     const bytes = Math.max(0, range.bytes - move.totalBytes) / parts.length;
     return parts.map((part) => ({ ...part, bytes }));
   });

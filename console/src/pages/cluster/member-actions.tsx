@@ -36,7 +36,7 @@ function remove(name: string): Promise<unknown> {
 
 function HandOver({ member, onDone }: { member: MemberRow; onDone: () => void }): JSX.Element {
   const { name, role } = member;
-  // Remembers the role at opening, so that an election can't reverse what the button does.
+  // Keep the role from when the dialog opened, so an election can't flip the button's action.
   const [isLeader] = useState(role === "Leader");
   return (
     <Dialog

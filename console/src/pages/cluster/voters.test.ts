@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { describeSpare, nextName } from "./voters.ts";
 
-test("a new member gets the next free number", () => {
+test("the suggested name for a new member is numbered one higher than the existing members' names", () => {
   assert.equal(nextName(["node-1", "node-10", "node-2"]), "node-11");
   assert.equal(nextName(["prod-0", "other"]), "prod-1");
   assert.equal(nextName(["a"]), "node-1");

@@ -50,7 +50,7 @@ function toOperation(line: string): BatchOperation | null {
   const fields = parseFields(line);
   const { type, key, keyBase64, value, valueBase64 } = fields;
   const name = readBytes(key, keyBase64);
-  // An unknown field could be a condition, so it must not be ignored.
+  // Reject a line with an unknown field, which could be a condition that must not be ignored.
   if (name === null || name === "" || Object.keys(fields).some((it) => !known.has(it))) return null;
   if (type === "delete" && value === undefined && valueBase64 === undefined) {
     return { type, ...toJsonKey(name) };

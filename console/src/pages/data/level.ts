@@ -1,6 +1,6 @@
 /**
- * One directory as it's shown: loads page after page as the user scrolls, and follows its changes.
- * All pages are of one revision, and changes begin right after it, so that nothing is missed.
+ * The list of keys in one directory. It loads pages as the user scrolls, and watches for changes.
+ * All pages are read at one revision and the watch starts right after it, so no change is missed.
  */
 import type { ListPage, WatchedChange } from "@kvcluster/protocol";
 import { computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
@@ -55,7 +55,7 @@ export class Level {
   #isLoading = false;
   #gathered: WatchedChange[] = [];
   #gatheredAt = new Map<ByteString, number>();
-  /** Changes to apply to later pages, by key, because pages are read at an older revision. */
+  /** Watched changes to keys that aren't loaded yet. They're applied when their page loads. */
   readonly #ahead = new Map<ByteString, WatchedChange>();
 
   constructor(options: LevelOptions) {
@@ -133,7 +133,7 @@ export class Level {
     this.#forgetShown();
   }
 
-  /** Drops the buffered changes for rows that are loaded, and keeps those for later pages. */
+  /** Drops buffered watch changes for the rows already loaded. Keeps those for later pages. */
   #forgetShown(): void {
     const { rows, isComplete } = this.state.value;
     const last = rows.at(-1)?.id ?? "";

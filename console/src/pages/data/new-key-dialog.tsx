@@ -17,7 +17,7 @@ export function NewKeyDialog({ prefix, onClose }: NewKeyDialogProps): JSX.Elemen
   const name = useSignal(toText(prefix) ?? "");
   const value = useSignal("");
   const field = useRef<HTMLInputElement>(null);
-  // Focuses the key field, as the dialog would focus its first button or select the prefix.
+  // Focus the key field with the cursor at its end, overriding the dialog's default focus.
   useEffect(() => {
     field.current?.focus();
     field.current?.setSelectionRange(name.value.length, name.value.length);

@@ -14,7 +14,7 @@ import type { BrowserView } from "./view.ts";
 
 interface SliderProps {
   readonly count: number;
-  /** The compared versions' positions on the timeline, counted from the oldest version. */
+  /** The slider positions of the two versions being compared, counted from the oldest version. */
   readonly from: number;
   readonly to: number;
   readonly nameOf: (view: number) => string;
@@ -73,7 +73,7 @@ export function TimeTravel({ view, name, latest, onChanged }: TimeTravelProps): 
   useEffect(() => {
     chosen.value = null;
   }, [chosen, latest]);
-  // The selected versions are indexed from the newest, because older ones may still be loading.
+  // Index the two compared versions from the newest, as older ones may still be loading.
   const [fromAge, toAge] = chosen.value ?? [1, 0];
   const before = versions[fromAge];
   const after = versions[toAge];

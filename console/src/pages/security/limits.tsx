@@ -20,7 +20,7 @@ function formatOf(name: ClientLimitName): (value: number) => string {
 
 function Cell({ name, use }: { name: ClientLimitName; use: Use | undefined }): JSX.Element {
   const format = formatOf(name);
-  // Cells without a limit are hidden on phones, to save space.
+  // Show a dash if there is no limit. Phones hide such cells to save space.
   if (use === undefined) return <td class="num dim unlimited">–</td>;
   return (
     <td class="num" data-l={titles[name]}>

@@ -84,7 +84,7 @@ async function moveLeader(
   return { header: headerOf(call) };
 }
 
-/** Hashes everything that this node has applied. */
+/** Implements etcd's `Maintenance/Hash`: returns the hash of this node's applied state. */
 function hash(_: unknown, call: Call) {
   const found = call.service.maintenance.hash(callerOf(call));
   return { header: headerOf(call), hash: Number.parseInt(found.hash, 16) };

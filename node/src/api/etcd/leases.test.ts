@@ -19,7 +19,7 @@ import { until } from "../../../testing/api/http/api.ts";
 import { ISSUER } from "../../../testing/auth/auth.ts";
 import { inBatches } from "./leases.ts";
 
-test("inBatches keeps the order and the batch limit, and ends with its source's error", async () => {
+test("inBatches groups a stream's items in order into batches of limited size, and rethrows the stream's error", async () => {
   let produced = 0;
   async function* source(): AsyncGenerator<number> {
     for (; produced < 10; produced += 1) yield produced;

@@ -36,7 +36,7 @@ import { fromInt64, toHeader, toInt64, toKeyValue } from "./keys.ts";
 /** TTL of the lease that is created for a lock or election call without one, as in etcd. */
 const DEFAULT_TTL_MS = 60_000;
 
-/** Returns a header builder. It doesn't recheck the token, as the call has taken effect by then. */
+/** Returns a response header builder. It skips the token check, as the call already ran. */
 function headersOf(call: Call): (revision: number) => ResponseHeader {
   const caller = callerOf(call);
   return (revision) => toHeader({ ...call.service.gate.positionFor(caller), revision });

@@ -56,7 +56,7 @@ test("a revision of 18 MB arrives as one response, with one event in memory", as
   assert.deepEqual(later.sort(), [0, 1]);
 });
 
-test("a compaction in the middle of a long response resets the call", async (t) => {
+test("a watch's gRPC stream is reset if its revision is compacted while a large response is partly sent", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   const { call, request } = await watchDeletion(etcd, 4, "1".repeat(VALUE_BYTES));
   await call.send(request).next();

@@ -47,7 +47,7 @@ async function deleteAll(etcd: TestEtcd): Promise<bigint> {
 
 async function heapBytes(): Promise<number> {
   setFlagsFromString("--expose-gc");
-  // The test runner releases a promise only one turn after its garbage collection, so repeat.
+  // Collect garbage three times: the test runner releases a promise only a turn after that.
   for (let round = 0; round < 3; round += 1) {
     await turn();
     runInNewContext("gc")();
@@ -55,7 +55,7 @@ async function heapBytes(): Promise<number> {
   return process.memoryUsage().heapUsed;
 }
 
-test("watches share read barriers, and take no more heap than the budget charges", async (t) => {
+test("opening many watches shares ReadIndex requests, and uses less heap than is reserved for them", async (t) => {
   await using etcd = await start();
   const count = 10_000;
   const open = async (name: string) => {
@@ -99,7 +99,7 @@ test("watches that resume together share the reads of the history", async (t) =>
 });
 
 for (const fragment of [false, true]) {
-  test(`a revision that takes many reads is delivered whole, with fragment=${fragment}`, async (t) => {
+  test(`a watch delivers every event of a revision that is too large for one read, with fragment=${fragment}`, async (t) => {
     await using etcd = await start();
     await putAll(etcd);
     const from = (startRevision: bigint) =>

@@ -117,7 +117,7 @@ test("when a node serves every third page of a list, computing the totals scans 
   assert.equal(await countFrom(7), keys.length - 7, "another client is further behind");
 });
 
-test("a count during an import doesn't affect later counts of that revision", async () => {
+test("a key count taken during an import isn't reused after more keys are imported at the same revision", async () => {
   await using etcd = await makeEtcd();
   let sequence = 0n;
   const apply = (step: ImportRequest["step"]) => {
@@ -172,7 +172,7 @@ test("concurrent sorts queue for memory instead of reading their ranges many tim
   assert.ok(passes <= 4, `${passes} passes for each sort`);
 });
 
-test("a sort that lacks memory only because of other requests can be retried", async () => {
+test("a sorted range request fails with a retryable error if other requests have used up the memory that it needs", async () => {
   await using etcd = await withSmallKeys();
   const { transactions } = etcd.service.memory;
   transactions.overdraw(null, BUDGET_BYTES);
@@ -181,7 +181,7 @@ test("a sort that lacks memory only because of other requests can be retried", a
   await assert.rejects(list(etcd, { sortTarget: Target.CREATE }), /too many requests/);
 });
 
-test("a committed delete waits for memory for its response instead of failing", async (t) => {
+test("a committed delete waits for memory to return the previous values, instead of failing", async (t) => {
   await using etcd = await filled();
   const { responses } = etcd.service.memory;
   const other = { issuer: "", subject: "other" };

@@ -107,8 +107,8 @@ async function select(query: RangeQuery, consistency: Consistency, call: Call) {
       ? await gate.newestPositionFor(caller)
       : gate.positionFor(caller);
   const selection = await keys.select(caller, query, consistency);
-  // The header has the revision that was read, because clients start watches from it. A read of a
-  // past revision reports the store's current revision instead.
+  // A response's header has the revision that was read, because clients start watches from it. A
+  // read of a past revision reports the store's current revision instead.
   const header = async (): Promise<ResponseHeader> => {
     const read = await selection.revision();
     return toHeader({ ...position, revision: isPast ? await selection.latestRevision() : 0 }, read);
@@ -131,8 +131,8 @@ async function range(request: RangeRequest, call: Call): Promise<Uint8Array | La
       stale: consistency.stale,
     });
     if (found !== null) return encodeGet(position, revision, { key, found, keysOnly });
-    // The key is missing, and the revision reported for that may be too low. Repeat the read as a
-    // range. It can be local, since the first read has made this node current enough.
+    // The key wasn't found, and that result's revision may be too low. Repeat the read as a range
+    // read. It can be local, since the first read has made this node current enough.
     consistency = { revision: null, stale: { maxAgeMs: null } };
   }
   const { selection, header } = await select(query, consistency, call);
@@ -165,7 +165,7 @@ async function streamRange(
       return { kvs: keys.map((key) => toKeyValue(key, query.keysOnly)), bytes };
     });
     type Page = { kvs: RangeResponse["kvs"]; readonly bytes: number };
-    // Sends a page. Its keys and memory are released first, as `send` accounts for the message.
+    // Sends a page of keys. It frees the page's memory reservation first, as `send` makes its own.
     const sendPage = (page: Page, rest: Omit<RangeResponse, "kvs">): Promise<void> => {
       const { kvs } = page;
       page.kvs = [];
@@ -188,7 +188,7 @@ const reads = { access: "read", holds: "values" } as const;
 
 export const rangeMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.KV/Range": unary([RangeRequest, RangeResponse], range, reads),
-  // Only the responses are streamed, and the call isn't open-ended: it ends after the last page.
+  // RangeStream takes one request, streams its response in pages, and ends after the last.
   "/etcdserverpb.KV/RangeStream": streaming([RangeRequest, RangeStreamResponse], streamRange, {
     ...reads,
     streams: "responses",

@@ -28,7 +28,7 @@ function drawKey(): KeyOfRange {
   return { key: Buffer.alloc(1 + drawNumber(12), "key"), metadata, value: () => value };
 }
 
-test("random responses match the general codec's bytes, even after a failed encoding", () => {
+test("the specialized response encoders produce the same bytes as the generic protobuf codec, even after an error", () => {
   for (let round = 0; round < (isLong ? 2000 : 300); round += 1) {
     const revision = drawNumber();
     const clusterId = drawNumber().toString(16).padEnd(32, "0");

@@ -178,6 +178,6 @@ export function encodeGet(
 export function encodeKeyValues(keys: readonly KeyOfRange[], keysOnly: boolean): Uint8Array {
   out.reset();
   for (const one of keys) writeKeyValue(one.key, one, keysOnly);
-  // A response can have thousands of parts, so each must keep only its own bytes alive.
+  // Copy into an exact-size buffer. Thousands of pooled ones would keep too much memory alive.
   return out.finish(Buffer.allocUnsafeSlow);
 }

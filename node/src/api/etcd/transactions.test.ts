@@ -43,7 +43,7 @@ async function readAll(etcd: TestEtcd): Promise<readonly string[]> {
   );
 }
 
-test("until the first change, a transaction's responses have the previous revision", async () => {
+test("a transaction's operations report the old revision before its first write, and the new revision from then on", async () => {
   await using etcd = await makeEtcd();
   const { header: first } = await transact(etcd, { success: [put("a", "1")] });
   const old = first?.revision ?? 0n;
@@ -80,7 +80,7 @@ test("a put in a transaction keeps the value or the lease of a key that exists",
   assert.deepEqual(await readAll(etcd), before);
 });
 
-test("a put that keeps the existing value also keeps one that its node hadn't applied yet", async () => {
+test("a put with ignoreValue keeps the latest value, even if that value was written while the put was in progress", async () => {
   await using etcd = await makeEtcd();
   const { memory } = etcd.node;
   const large = "x".repeat(5000);
@@ -107,7 +107,7 @@ test("a transaction needs only the leases of the branch that is executed", async
   );
 });
 
-test("a transaction's read of a past revision sees no later write, and an invalid one changes nothing", async () => {
+test("a transaction can read a past revision, and one that reads a future revision fails without writing", async () => {
   await using etcd = await makeEtcd();
   const revision = (await transact(etcd, { success: [put("a", "1")] })).header?.revision ?? 0n;
   await transact(etcd, { success: [put("a", "2")] });

@@ -1,4 +1,4 @@
-/** Txn, Put, DeleteRange and Compact. All but the last are transactions of the service. */
+/** etcd's Txn, Put, DeleteRange and Compact methods. The first three all run as transactions. */
 
 import {
   CompactionRequest,
@@ -145,7 +145,7 @@ const FIELDS = { range: 1, put: 2, delete: 3, transaction: 4, responses: 3 } as 
 class ResultEncoder {
   readonly #response: LargeResponse;
   readonly #revision: number;
-  /** True until an operation changes the store. Earlier ones report the previous revision. */
+  /** True before the transaction's first change. Results until then report the old revision. */
   #isBeforeChange: boolean;
 
   constructor(response: LargeResponse, { revision, results }: TransactionResult<LazyResult>) {

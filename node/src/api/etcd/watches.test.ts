@@ -53,8 +53,8 @@ test("an invalid watch request is rejected, and the stream's other watches conti
   assert.equal((await call.send(watchOf("a", "")).next())?.watchId, 0n);
 });
 
-// Clients join the parts of a revision, and start over if a response for another watch arrives.
-test("no other watch begins between the parts of a revision", async () => {
+// etcd's clients drop a partly received revision if a response for another watch interrupts it.
+test("a stream sends nothing for a new watch between the fragments of another watch's large revision", async () => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   for (const key of ["a1", "a2", "a3"]) await put(etcd, key, "1".repeat(700_000));
   const removal = etcd.call("etcdserverpb.KV/DeleteRange", [

@@ -48,7 +48,7 @@ const UNRESERVED_BYTES_MAX = 8_192;
 const MESSAGE_BYTES_MAX = 2 ** 31 - 1;
 /** The ID in the response to a rejected create request. */
 const NO_WATCH = -1n;
-/** The ID in the response to a progress request. */
+/** The watch ID in the response to a progress request, which stands for all watches. */
 const ALL_WATCHES = -1n;
 
 const CACHED_EVENTS_MAX = 256;
@@ -91,7 +91,7 @@ function bytesOf({ kv, prevKv }: Event): number {
   );
 }
 
-/** Appends the event for a change. See `WatchEncoder.addEvent`. */
+/** Appends a change to `events` as an etcd watch event, and returns the event's size. */
 async function addEvent(events: Event[], change: Change, withPrevious: boolean): Promise<number> {
   const cache = withPrevious ? cacheWithPrevious : cacheWithoutPrevious;
   const reading = cache.get(change) ?? toEvent(change, withPrevious);
@@ -236,15 +236,15 @@ class WatchCall {
     this.#created = Promise.allSettled([opening, this.#created])
       .then(async () => {
         const opened = await opening.catch((error: unknown) => {
-          // Cancel only this watch. If the stream ended, its client would repeat the request, and
-          // interrupt its watches on other shards each time.
+          // If a shard is unavailable, cancel only this watch. Ending the stream would make the
+          // client retry, and interrupt its watches on other shards each time.
           if (codeOf(error) !== "SHARD_UNAVAILABLE" || this.#watches.size === 0) throw error;
           return toGrpcError(error, false).message;
         });
         await tasks.run(() => this.#confirm(opened, request));
       })
       .catch((error: unknown) => {
-        // End the stream, or the client would match a later response to this failed request.
+        // If creating a watch fails, end the stream: clients match responses to requests by order.
         this.#outcome.reject(error);
         this.#stream.close();
       })
@@ -315,7 +315,7 @@ class WatchCall {
     return this.#stream.inOrder(async () => await this.#call.service.scheduler.sends.run(send));
   }
 
-  /** Reports a watch's failure to its client. See `WatchEncoder.sendFailure`. */
+  /** Tells the client that a watch is canceled, or rethrows an error that ends the stream. */
   async sendFailure(id: bigint, error: unknown): Promise<void> {
     if (!(error instanceof ApiError && endsWatch.has(error.code))) throw error;
     this.#watches.delete(id);
@@ -362,7 +362,7 @@ class WatchCall {
       });
       if (bytesLeft !== 0) throw new Error("a compaction has removed a previous value");
     } catch (error) {
-      // Reset the call. The client discards the partial message, and resumes at the same revision.
+      // Abort the call, so that the client discards the partial message and rereads its revision.
       client.destroy();
       throw error;
     }
@@ -386,7 +386,7 @@ class WatchCall {
 export const watchMethods: Methods = {
   "/etcdserverpb.Watch/Watch": streaming(
     [WatchRequest, WatchResponse],
-    // Don't use `send`: watches do their own rate limiting and authorization, to keep event order.
+    // Watches bypass `send`, and rate-limit and authorize by themselves to keep events in order.
     (requests, _send, call) => new WatchCall(call).serve(requests),
     // As in etcd, a missing permission cancels a watch, not its stream.
     { access: "token", holds: "keys", streams: "both", isOpenEnded: true },

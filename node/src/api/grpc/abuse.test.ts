@@ -84,7 +84,7 @@ test("a call that its client cancels isn't treated as a server error", async () 
   assert.deepEqual(errorsOf(etcd), []);
 });
 
-test("a lock waiter that cancels its call leaves the queue, unless it calls again", async () => {
+test("a client that cancels its Lock call leaves the lock's queue, unless it repeats the call with the same lease", async () => {
   await using etcd = await makeEtcd();
   const lockAs = (lease: bigint) => {
     const call = etcd.call("v3lockpb.Lock/Lock", [LockRequest, LockResponse]);
@@ -211,7 +211,7 @@ test("a watch that opens after its stream has failed is closed again", async () 
   assert.equal(service.watches.count, 0);
 });
 
-test("a watch keeps only a small buffer of its create request in memory", async (t) => {
+test("a watch doesn't keep a buffer larger than its create request, and an oversized create request is rejected", async (t) => {
   await using etcd = await makeEtcd();
   const opened = t.mock.method(etcd.service.watches, "open").mock;
   const request = WatchRequest.encode(watchOf("a", ""));
@@ -285,11 +285,11 @@ test("a removed node closes its connections, so that clients move to other nodes
   await assert.rejects(put(etcd, "a", ""), /^Error: 14: etcdserver: server stopped$/);
   for (let i = 0; i < 100; i += 1) await turn();
   etcd.node.phaseNow = "serving";
-  // The connection takes no more calls.
+  // The drained connection must reject new calls, although the node is serving again.
   await assert.rejects(async () => await put(etcd, "a", ""), { code: /^ERR_HTTP2_/ });
 });
 
-test("connections are accepted only once the node has been ready", async (t) => {
+test("the gRPC server refuses connections until the node first becomes ready, and accepts them from then on", async (t) => {
   await using api = await makeApi();
   const server = makeServer(api);
   t.after(() => server.close());

@@ -27,7 +27,7 @@ function percentEncode(text: string): string {
 
 export interface Intake {
   readonly messageBytesMax: number;
-  /** The call's admission record, which is charged for each message until the next arrives. */
+  /** The admitted call, whose memory budget pays for each message until the next one arrives. */
   readonly admitted: AdmittedCall;
   /** Time limit for receiving a message. */
   readonly bodyMs: number;
@@ -52,7 +52,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   #isReleased = false;
   #isEnded = false;
   #reading: PromiseWithResolvers<Uint8Array | null> | null = null;
-  /** Resolves when the stream takes output again. Hundreds of watches may wait for that. */
+  /** Resolves when the stream can be written to again. All waiting watches share it. */
   #draining: PromiseWithResolvers<void> | null = null;
   #leaving: PromiseWithResolvers<void> | null = null;
 
@@ -67,7 +67,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   }
 
   read(): Promise<Uint8Array | null> {
-    // Keep charging a large previous message to the budget, since the handler may still use it.
+    // Keep the previous message's memory reserved if it's large: the handler may still use it.
     const lastBytes = this.#lastBytes > SMALL_MESSAGE_BYTES ? this.#lastBytes : 0;
     this.admitted.keepRequest(this.#reader.pendingBytes + lastBytes);
     this.#receivingMs = 0;
@@ -191,7 +191,7 @@ export abstract class CallStream implements StreamListener, Messages, Client {
   }
 }
 
-/** A call in gRPC's own format. */
+/** A call that uses binary gRPC framing, as opposed to the JSON gateway. */
 export class GrpcCall extends CallStream {
   readonly #stream: ServerStream;
   readonly #reader: MessageReader;

@@ -255,7 +255,7 @@ test("a put can keep the existing value or lease", async () => {
   await assert.rejects(put(etcd, missing), /^Error: 3: etcdserver: key not found$/);
 });
 
-test("a missing lease yields a normal response instead of an error", async () => {
+test("as in etcd, a keep-alive for a lease that doesn't exist returns a TTL of 0 instead of an error", async () => {
   await using etcd = await makeEtcd();
   const lease = "etcdserverpb.Lease";
   const granted = await etcd.ask(
@@ -286,7 +286,7 @@ test("a missing lease yields a normal response instead of an error", async () =>
   assert.equal(found.TTL, -1n);
 });
 
-test("watches share a stream, and one progress response covers all of them", async () => {
+test("several watches can share one gRPC stream, and one progress response covers all of them", async () => {
   await using etcd = await makeEtcd();
   const call = etcd.call("etcdserverpb.Watch/Watch", [WatchRequest, WatchResponse]);
   const first = await call.send(watchOf("a", "b", { prevKv: true })).next();
@@ -313,7 +313,7 @@ test("watches share a stream, and one progress response covers all of them", asy
   assert.equal((await call.ended).status, 0);
 });
 
-test("a request for a compacted revision is rejected with the oldest remaining revision", async () => {
+test("a read or a watch at a compacted revision fails with etcd's compaction error", async () => {
   await using etcd = await makeEtcd();
   let revision = 0n;
   for (const value of "1234") {

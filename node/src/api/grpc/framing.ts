@@ -25,7 +25,7 @@ export abstract class DelimitedReader {
   /** Size of the next message with its prefix, or 0 until that is known. */
   #wanted = 0;
 
-  /** @param prefixBytes the size of the prefix before each message, which isn't part of it */
+  /** Creates a message reader. @param prefixBytes the size of each message's length prefix */
   constructor(prefixBytes: number) {
     this.#prefixBytes = prefixBytes;
   }
@@ -88,7 +88,7 @@ export class MessageReader extends DelimitedReader {
   readonly #encoding: string;
 
   /**
-   * @param bytesMax of one message, both compressed and decompressed
+   * Creates a reader of gRPC messages, each at most `bytesMax` both compressed and decompressed.
    * @param encoding the request's `grpc-encoding`
    */
   constructor(bytesMax: number, encoding = "identity") {

@@ -52,10 +52,10 @@ async function openStreams(etcd: TestEtcd, call: TestEtcd["call"]): Promise<Prom
 
 for (const [needsLeader, text] of [
   [true, /^etcdserver: no leader$/],
-  // With etcd's error text, the Go client would drop the watch instead of resuming it elsewhere.
+  // Avoid etcd's error text here: the Go client would drop the watch instead of resuming it.
   [false, /^kvcluster: STALENESS_EXCEEDED/],
 ] as const) {
-  test(`all streams end on a node that is cut off (hasleader: ${needsLeader})`, async () => {
+  test(`all gRPC streams end on a node that has been without a leader for too long (client requires a leader: ${needsLeader})`, async () => {
     await using etcd = await makeEtcd(...flags);
     const client = etcd.connect({ needsLeader });
     const ends = await openStreams(etcd, client.call);
@@ -78,7 +78,7 @@ for (const [needsLeader, text] of [
   });
 }
 
-test("a node without a leader rejects even a serializable call at once if it has hasleader", async () => {
+test("a node without a leader rejects even a serializable read if the client sent etcd's \"hasleader\" metadata", async () => {
   await using etcd = await makeEtcd();
   etcd.node.memory.hasLeader = false;
   const get = (call: TestEtcd["call"]) =>
@@ -92,7 +92,7 @@ test("a node without a leader rejects even a serializable call at once if it has
   lenient.disconnect();
 });
 
-test("a node that is cut off accepts its first connection, for serializable reads", async (t) => {
+test("a node that starts without reaching a leader eventually accepts gRPC connections, for serializable reads", async (t) => {
   await using api = await makeApi(...flags);
   const problem = t.mock.method(api.setup.service.freshness, "problem");
   Object.assign(api.node.memory, { ready: false, hasLeader: false, staleness: AGE_MS_MAX + 1 });

@@ -110,7 +110,7 @@ export class GrpcServer {
     this.#setup = { ...setup, log: limitErrorLines(setup.log) };
     this.#methods = new Map(Object.entries(withReflection(setup.methods)));
     this.#stopMonitor = service.freshness.monitor((problem) => {
-      // Accept connections from now on, since even a stale node serves serializable reads.
+      // Start accepting connections, since even an outdated node can serve serializable reads.
       this.#hasBegun = true;
       for (const [messages, request] of this.#streams) {
         const { status, message } = this.#statusOf(problem, request);
@@ -122,7 +122,7 @@ export class GrpcServer {
       headerNames,
       frames: service.scheduler.frames,
       connections: service.connections,
-      // Like etcd, wait until ready: clients send calls to any node that accepts connections.
+      // Like etcd, accept connections only once ready, as clients use any node that accepts.
       acceptsConnections: () => {
         this.#hasBegun ||= service.health.check("/readyz", false).status === 200;
         // A removed or corrupt node refuses connections, as only that makes Patroni change nodes.
@@ -258,7 +258,7 @@ export class GrpcServer {
     }
   }
 
-  /** Whether the client sent `hasleader` to a node that knows no leader. */
+  /** Whether the client requires a leader (etcd's `hasleader`), but this node knows none. */
   #lacksLeader({ needsLeader }: Request): boolean {
     return needsLeader && this.#setup.service.freshness.isLeaderless;
   }

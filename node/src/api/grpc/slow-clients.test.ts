@@ -40,7 +40,7 @@ test("a slow client still receives the responses that were sent before its call 
   for (const key of ["a", "quiet"]) await call.send(watchOf(key, "")).next();
   // Write more than fits in the client's flow control window.
   for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(40_000));
-  // The node is cut off, which ends the call.
+  // Simulate that the node has lost its leader for a minute, which ends the watch stream.
   Object.assign(etcd.node.memory, { hasLeader: false, staleness: 60_000 });
   for (let i = 0; i < 2; i += 1) {
     t.mock.timers.tick(6_000);
@@ -58,7 +58,7 @@ test('at shutdown, a slow client gets its queued responses and then "server stop
   await call.send(watchOf("a", "")).next();
   for (let i = 0; i < 6; i += 1) await put(etcd, "a", "1".repeat(40_000));
   const closed = etcd[Symbol.asyncDispose]();
-  // The response to this cancel request is produced only after the call has ended.
+  // Cancel the watch during the shutdown, so that its response is ready after the call ends.
   call.send({ requestUnion: { $case: "cancelRequest", value: { watchId: 0n } } }).end();
   for (let i = 0; i < 200; i += 1) await turn();
   let response = await call.next();
@@ -80,7 +80,7 @@ test("the store isn't read for a client that has disconnected", BOUNDED, async (
   while (pages.callCount() < 2) await turn();
   for (let i = 0; i < 100; i += 1) await turn();
   call.cancel();
-  // The server handles the cancellation before this later call.
+  // Make another call and await it, to be sure that the server has seen the cancellation.
   await assert.rejects(put(etcd, "", ""));
   for (let i = 0; i < 100; i += 1) await turn();
   assert.ok(pages.callCount() < 10, `${pages.callCount()} pages`);
@@ -101,7 +101,7 @@ test(
   },
 );
 
-test("watch events that wait for memory hold none, and are read again later", async (t) => {
+test("a watch that waits for buffer space keeps no events in memory, and rereads them from the store later", async (t) => {
   await using etcd = await makeEtcd("--limits.memoryBudgetBytes=4194304");
   const keys = ["a1", "a2", "a3"];
   // Each value is larger than a client's guaranteed share of memory.

@@ -28,8 +28,8 @@ import type { PiecesResponse, Response, Route, StreamResponse } from "./route.ts
 /** Records every finished request. Implemented by metrics/, and called on the hot path. */
 export interface RequestMetrics {
   /**
-   * @param route the path as OpenAPI writes it, `unknown` when there is none
-   * @param code code of the error table, `OK` for a success
+   * Records a finished request. Its `route` is the OpenAPI path, or "unknown" if there is none. Its
+   * `code` is the error code, or "OK" for a success.
    */
   finished(request: {
     readonly method: string;
@@ -52,7 +52,7 @@ export function requestIds(): (request: { readonly headers: IncomingHttpHeaders 
   };
 }
 
-/** What all exchanges of a server share. */
+/** The dependencies that all requests of an HTTP server share. */
 export interface ExchangePorts {
   readonly admission: Service["admission"];
   readonly certificate: CertificateSource | null;
@@ -100,7 +100,7 @@ export class Exchange implements CallSource {
   readonly target: Target;
   /** The request's route, or null if no route has this path and method. */
   readonly route: Route | null;
-  /** The exchange's position in `OpenExchanges`, which sets it. */
+  /** This request's index in the list of open requests (`OpenExchanges`), which sets it. */
   index = -1;
   readonly authorization: string | undefined;
   readonly certificate: ClientCertificate | null;
@@ -166,7 +166,7 @@ export class Exchange implements CallSource {
       else if (response.type === "pieces") this.#writePieces(response);
       else this.#write(response.status, response.headers, response.body);
     } catch (error) {
-      // A response that cannot be written, such as one with a bad header, is a server bug.
+      // Send an error if the response can't be written. That's a server bug, like a bad header.
       this.fail(this.route?.mutates === true ? responseFailed(error) : error);
       return;
     }

@@ -77,7 +77,7 @@ test("a body that arrives too slowly gets REQUEST_TIMEOUT, and nothing is writte
 });
 
 for (const [name, start] of Object.entries({ TCP: listen, TLS: listenSecurely })) {
-  test(`the rest of a write that got REQUEST_TIMEOUT has no effect (${name})`, async () => {
+  test(`over ${name}, a PUT that got a 408 isn't applied if its remaining bytes arrive afterwards`, async () => {
     await using on = await start("--timeouts.headersMs=100", "--timeouts.bodyMs=200");
     const request = ["PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 2", "", "12"].join(
       "\r\n",
@@ -110,7 +110,7 @@ test("an Expect header other than 100-continue gets EXPECTATION_FAILED", async (
   assert.deepEqual(patient.statuses, [100, 201]);
 });
 
-test("a value above the limit is rejected before it is sent, and while it is sent", async () => {
+test("an oversized value is rejected by its Content-Length or, in a chunked upload, once it passes the limit", async () => {
   await using on = await listen("--limits.valueBytesMax=10");
   await using declared = await on.open();
   declared.send("PUT /v1/kv/a HTTP/1.1", HOST, on.auth, "Content-Length: 999999999");

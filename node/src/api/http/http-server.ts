@@ -168,8 +168,8 @@ export class ApiServer {
   }
 
   /**
-   * Stops accepting once clients have stopped connecting, and ends each connection with its next
-   * response or when it is idle. Cuts what is left after the grace period.
+   * Shuts the server down. It stops accepting once clients have stopped connecting, closes each
+   * connection after its next response or when idle, and drops the rest after the grace period.
    */
   async close(): Promise<void> {
     this.#drain.hurry();
@@ -261,7 +261,7 @@ export class ApiServer {
       request.exchange.fail(error);
     });
     app.addHook("onRequest", (request, reply, done) => {
-      // Admit a request that matched no route here, since no route's hook has done so.
+      // Requests that match no route skip the routes' admission checks, so run the checks here.
       if (request.is404) this.#admit(null, { request, reply }, done);
       else done();
     });
@@ -296,7 +296,7 @@ export class ApiServer {
       // Each route has its own hook, because looking up a request's route in fastify allocates.
       onRequest: (request, reply, done) => this.#admit(route, { request, reply }, done),
       handler: (request, reply) => {
-        // The exchange writes the response, so that it's the same as on the fast path.
+        // Bypass fastify's reply, so that responses match those of requests that skip fastify.
         reply.hijack();
         this.#serve(route, request.exchange, request);
       },
@@ -459,7 +459,7 @@ export class ApiServer {
   }
 }
 
-/** Calls `next` at once, unless the request's token has to wait for its verification. */
+/** Calls `next` once the request's auth token is verified, which is usually at once. */
 function afterVerification({ admitted }: Exchange, next: () => void): void {
   if (admitted.verifying === undefined) {
     next();

@@ -6,7 +6,7 @@ function made(count: number): Indexed[] {
   return Array.from({ length: count }, () => ({ index: -1 }));
 }
 
-test("the list keeps exactly the open exchanges, in whatever order the others end", () => {
+test("the list of open HTTP requests stays correct in whatever order requests are removed from it", () => {
   const all = made(5);
   for (const first of all) {
     for (const second of all) {
@@ -21,7 +21,7 @@ test("the list keeps exactly the open exchanges, in whatever order the others en
   }
 });
 
-test("deleting an exchange that was never added, or was already deleted, changes nothing", () => {
+test("removing an unknown or already removed request from the set of open HTTP requests changes nothing", () => {
   const open = new OpenExchanges<Indexed>();
   const [one, other, stranger] = made(3);
   assert.ok(one && other && stranger);

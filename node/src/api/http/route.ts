@@ -109,7 +109,7 @@ export interface Route extends BodyRules, MethodRules {
   /** Validates headers on the fast path. @throws ApiError INVALID_HEADER */
   readonly checkHeaders: (headers: Fields) => void;
   handler(call: Call<object>): Promise<Response>;
-  /** Handles a request for this node's own shard, without forwarding. Set by `shardRoute`. */
+  /** Handles the request locally instead of forwarding it to another shard. Set by `shardRoute`. */
   handleHere?(call: Call<object>): Promise<Response>;
 }
 

@@ -11,7 +11,7 @@ import {
   route,
 } from "./route.ts";
 
-/** A request that another node has validated and forwarded to this one. */
+/** An administrator's request that another node has validated and forwarded to this one. */
 type Forwarded = Pick<Route, "method" | "url"> & Pick<Call<object>, "params" | "query" | "body">;
 
 const shardParameter = Type.Integer({
@@ -41,7 +41,7 @@ async function forward(
 ): Promise<Response | null> {
   const { shard } = query;
   if (shard === undefined) {
-    // Member IDs repeat across shards, so a change through a proxy must name its shard.
+    // Reject a proxied change that names no shard: it may reach any, and member IDs repeat.
     const isProxied = headers["x-forwarded-for"] !== undefined || headers.forwarded !== undefined;
     if (!(mutates && isProxied && service.gate.isSharded)) return null;
     throw new ApiError("INVALID_PARAMETER", "the store has several shards: name one with ?shard=");

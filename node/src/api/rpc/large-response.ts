@@ -36,21 +36,21 @@ export function embed(field: number, message: Encoded): Encoded {
   return [Uint8Array.of(...prefix, rest), ...message];
 }
 
-/** The response of one call. Call `list` for each list, then `finish`, then `send`. */
+/** Builds a large gRPC response. Call `list` for each of its lists, then `finish`, then `send`. */
 export class LargeResponse {
   readonly #call: Call;
   #message: Encoded = [];
   #keptBytes = 0;
   #heldBytes = 0;
   #listedBytes = 0;
-  /** Size of the largest piece of the lists that didn't fit in memory and are encoded twice. */
+  /** Size of the largest piece of any list too big for memory, which is re-encoded when sent. */
   #pieceBytesMax = 0;
 
   constructor(call: Call) {
     this.#call = call;
   }
 
-  /** Encodes a list, and keeps it if there's memory. @throws ApiError RANGE_TOO_LARGE */
+  /** Encodes a list, and buffers the bytes if memory allows. @throws ApiError RANGE_TOO_LARGE */
   async list(encode: Encode): Promise<Encoded> {
     const earlierBytes = this.#keptBytes;
     let kept: Uint8Array[] | null = [];

@@ -45,10 +45,10 @@ export interface Client extends Pick<Messages, "send"> {
 export interface Call {
   readonly service: Service;
   readonly limits: LimitsConfig;
-  /** The call's identity, memory and rate limits. Its response memory is released at its end. */
+  /** The call's admission record: its caller's identity, reserved memory and rate limits. */
   readonly admitted: AdmittedCall;
   readonly peer: Caller["peer"];
-  /** Whether the client sent `hasleader` (etcd's `WithRequireLeader`). */
+  /** Whether the client wants its call to fail without a leader (etcd's `WithRequireLeader`). */
   readonly needsLeader: boolean;
   /** The timeout of each request of the call. */
   readonly deadlineMs: number;
@@ -77,7 +77,7 @@ const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
 /** Bytes that a request without values may have in addition to two keys. */
 const KEYS_OVERHEAD_BYTES = 8 * 1024;
 
-/** The maximum size of a request, by what it can contain. */
+/** The maximum size of a request, by whether it holds values, keys or credentials. */
 const requestSizes: Readonly<Record<Declaration["holds"], MethodRules["requestBytesMax"]>> = {
   values: ({ bodyBytesMax, valueBytesMax }) =>
     Math.max(bodyBytesMax, valueBytesMax) + MESSAGE_OVERHEAD_BYTES,

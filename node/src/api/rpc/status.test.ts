@@ -19,7 +19,7 @@ test("clients log in again only if a new token can help", () => {
   );
 });
 
-test("after an error that affects one node, clients retry reads and new watches on another", () => {
+test("errors that affect only one node become gRPC Unavailable, so that clients retry on another node", () => {
   for (const error of errors.filter(({ code }) => concernsNode(code))) {
     assert.equal(toGrpcError(error, false).status, statusCodes.unavailable, error.code);
     assert.throws(() => toCancelReason(error), error);

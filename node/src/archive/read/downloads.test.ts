@@ -26,7 +26,7 @@ test("each log entry is read once, however segments overlap and whichever hours 
   assert.equal(await read(archive), "2345678");
 });
 
-test("a damaged segment matters only if no other one has its entries", async () => {
+test("a damaged log segment in the archive is an error only if no other segment contains the same entries", async () => {
   const archive = start().log(5, 6, { isDamaged: true }).log(7, 8);
   assert.equal(await read(archive), "234 ARCHIVE_DAMAGED");
   assert.equal(await read(archive.log(5, 7)), "2345678");

@@ -91,8 +91,8 @@ export interface LogPiece extends SegmentContents {
 }
 
 /**
- * Yields each wanted entry once. Where segments overlap, it compares them, and a damaged one does
- * no harm. The last piece may end after `wanted.last`.
+ * Yields the wanted Raft entries from the archived log files, each once. Overlapping files are
+ * compared, and can replace a damaged one. The last piece may extend past the wanted range.
  *
  * @throws ArchiveError ARCHIVE_DAMAGED, ARCHIVE_FORKED, ARCHIVE_GAP
  */
@@ -105,10 +105,10 @@ export async function* readLog(
   const read = (one: Segment) => readObject(archive, pathOf(one), { id: one.id, index: one.last });
   let next = wanted.after + 1;
   let tip: LogPiece = { path: "", entries: [], hash: null };
-  // Entries that are held back until they've been compared with all overlapping segments.
+  // Log entries aren't yielded until they've been compared with all overlapping log segments.
   let held: LogPiece[] = [];
   let damage: DamageError | null = null;
-  // After a full backup, start one entry early: the overlap exposes another cluster's log.
+  // Reread the full backup's last log entry, to detect a log that another cluster archived.
   const listed = { ...wanted, after: wanted.after - Number(wanted.followsFull ?? false) };
   for await (const { item, download } of prefetch(listSegments(archive, catalog, listed), read)) {
     if (item.first > next) break;

@@ -23,7 +23,7 @@ function copying(move: Pick<Move, "id" | "from" | "to">): Partial<ShardState> {
   return { incoming: { move: { ...ALL_KEYS, ...move } } } as Partial<ShardState>;
 }
 
-/** Returns how many key ranges each shard owns after a restore that ends in these states. */
+/** Returns each shard's number of key ranges after restoring shards with these final states. */
 async function rangeCounts(...states: readonly Partial<ShardState>[]): Promise<unknown> {
   const archive = new SampleArchive();
   for (const name of NAMES) new SampleArchive(name, archive.store).fulls(1).sample(1, []);
@@ -39,12 +39,12 @@ async function rangeCounts(...states: readonly Partial<ShardState>[]): Promise<u
   return layout.map(({ state }) => state?.owned.length);
 }
 
-test("a shard that was added after the target revision is restored only if it owns keys", async () => {
+test("a shard that was added after the restore's target revision is included only if it owns a key range", async () => {
   assert.deepEqual(await rangeCounts({ map: mapOf(2) }, { owned }, {}), [0, 1]);
   assert.deepEqual(await rangeCounts({ map: mapOf(2) }, {}, { owned }), [0, 0, 1]);
 });
 
-test("a key range that was moving between shards is restored on that move's target, not on another move's", async () => {
+test("a key range that was moving between shards is restored on its destination shard, despite other moves' records", async () => {
   const source = { decided: { move: 6, until: 1, atMs: 0 } };
   const target = copying({ id: 6, from: 0, to: 2 });
   for (const other of [copying({ id: 5, from: 0, to: 1 }), copying({ id: 7, from: 2, to: 1 })])

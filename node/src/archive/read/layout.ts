@@ -1,7 +1,7 @@
 /**
- * Derives which shards a store had at a restore target, and which keys each owned. Separate
- * processes restore the shards, and all must derive the same layout. A shard's state is the result
- * of replaying its log. State samples avoid that replay unless the state changed near the target.
+ * Derives which shards a store had at a restore's target time or revision, and which keys each
+ * owned. Each shard's restore process must get the same result. It replays a shard's log to learn
+ * what it owned, unless archived samples show that this didn't change near the target.
  */
 import type { RestoreTarget } from "@kvcluster/protocol";
 import { ByteReader } from "../../codec/index.ts";
@@ -29,7 +29,7 @@ export interface RestoredShard {
   readonly catalog: Catalog;
   /** The shard's state as `restoreShards` returns it, or undefined in an unsharded store. */
   readonly state: ShardState | undefined;
-  /** A hash of the shard state that the restore expects. It's set only when restoring to a time. */
+  /** A hash of the key ownership that the restore expects. Set only when restoring to a time. */
   readonly fingerprint?: string;
 }
 
@@ -37,7 +37,7 @@ export interface LayoutRequest {
   readonly archive: Archive;
   readonly store: StoreCatalog;
   readonly target: RestoreTarget;
-  /** Builds a shard up to the target, and returns only its state. */
+  /** Replays a shard's archive to the restore target, and returns its sharding state. */
   replay(catalog: Catalog): Promise<ShardState | undefined>;
 }
 
@@ -55,8 +55,8 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
     const state = (await stateAt(request, catalog)) ?? firstShardState(shards.length, map);
     shards.push({ catalog, state });
     if (shards.length < map.shards.length) continue;
-    // Add shards until every key has an owner: a shard may have moved keys to one that shard 0's
-    // map doesn't list yet at the restore target.
+    // Keep adding shards to the restore until every key has an owner. At the restore point, keys
+    // may have moved to a shard that shard 0's copy of the shard map doesn't list yet.
     const known = finishMoves(shards.map((one) => one.state));
     if (
       covers(
@@ -90,9 +90,9 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
 }
 
 /**
- * Assigns each moving key range to its target shard if the source shard had already given it up,
- * which happens only after the whole range was copied. A range without an owner goes to the target
- * of the latest move that its source had decided.
+ * Completes the range moves that were under way at the restore point. A range goes to its target
+ * shard if the source had already given it up, which happens only after a complete copy. A range
+ * without an owner goes to the target of the latest move that its source had decided.
  */
 function finishMoves(states: readonly ShardState[]): readonly ShardState[] {
   const finished = [...states];
@@ -148,7 +148,7 @@ async function stateAt(request: LayoutRequest, catalog: Catalog): Promise<ShardS
       states.push(shardStateFormat.read(new ByteReader(plain)));
     }
   } catch (error) {
-    // An old state sample may be encrypted with a key that no longer exists.
+    // If the saved sharding state is damaged or its encryption key is gone, replay the log.
     const lacksKey = error instanceof ArchiveError && error.code === "ARCHIVE_KEY_MISSING";
     if (!(error instanceof DamageError || lacksKey)) throw error;
     return await replay(catalog);

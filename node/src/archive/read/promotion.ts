@@ -1,7 +1,7 @@
 /**
- * Makes a standby the only successor of a timeline. The standby writes its fence and then lists the
- * archive. A primary that cancels its demotion, and any other standby, also write and then list.
- * So at least one of any two sees the other, without a conditional write (Dekker's algorithm).
+ * Ensures that only one standby takes over a backup history. The standby writes a takeover marker
+ * and then lists the archive. Rival standbys, and a primary that becomes writable again, do
+ * likewise. So one of any two sees the other, without a conditional write (Dekker's algorithm).
  */
 import type { Catalog } from "../catalog.ts";
 import { type Branch, decide, type History, type PromotionPosition } from "../history.ts";
@@ -17,14 +17,14 @@ export interface PromotionRequest extends Omit<PromotionPosition, "type" | "nowM
   nowMs(): number;
   /** Waits between two listings of the archive. `awaited` describes what is still missing. */
   wait(awaited: string): Promise<void>;
-  /** Throws if the standby couldn't restore this point. It runs before the primary is fenced. */
+  /** Throws if the standby couldn't restore this point. Called before stopping the primary. */
   check(branch: Branch): Promise<unknown>;
 }
 
 export interface Promotion extends Branch {
   /** Whether the archive has every acknowledged write, and the primary accepts no more. */
   readonly isLossless: boolean;
-  /** Why a forced promotion couldn't fence the primary; empty if it could. */
+  /** Why a forced promotion couldn't lock the old primary out of the archive. Empty if it could. */
   readonly fenceError: string;
 }
 
@@ -43,7 +43,7 @@ export async function promote(request: PromotionRequest): Promise<Promotion> {
     const history = await timelines.readAll();
     const decision = decide(history, { ...request, type: "promotion", nowMs: nowMs() });
     if (decision.type === "reject") {
-      // Withdraw only the takeover markers of this attempt, as an earlier one may have succeeded.
+      // Undo only this attempt's takeover markers, as an earlier promotion may have succeeded.
       await withdraw(request, history, fenced);
       throw decision.error;
     }
@@ -80,7 +80,7 @@ function cannotFence(why: string): ArchiveError {
   return new ArchiveError("FENCE_FAILED", message);
 }
 
-/** Opens a shard's last segment, which proves that the reader has its key. @throws ArchiveError */
+/** Decrypts a shard's last log segment, to prove that its key is known. @throws ArchiveError */
 export async function openLastSegment(archive: Archive, catalog: Catalog): Promise<void> {
   const { directory, ranges } = catalog;
   const last = ranges.at(-1)?.last ?? 0;
@@ -102,7 +102,7 @@ async function fence(
   await archive.store.put(path, archive.cipher.seal(path, NO_BYTES));
 }
 
-/** Withdraws this standby's fences. Two rival standbys both do so, and either can then retry. */
+/** Withdraws this standby's takeover markers. Rival standbys all do so, and any can then retry. */
 async function withdraw(
   { archive, standby }: PromotionRequest,
   history: History,

@@ -22,7 +22,7 @@ function select({ store }: SampleArchive, target: RestoreTarget = LATEST) {
   return new Timelines(store).select(null, target);
 }
 
-test("in a chain of timelines, the restore target selects the timeline", async () => {
+test("in an archive with successive cluster histories, a restore selects the history that contains its target", async () => {
   const archive = begin("b", 20, { ...begin("a", 1), parent: "a" });
   assert.equal((await select(archive)).id, "b");
   assert.equal((await select(archive, { type: "time", timeMs: 50 })).id, "a");
@@ -30,7 +30,7 @@ test("in a chain of timelines, the restore target selects the timeline", async (
   await assert.rejects(select(new SampleArchive()), { code: "ARCHIVE_EMPTY" });
 });
 
-test("a restore doesn't prefer the backups of a blank or copied cluster to the original's, unless it took over", async () => {
+test("a restore fails as ambiguous if a second cluster wrote to the archive without being promoted over the first", async () => {
   await assert.rejects(select(begin("b", 20, begin("a", 1))), { code: "TIMELINE_AMBIGUOUS" });
   const real = begin("a", 1);
   await assert.rejects(select(begin("b", 5, { ...real, parent: "a" })), {
@@ -42,7 +42,7 @@ test("a restore doesn't prefer the backups of a blank or copied cluster to the o
   );
 });
 
-test("a timeline that was recorded twice counts as one", async () => {
+test("a cluster whose backup history has two start records in the archive is still treated as one history", async () => {
   assert.equal((await select(begin("a", 2, begin("a", 1)))).id, "a");
 });
 
@@ -60,7 +60,7 @@ test("the latest restorable point is one that all shards have, and never one bef
   assert.deepEqual(await latest(), { type: "revision", revision: 14 });
 });
 
-test("a store counts as demoted once all shards have archived up to the latest demotion", async () => {
+test("the archive shows a store as read-only only once all shards have uploaded their log up to its last demotion", async () => {
   const home = begin("a", 1).sample(1, ["s"]).log(11, 12, { demotedAt: 12 });
   const shard = new SampleArchive("s", home.store).fulls(1).log(2, 4, { demotedAt: 4 });
   assert.equal(isDemoted(await select(home)), false);
@@ -68,7 +68,7 @@ test("a store counts as demoted once all shards have archived up to the latest d
   assert.equal(isDemoted(await select(home)), true);
 });
 
-test("repeated listings find a segment that a wrong clock has put into an old hour", async () => {
+test("listing the archive again finds a new log segment that a wrong clock has filed under an earlier hour", async () => {
   const archive = begin("a", 1).log(11, 11, { timeMs: 1e7 }).log(12, 12, { timeMs: 2e7 });
   const timelines = new Timelines(archive.store);
   const store = await timelines.select(null, LATEST);

@@ -24,7 +24,7 @@ export class Timelines {
   readonly #isCautious: boolean;
   readonly #readers = new Map<string, CatalogReader>();
 
-  /** @param isCautious omits log segments that a clone's unfinished takeover could invalidate */
+  /** Reads an archive. `isCautious` omits log segments that a cloned cluster may yet overrule. */
   constructor(store: ObjectStore, isCautious = false) {
     this.#isCautious = isCautious;
     this.#store = store;
@@ -39,7 +39,7 @@ export class Timelines {
       catalogs.set(directory, catalog);
       periods = restrict(periods, periodsOf(catalog), membership);
     }
-    // Use the last shard list that the archived log has reached, since lists are uploaded first.
+    // Use the last list of shards that the archived log covers; a list can be ahead of the log.
     const lastIndex = lastIndexOf(home);
     const reached = Math.max(
       0,
@@ -58,9 +58,9 @@ export class Timelines {
   }
 
   /**
-   * Returns the periods that are sure to stay restorable. It omits log segments that a clone of the
-   * cluster could invalidate by finishing its takeover of the archive. A clone that starts later
-   * sees all of these segments, and archives to a separate history.
+   * Returns the time periods that will stay restorable. It omits the latest log uploads if a copy
+   * of the cluster has begun to take over the archive, which could invalidate them. A copy that
+   * starts later sees these uploads, and writes its backups to a separate history.
    */
   async settledPeriods(store: StoreCatalog): Promise<readonly RestorablePeriod[]> {
     for (const catalog of store.shards) {
@@ -75,7 +75,7 @@ export class Timelines {
     return store.periods;
   }
 
-  /** Selects the timeline to restore. See `chooseTimeline`. */
+  /** Loads the backup history (timeline) with this ID, or picks one for `target` if it's null. */
   async select(id: string | null, target: RestoreTarget): Promise<StoreCatalog> {
     const named = id && (await listTimelines(this.#store)).find((one) => one.id === id);
     return named ? await this.read(named) : chooseTimeline(await this.readAll(), id, target);
@@ -89,7 +89,7 @@ export class Timelines {
   }
 }
 
-/** Summarizes a timeline. @param all the archive's timelines */
+/** Summarizes one backup history (timeline). @param all every history in the archive */
 export function summarize(store: StoreCatalog, all: readonly StoreCatalog[]): TimelineSummary {
   const { id, name, namespace, origin, parent, parentRevision, beganAtMs, shards, home } = store;
   const fullBackups = shards.flatMap(({ fulls }, shard) =>

@@ -17,10 +17,10 @@ import { WriteHold } from "./write-hold.ts";
 const TICK_MS = 100;
 /** How long a shutdown waits for the last segment. */
 const FLUSH_MS = 2000;
-/** Time within which a new leader is assumed to have archived its predecessor's backlog. */
+/** After this long, a former leader assumes that its successor has archived its entries. */
 const HANDOVER_MS = 15_000;
 
-/** The backup actions that a leader executes. "timeline" and "branch" come from other shards. */
+/** The backup actions that a leader executes. Only other shards send "timeline" and "branch". */
 export const BACKUP_ACTIONS = [
   "status",
   "flush",
@@ -40,7 +40,7 @@ export interface ShardReport extends ShardClaim {
   /** The store's timeline. Only shard 0 reports it, once it has begun one. */
   readonly home: HomeTimeline | null;
   readonly otherTimelines: BackupStatus["otherTimelines"];
-  /** When each other shard was part of the store, by directory. See `membershipsOf`. */
+  /** For each other shard's archive directory, the period in which it was part of the store. */
   readonly memberships: Readonly<Record<string, RestorablePeriod>>;
 }
 
@@ -197,7 +197,7 @@ export class Archiver {
     const settings = (): ClusterSettings => replica.status().state.settings;
     if (settings().demotedAt === undefined) return;
     const { archive } = settings();
-    // Promote at once if the cluster never archived or is a restored copy: no standby follows it.
+    // Become writable at once if no standby can follow: nothing was archived, or this is a copy.
     const isCopy = archive?.restored && archive.restored.origin !== "recovery";
     if (archive === undefined || isCopy) return await this.#forcePromotion();
     if (destination === null || this.#leadership?.tenure.rejection) return;
@@ -256,7 +256,7 @@ export class Archiver {
     this.#leadership.tick(archive, isHolding);
   }
 
-  /** Proposes a checkpoint entry, so that members stop delaying writes for an archive check. */
+  /** Proposes this term's archive checkpoint, which ends the members' pause of writes. */
   #releaseHolds(archive: ArchiveState, term: number): void {
     if (archive.checkedTerm === term) return;
     const { index, revision, timeMs, keys, inheritedKeys, timeline } = archive;

@@ -7,15 +7,15 @@ import { ArchiveError, isFull } from "../ports.ts";
 import type { EnabledSetup } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
-/** An open snapshot keeps old data on the disk, so a longer outage abandons the backup. */
+/** Upload attempts per backup part. They're few, as the open snapshot keeps old data on disk. */
 const PART_ATTEMPTS_MAX = 4;
 const RETRY_MS = 1000;
 
 type Setup = EnabledSetup & { readonly uploader: Uploader };
 
 /**
- * @param onPart is called with the bytes so far; what it throws ends the backup
- * @returns the backup, whose manifest the caller writes
+ * Uploads a snapshot in parts, and returns the full backup. The caller writes its manifest.
+ * @param onPart is called with the bytes so far; if it throws, the backup ends
  */
 export async function uploadParts(
   setup: Setup,
@@ -75,7 +75,7 @@ async function putPart(
   }
 }
 
-/** Frees the space of a backup that didn't fit, and whose manifest was never sent. */
+/** If a backup failed because the bucket is full, deletes the parts that it has uploaded. */
 export async function discardParts(setup: Setup, id: string, error: unknown): Promise<void> {
   if (!(error instanceof ArchiveError && isFull(error))) return;
   const { store } = setup.destination;

@@ -32,12 +32,12 @@ export class Inventory {
   readonly #isHome: boolean;
   /** Recent uploads, which a listing in progress may miss. */
   #recent = NOTHING;
-  /** The state samples uploaded since the last listing that change the set of shards. */
+  /** Records of changes to the list of shards, uploaded since the archive was last listed. */
   #samples: StateSample[] = [];
   /** The restorable periods of shards that have left the store, by directory. */
   #formerShards = new Map<string, readonly RestorablePeriod[]>();
 
-  /** @param isHome whether this is shard 0 */
+  /** Starts an empty inventory of one shard's archive. @param isHome whether it's shard 0 */
   constructor(store: ObjectStore, directory: string, isHome: boolean) {
     this.#store = store;
     this.#isHome = isHome;
@@ -50,7 +50,7 @@ export class Inventory {
     this.#recent = union(this.#recent, { ...NOTHING, ...uploaded });
   }
 
-  /** Records a state sample. @returns whether its shards differ from the previous sample's */
+  /** Records an uploaded sharding state. @returns whether the list of shards has changed */
   addSample(sample: StateSample): boolean {
     const before = this.#samples.at(-1) ?? this.catalog?.samples.at(-1);
     const differs = before?.shards.join() !== sample.shards.join();
@@ -76,7 +76,7 @@ export class Inventory {
       if (!catalog.samples.at(-1)?.shards.includes(shard))
         former.set(shard, periodsOf(await new CatalogReader(this.#store, shard).read()));
     }
-    // Assume that the archive has other histories until a full backup proves that ours is listed.
+    // Until a full backup of this cluster is listed, assume that the archive has other histories.
     this.hasOtherTimelines = timelines.length > 1 || catalog.fulls.length === 0;
     this.#formerShards = former;
     this.catalog = catalog;
@@ -87,7 +87,7 @@ export class Inventory {
     return catalog;
   }
 
-  /** Whether a full backup and the entries after it reach `index`. */
+  /** Whether the archive can restore up to a log index, from a full backup plus later entries. */
   reaches(index: number): boolean {
     const { ranges, fulls } = this.coverage;
     const base = (rangeAt(ranges, index)?.first ?? index + 1) - 1;
@@ -98,7 +98,7 @@ export class Inventory {
     return membershipsOf([...(this.catalog?.samples ?? []), ...this.#samples]);
   }
 
-  /** Returns the restorable periods, except those for which a removed shard's backups are gone. */
+  /** Returns the restorable time periods, except those that need a removed shard's lost backups. */
   periods(): readonly RestorablePeriod[] {
     const former = [...this.memberships()].filter(([, one]) => this.#isHome && !isOngoing(one));
     return former.reduce(

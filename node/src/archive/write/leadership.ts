@@ -31,12 +31,12 @@ import { Uploader } from "./uploader.ts";
 
 /** Maximum number of restorable periods, and of full backups, that a status lists. */
 export const REPORTED_MAX = 10;
-/** How many segments' worth of log may be written before archiving progress is checkpointed. */
+/** Archiving progress is checkpointed after this many archive segments' worth of Raft log. */
 const OBJECTS_PER_CHECKPOINT = 2;
 /** Number of failed deletes that end a retention pass. */
 const FAILED_DELETES_MAX = 100;
 export const POLL_MS = 20;
-/** Error codes that indicate a problem of the cluster, not of the bucket. */
+/** Error codes of failed backup tasks that are caused by the cluster, and not by the bucket. */
 const CLUSTER_ERRORS = ["NO_LEADER", "SHARD_UNAVAILABLE"];
 const CLOCK_ERROR_MS_MAX = 600_000;
 /** A bucket that can be listed, but has rejected uploads for this long, is treated as full. */
@@ -74,7 +74,7 @@ export class Leadership {
   #isCheckpointDue = false;
   #scanDueAtMs = 0;
   #reclaimAtMs = 0;
-  /** The log index that a requested flush must upload, or null if no flush is pending. */
+  /** The log index up to which an immediate upload was requested, or null if none is pending. */
   #flushIndex: number | null = null;
   #retention: { readonly catalog: Catalog; readonly plan: RetentionPlan } | null = null;
   /** The index of the oldest entry that any retained object covers. */
@@ -97,7 +97,7 @@ export class Leadership {
       verify: () => this.#check("markers"),
       isLeader: () => !this.#hasEnded,
       onGap,
-      // If the set of shards changed, list the archive again and propose a checkpoint at once.
+      // If the set of shards has changed, relist the archive and record the backup progress now.
       onSample: (sample) => {
         if (!this.inventory.addSample(sample)) return;
         this.#scanDueAtMs = 0;
@@ -127,13 +127,13 @@ export class Leadership {
     this.#full.requests += 1;
   }
 
-  /** Requests a checkpoint and its upload, which makes the present moment restorable. */
+  /** Requests that the log be uploaded right away, so that the present state can be restored. */
   requestFlush(): void {
     this.#isCheckpointDue = true;
     this.#flushIndex = this.#setup.replica.status().raft.lastIndex + 1;
   }
 
-  /** Uploads what is applied, but doesn't wait for a bucket that is failing or slow. */
+  /** Waits up to `waitMs` for applied entries to be uploaded. Skips that if uploads are failing. */
   async flush(waitMs: number): Promise<void> {
     if (this.#tasks.log.problem !== null) return;
     const { runtime } = this.#setup;
@@ -145,7 +145,7 @@ export class Leadership {
     await Promise.race([this.#log.flush().catch(tolerate), sleep(runtime, leftMs)]);
   }
 
-  /** Starts the backup tasks that are due. @param isHolding whether writes are still delayed */
+  /** Starts the backup tasks that are due. @param isHolding whether client writes must wait */
   tick(archive: ArchiveState, isHolding: boolean): void {
     const { options, storage, runtime, replica } = this.#setup;
     const { log, full, list, checkpoint } = this.#tasks;
@@ -173,8 +173,8 @@ export class Leadership {
     );
     const isLarge = this.#bytesSinceCheckpoint >= OBJECTS_PER_CHECKPOINT * options.objectBytes;
     const isUrgent = hasNewKey || isLarge || this.#isCheckpointDue;
-    // Members delay writes until the first checkpoint entry. So while this node delays them,
-    // propose one only after the archive was verified or the bucket has failed.
+    // Members delay client writes until the first backup checkpoint entry is applied. So during
+    // that delay, propose a checkpoint only after the archive was verified or the bucket failed.
     const hasFailed = log.problem !== null && !CLUSTER_ERRORS.includes(log.problem.code);
     if (isVerified || hasFailed || !isHolding)
       checkpoint.runAfter(isUrgent ? 0 : options.checkpointMs, () => this.#checkpoint(archive));
@@ -241,7 +241,7 @@ export class Leadership {
     this.#scanDueAtMs = Math.min(this.#scanDueAtMs, this.#setup.runtime.monotonicMs() + delayMs);
   }
 
-  /** Reports whether the bucket should be treated as full. Call it after a listing. */
+  /** Whether the backup bucket is full, or uploads stay blocked too long. Call after a listing. */
   #isOutOfSpace(): boolean {
     if (this.#blocked === null) return false;
     const nowMs = this.#setup.runtime.monotonicMs();
@@ -250,7 +250,7 @@ export class Leadership {
     return this.#blocked.isFull || nowMs - this.#blocked.listedAtMs >= BLOCKED_MS_MAX;
   }
 
-  /** Checks that this leader may still upload, and warns if its claim vanished from the bucket. */
+  /** Checks that this leader may still upload. Warns if its marker in the bucket has vanished. */
   async #check(depth: "markers" | "lineage"): Promise<void> {
     const { runtime, options, uploader, log } = this.#setup;
     const { tenure } = this;
@@ -271,7 +271,7 @@ export class Leadership {
       if (!this.tenure.isAcquired) await this.tenure.acquire();
       await this.#log.flush();
     } catch (error) {
-      // Moving to a new timeline isn't a failure. A new `Leadership` takes over at the next tick.
+      // Ignore the failed upload if the cluster has switched to a new backup history meanwhile.
       const { archive } = this.#setup.replica.status().state.settings;
       if (archive?.timeline.id === this.timeline) throw error;
       tolerate(error);
@@ -279,8 +279,8 @@ export class Leadership {
   }
 
   /**
-   * Makes a demoted store writable after the cancellation of its demotion is archived, unless a
-   * standby has taken over. A standby that tries later sees the cancellation (read/promotion.ts).
+   * Makes a read-only primary writable again once the request for that is in the archive, unless a
+   * standby has taken over. A standby that tries later sees the request (read/promotion.ts).
    */
   async #resume(cancellation: string): Promise<void> {
     await this.tenure.check("lineage");
@@ -288,7 +288,7 @@ export class Leadership {
     await propose(this.#setup, { type: "resume", cancellation });
   }
 
-  /** Proposes a checkpoint. For an idle store, that entry proves that nothing has changed. */
+  /** Proposes a log entry with the archive's progress. It also shows an idle store is unchanged. */
   #checkpoint(before: ArchiveState): Promise<unknown> {
     this.#bytesSinceCheckpoint = 0;
     this.#isCheckpointDue = false;
@@ -324,7 +324,7 @@ export class Leadership {
       (catalog.manifests.at(-1)?.index ?? 0) > (coverage.fulls.at(-1)?.index ?? 0) ||
       !this.inventory.reaches(this.#log.index) ||
       this.#log.index - (coverage.fulls.at(-1)?.index ?? 0) >= options.fullEntriesMax ||
-      // A clock that was far ahead must not suspend the schedule.
+      // Also back up if the last backup is dated in the future, which would delay the next one.
       (coverage.fulls.at(-1)?.timeMs ?? 0) > runtime.wallMs() + CLOCK_ERROR_MS_MAX ||
       runtime.wallMs() >= (this.#nextFullMs() ?? Number.POSITIVE_INFINITY)
     );
@@ -358,7 +358,7 @@ export class Leadership {
       this.#checkLeader();
     });
     if (this.inventory.coverage.fulls.length > 0) await uploader.renewKeys().catch(tolerate);
-    // Commit a checkpoint entry, so that all entries from before the backup's time are committed.
+    // Commit a checkpoint entry, which also commits all log entries from before the full backup.
     await this.#checkpoint(replica.status().state.settings.archive ?? archive);
     // Flush the log, so that the backup is never ahead of the segments and the state samples.
     await this.#log.flush();
@@ -375,7 +375,7 @@ export class Leadership {
     const { tenure, inventory, neighbors } = this;
     const isDue = runtime.monotonicMs() >= this.#scanDueAtMs || this.#tasks.list.problem !== null;
     if (!isDue) await this.#check("lineage");
-    // List the archive again if its markers changed, ignoring those that this leader wrote.
+    // List the archive if that's due, or if someone else has changed its marker objects.
     const namesOf = (markers: readonly Marker[] = []): string =>
       JSON.stringify(markers.filter(({ id }) => id !== tenure.writer));
     if (isDue || namesOf(tenure.markers) !== namesOf(inventory.catalog?.markers)) {
@@ -427,7 +427,7 @@ export class Leadership {
     if (pass === null) return;
     const errors: unknown[] = [];
     for await (const path of obsoletePaths(store, pass.catalog, pass.plan)) {
-      // After any failure, keep the markers and samples, so the next pass knows what to delete.
+      // After a failed delete, keep marker and sharding state objects: the retry needs them.
       const errorsMax = /\/(markers|states)\//.test(path) ? 1 : FAILED_DELETES_MAX;
       if (this.#hasEnded || errors.length >= errorsMax) break;
       await store.delete(path).catch((error: unknown) => errors.push(error));

@@ -30,7 +30,7 @@ import type { Uploader } from "./uploader.ts";
  */
 const READ_ENTRIES_MAX = 2 * 1024;
 
-/** The entries of a segment, its last index and term, and its latest time. */
+/** Encoded log entries for one upload, with their last index, last term and latest time. */
 interface ReadSegment {
   readonly writer: ByteWriter;
   readonly last: number;
@@ -40,7 +40,7 @@ interface ReadSegment {
 
 export interface LogEvents {
   readonly writer: string;
-  /** Throws unless this leader still owns the timeline. */
+  /** Throws unless this leader is still allowed to upload to the backup history. */
   verify(): Promise<unknown>;
   /** Whether this node still leads. If not, the backlog is left to the next leader. */
   isLeader(): boolean;
@@ -50,7 +50,7 @@ export interface LogEvents {
   onGap(): void;
 }
 
-/** The store's state at the last log entry that a flush has to upload. */
+/** The target of a backup flush: the store's state at the last log entry to upload. */
 interface Goal extends StateSummary {
   /** The earliest time that any later entry can have. */
   readonly openMs: number;
@@ -65,17 +65,17 @@ export class LogArchiver {
   readonly #setup: EnabledSetup & { readonly uploader: Uploader };
   readonly #events: LogEvents;
   #queue: Promise<unknown> = Promise.resolve();
-  /** The fingerprint of the last state sample. */
+  /** The fingerprint of the shard's sharding state when it was last sampled for the archive. */
   #fingerprint = "";
   #sample: { readonly path: string; readonly plain: Uint8Array } | null = null;
   #isInGap = false;
-  /** The index of the checkpoint at which this leader began to archive. */
+  /** The log index of the checkpoint entry from which this leader began to upload the log. */
   readonly #startIndex: number;
   /** The time of the oldest entry that isn't archived. */
   #pendingSinceMs: number | null = null;
-  /** Marks an uploaded segment as archived, once the failed ownership check after it succeeds. */
+  /** Marks an uploaded segment as archived, once this leader confirms it owns the archive. */
   #unverified: (() => void) | null = null;
-  /** The store's latest state within this leader's term. Entries of later terms aren't uploaded. */
+  /** The store's latest state in this leader's term, which limits the log entries it uploads. */
   #own: StateSummary;
 
   constructor(
@@ -91,11 +91,11 @@ export class LogArchiver {
     this.#own = setup.replica.status().state;
   }
 
-  /** Returns the archive's lag. Call it at each tick, as it also notes when a wait begins. */
+  /** Returns how long entries have waited to be archived. Call it each tick to start the clock. */
   lagMs(): number {
     const nowMs = this.#setup.runtime.wallMs();
     if (this.#state.appliedIndex > this.index) this.#pendingSinceMs ??= nowMs;
-    // Return 0 only if no entry is waiting, because `kv demote` relies on that.
+    // Report a backup lag of 0 only if all entries are uploaded, as `kv demote` relies on that.
     if (this.#pendingSinceMs === null) return 0;
     return Math.max(1, Math.floor(nowMs - this.#pendingSinceMs));
   }
@@ -108,7 +108,7 @@ export class LogArchiver {
     return done;
   }
 
-  /** Re-uploads the last state sample if it's missing, since later restores depend on it. */
+  /** Re-uploads the latest record of the sharding state if it's lost, since restores need it. */
   async repairSample({ directory, samples }: Catalog): Promise<void> {
     const own = this.#sample;
     if (own !== null && !samples.some((one) => samplePath(directory, one) === own.path))
@@ -141,7 +141,7 @@ export class LogArchiver {
     }
   }
 
-  /** Uploads a state sample, from which a restore learns this shard's ranges without a replay. */
+  /** Uploads the sharding state if it changed, so a restore needn't replay the log to get it. */
   async #sampleState(state: StateSummary): Promise<void> {
     const { settings, appliedIndex: index, revision } = state;
     const { sharding } = settings;
@@ -168,9 +168,9 @@ export class LogArchiver {
 
   async #uploadSegment({ writer, last, term, latestMs }: ReadSegment, goal: Goal): Promise<void> {
     const { uploader, runtime } = this.#setup;
-    // The store's state is known only for the last entry of this flush.
+    // The store's state is known only if this segment ends at the last entry to be uploaded.
     const state = last === goal.appliedIndex ? goal : null;
-    // Report the last entry's time minus 1 ms as restorable if a later entry could have that time.
+    // The restorable time is the last entry's, minus 1 ms if a later entry could share that time.
     const closedMs = latestMs < (state?.openMs ?? 0) ? latestMs : latestMs - 1;
     const point = {
       revision: (state ?? this.point).revision,
@@ -206,7 +206,7 @@ export class LogArchiver {
     const { destination, uploader, replica } = this.#setup;
     let archived = this.#state.settings.archive?.index ?? 0;
     if (this.index === this.#startIndex) {
-      // List the bucket, since the previous leader may have archived more than it recorded.
+      // Find the archived log's end in the bucket: the last leader may not have recorded it.
       const { ranges } = await new CatalogReader(destination.store, uploader.directory).read();
       const { firstIndex } = replica.status().raft;
       archived = Math.max(archived, ranges.find(({ last }) => last + 1 >= firstIndex)?.last ?? 0);
@@ -217,7 +217,7 @@ export class LogArchiver {
     }
     if (!this.#isInGap) this.#events.onGap();
     this.#isInGap = true;
-    // Skip the rest of the backlog, which is useless without a full backup before it.
+    // After a gap in the archived log, skip the pending entries: no restore could use them.
     this.index = goal.appliedIndex;
   }
 
@@ -228,7 +228,7 @@ export class LogArchiver {
     } = this.#setup;
     let writer = new ByteWriter();
     let [last, term, latestMs] = [after, 0, 0];
-    // Stop when the segment is almost full, as another read isn't worth a writer thread turn.
+    // Stop reading entries when the segment is 75% full. Another small read isn't worth it.
     while (last < goalIndex && writer.length < objectBytes * 0.75) {
       const to = toLogIndex(Math.min(goalIndex, last + READ_ENTRIES_MAX));
       const entries = await new Promise<readonly Entry[]>((resolve) => {

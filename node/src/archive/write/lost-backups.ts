@@ -8,17 +8,17 @@ import { rangeAt } from "../periods.ts";
 import type { ArchiveError } from "../ports.ts";
 import type { ArchiverSetup } from "./setup.ts";
 
-/** An uploaded full backup that the next listing must include. */
+/** A full backup that was just uploaded. It counts as lost if the next bucket listing lacks it. */
 export interface Uploaded {
   readonly fullId: string;
-  /** A log index that was archived before the backup finished, or null if the log has a gap. */
+  /** A log index that was archived before this backup finished. Null if the archive has a gap. */
   readonly index: number | null;
 }
 
 export class LostBackups {
-  /** The error after two lost backups in a row. One may be a manual delete, and is repaired. */
+  /** The error to report once two full backups in a row have vanished from the bucket. */
   problem: ArchiveError | null = null;
-  /** The last uploaded full backup, if no listing of the bucket has checked for it yet. */
+  /** The last uploaded full backup, until a bucket listing has checked that it's really there. */
   unlisted: Uploaded | null = null;
   readonly #setup: Pick<ArchiverSetup, "runtime" | "options">;
   #count = 0;
@@ -28,12 +28,12 @@ export class LostBackups {
     this.#setup = setup;
   }
 
-  /** Whether the last full backup was lost, so that no listing can be trusted for retention. */
+  /** Whether the last full backup vanished from the bucket, so deleting old ones isn't safe. */
   get isLosing(): boolean {
     return this.#count > 0;
   }
 
-  /** Whether only a user's request may start a full backup. */
+  /** Whether automatic full backups are paused, because uploads keep vanishing from the bucket. */
   get isWaiting(): boolean {
     return this.#setup.runtime.monotonicMs() < this.#retryAtMs;
   }

@@ -1,11 +1,11 @@
 /**
- * Which encryption keys an archive needs. A key is needed until every full backup from the time of
- * its use has been deleted. The list is replicated, so it's known while the bucket is down.
+ * Tracks which encryption keys the backups need. A key is needed until all full backups from its
+ * time are deleted. The list is stored in the cluster, so it's known while the bucket is down.
  */
 import type { ArchiveState } from "../../kv/index.ts";
 import type { ArchiverSetup } from "./setup.ts";
 
-/** The keys that values in the state, or new objects, may be encrypted with. */
+/** Returns the IDs of the encryption keys that stored values or new backup objects may need. */
 export function keysInUse({ replica, keys }: ArchiverSetup): readonly string[] {
   const { sealingKey } = replica.status().state.settings;
   return [...new Set([...(sealingKey === null ? [] : [sealingKey.id]), ...keys.olderKeys])];
@@ -15,7 +15,7 @@ interface KeyFacts {
   readonly inUse: readonly string[];
   /** The index of the last applied log entry. */
   readonly index: number;
-  /** The index of the oldest entry that any retained object covers. */
+  /** The oldest log index that the retained backups still cover. */
   readonly oldestIndex: number;
 }
 

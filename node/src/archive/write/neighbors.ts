@@ -3,16 +3,16 @@ import { findLastSegment } from "../catalog.ts";
 import { directoryOf, type NamedTimeline } from "../names.ts";
 import type { EnabledSetup } from "./setup.ts";
 
-/** How many of the newest timelines are checked. Each costs about three requests. */
+/** How many of the newest backup histories are checked for other clusters that still upload. */
 const CHECKED_MAX = 10;
-/** Missed checkpoint intervals after which another cluster in the archive counts as inactive. */
+/** Another cluster that shares the archive is inactive after missing this many checkpoints. */
 const SILENT_CHECKPOINTS_MAX = 3;
 
 export class Neighbors {
-  /** Other writable timelines that archived recently, and since this cluster's timeline began. */
+  /** Other writable backup histories that had an upload recently, and after ours began. */
   active: readonly NamedTimeline[] = [];
   readonly #setup: EnabledSetup;
-  /** Inactive timelines. Each update rechecks only the one that was checked least recently. */
+  /** Backup histories without recent uploads. Each update rechecks only one, in rotation. */
   readonly #silent = new Set<string>();
 
   constructor(setup: EnabledSetup) {

@@ -8,9 +8,9 @@ import type { RetentionPolicy } from "../retention.ts";
 export interface ArchiverOptions extends RetentionPolicy, StoreName {
   /** Time between two segments. */
   readonly intervalMs: number;
-  /** The size at which a log segment or a part of a full backup is complete. */
+  /** The size at which a backup object (log entries or part of a full backup) is uploaded. */
   readonly objectBytes: number;
-  /** Time between two checkpoints, and between two checks for new markers. */
+  /** Interval for recording backup progress in the log, and for checking the archive's markers. */
   readonly checkpointMs: number;
   /** Time between two complete listings, each followed by a retention pass. */
   readonly scanMs: number;
@@ -19,22 +19,22 @@ export interface ArchiverOptions extends RetentionPolicy, StoreName {
 }
 
 export interface Destination extends Archive {
-  /** Returns the keys to archive, or none without recovery keys or a key service. */
+  /** Returns the encryption keys to back up. None without recovery keys or a key service. */
   recoverableKeys(): readonly RecoverableKey[];
   /** The first scheduled time of a full backup after `timeMs`, or null if there is none. */
   nextFullMs(timeMs: number): number | null;
-  /** The error to report if `nextFullMs` doesn't follow the configured schedule. */
+  /** The error to report if full backups can't follow the configured schedule. */
   readonly scheduleProblem?: { readonly code: string; readonly message: string };
 }
 
-/** What the leader of shard 0 reports to the other shards, which follow its timeline. */
+/** The backup history (timeline) that shard 0's leader tells the other shards to archive to. */
 export interface HomeTimeline {
   readonly timeline: Timeline;
   readonly inheritedShards: readonly string[];
   readonly isReplaced: boolean;
-  /** Whether shard 0 is read-only and may not archive, as after a standby has taken over. */
+  /** Whether shard 0 is barred from uploading backups, as after a standby has taken over. */
   readonly isRejected: boolean;
-  /** Whether shard 0 has claimed the timeline. */
+  /** Whether shard 0's leader has confirmed that it may upload to this backup history. */
   readonly isConfirmed: boolean;
 }
 
@@ -50,8 +50,8 @@ export interface ArchiverSetup {
   /** The shard's number, which is 0 in an unsharded store. */
   readonly shard: number;
   /**
-   * Sends an action to the leader of shard 0. It's absent or resolves to null if this is shard 0 or
-   * isn't part of a sharded store. @throws ReplicaError
+   * Sends a backup request to shard 0's leader. Absent, or resolves to null, if this node is in
+   * shard 0 or in an unsharded store. @throws ReplicaError
    */
   askHome?(action: "timeline" | "branch"): Promise<{ readonly home: HomeTimeline | null } | null>;
   /** On shard 0, sends an action to the leaders of all other shards. @throws ReplicaError */

@@ -1,9 +1,9 @@
 /**
- * A leader's right to upload to its timeline, and the start of a new timeline if it has none.
+ * Ensures that only one cluster uploads to a backup history, and starts a new history if needed.
  *
  * The leader commits a random ID, writes it to the archive as a claim, and then lists the archive.
- * After each upload it lists the claims again. So of two copies of a cluster, at least one sees the
- * other and branches, without a conditional write. history.ts decides what a listing means.
+ * After each upload it lists the claims again. So if a cluster was copied, at least one copy sees
+ * the other and starts its own history. This needs no conditional write. history.ts has the rules.
  */
 import type { ArchiveState, ArchiveStep, Timeline } from "../../kv/index.ts";
 import { codeOf, Deadline, sleep } from "../../replica/index.ts";
@@ -33,7 +33,7 @@ export function propose({ replica }: ArchiverSetup, step: ArchiveStep): Promise<
   return replica.propose({ type: "archive", step }, PROPOSAL_MS);
 }
 
-/** Proposes the timeline that follows the current one, before anything is uploaded to it. */
+/** Proposes a log entry that starts the next backup history (timeline), before any upload. */
 function begin(
   setup: ArchiverSetup,
   term: number,
@@ -58,7 +58,7 @@ function begin(
   });
 }
 
-/** Begins the first timeline of a new or restored cluster. */
+/** Begins the first backup history (timeline) of a new or restored cluster. */
 export function beginTimeline(setup: ArchiverSetup, term: number): Promise<unknown> {
   return begin(setup, term, { id: setup.clusterId });
 }
@@ -76,15 +76,15 @@ export class Tenure {
   readonly writer: string;
   /** Whether the archive is known to be this cluster's own. Until then, nothing may be deleted. */
   isVerified = false;
-  /** Whether the leader has claimed its directory, and has found no rival. */
+  /** Whether this leader has claimed its archive directory, and found no other writer there. */
   isConfirmed = false;
-  /** The error while the leader may neither continue its timeline nor start a new one. */
+  /** The error that explains why this leader may not write to the archive, or null. */
   rejection: ArchiveError | null = null;
-  /** The archive's timelines, as of the last listing. */
+  /** The backup histories (timelines) that the last listing of the archive found. */
   timelines: readonly NamedTimeline[] = [];
   markers: readonly Marker[] = [];
   isFenced = false;
-  /** Why a fence was ignored as possibly forged, or null. */
+  /** Why a standby's takeover marker in the archive was ignored as possibly forged, or null. */
   fenceProblem: ArchiveError | null = null;
   readonly #setup: EnabledSetup & { readonly uploader: Uploader };
   readonly #term: number;
@@ -105,7 +105,7 @@ export class Tenure {
     return this.isConfirmed && this.#haveShardsFollowed;
   }
 
-  /** Verifies the archive's tail, and claims the timeline. It can be repeated after an error. */
+  /** Checks the archive's newest objects, and registers this leader as its writer. Retryable. */
   async acquire(): Promise<void> {
     if (!this.isConfirmed) await this.#claim();
     await this.#awaitShards();
@@ -133,8 +133,8 @@ export class Tenure {
   }
 
   /**
-   * Shard 0 uploads only after all further shards have claimed their directories. Until then, those
-   * may belong to another copy of the store, and a restore would mix the two histories.
+   * Makes shard 0 wait to upload until all other shards have claimed their archive directories.
+   * Until then a clone of the store may own those, and a restore would mix the two stores' data.
    */
   async #awaitShards(): Promise<void> {
     const { askOthers, runtime } = this.#setup;
@@ -152,10 +152,10 @@ export class Tenure {
   }
 
   /**
-   * Lists the archive, and acts on the result of `decide`.
+   * Lists the archive to check that this leader may keep uploading to it, and acts on the result.
    *
-   * @param depth `markers`: only this directory's markers. `lineage`: also the timelines, and the
-   *   fences of earlier ones. `tail`: also the last segment. A catalog is a complete listing.
+   * @param depth `markers`: only this directory's markers. `lineage`: also the backup histories,
+   *   and takeover markers of earlier ones. `tail`: also the last segment. A catalog: everything.
    * @returns the revision that the cluster has to advance to, or 0
    * @throws ArchiveError unless the leader may continue
    */
@@ -163,7 +163,7 @@ export class Tenure {
     const tail = await this.#list(depth);
     let decision = this.#decide(tail);
     if (decision.type !== "continue") {
-      // Confirm the leadership first, as a deposed leader doesn't know its successor's claim.
+      // Confirm leadership before acting, or a deposed leader would see its successor as a rival.
       await this.#setup.replica.readBarrier(PROPOSAL_MS);
       decision = this.#decide(tail);
     }
@@ -177,14 +177,14 @@ export class Tenure {
     if (decision.type !== "continue") [this.isVerified, this.isConfirmed] = [false, false];
     const home = await this.#followHome();
     if (decision.type === "continue") return home ? 0 : decision.revisionMin;
-    // After a partial listing, recheck with the last log segment, which shows whether the archived
-    // history ended with a demotion to read-only.
+    // If only part of the archive was listed, check again with its last log segment, which shows
+    // whether the archived store was made read-only (demoted).
     if (depth === "markers" || depth === "lineage") await this.check("tail");
     else if (decision.type === "branch") await this.branch(decision.reason, decision.firstRevision);
     throw this.rejection ?? superseded("the timeline has changed");
   }
 
-  /** Starts a new timeline, as this one has diverged. Other shards ask shard 0 to do so. */
+  /** Starts a new backup history because the cluster has diverged. Only shard 0 can start one. */
   async branch(reason: string, firstRevision?: number): Promise<void> {
     const { runtime, log, replica, shard, askHome } = this.#setup;
     if (shard > 0) {
@@ -204,7 +204,7 @@ export class Tenure {
     log.warn({ timeline: id, parent: this.#timeline }, `began a new timeline, because ${reason}`);
   }
 
-  /** The replicated archive state. @throws ArchiveError if the timeline has ended */
+  /** The replicated backup state. @throws ArchiveError if another backup history has begun */
   get #archive(): ArchiveState {
     const { archive } = this.#setup.replica.status().state.settings;
     if (archive?.timeline.id === this.#timeline) return archive;
@@ -263,7 +263,7 @@ export class Tenure {
     return false;
   }
 
-  /** Whether a standby's takeover marker exists and decrypts. Forged ones go to `problems`. */
+  /** Whether a standby has left a valid takeover marker. Invalid ones are added to `problems`. */
   async #hasFence(
     directory: string,
     markers: readonly Marker[],
@@ -284,8 +284,8 @@ export class Tenure {
   }
 
   /**
-   * On shards other than 0, adopts shard 0's backup history and read-only state. The shard starts
-   * uploading only after shard 0 has claimed that history, so all shards are from one store.
+   * On shards other than 0, adopts shard 0's backup history and read-only state. The shard uploads
+   * only after shard 0 is confirmed as that history's writer, so that stores aren't mixed.
    */
   async #followHome(): Promise<HomeTimeline | null> {
     const { askHome, clusterId } = this.#setup;
@@ -297,7 +297,7 @@ export class Tenure {
     const { home } = response;
     if (home?.isReplaced && !this.#archive.isReplaced)
       await propose(this.#setup, { type: "fence" });
-    // Become read-only with shard 0, but only once, so that a later forced promotion isn't undone.
+    // Follow shard 0 into read-only mode only once, so that a forced promotion isn't undone.
     if (home?.isRejected && !this.#hasFollowedDemotion) {
       await propose(this.#setup, { type: "demote" });
       this.#hasFollowedDemotion = true;

@@ -9,7 +9,7 @@ export class Uploader {
   readonly directory: string;
   readonly #setup: EnabledSetup;
   readonly #timeline: Timeline;
-  /** The key names that were last checked in the archive, and the promise of that check. */
+  /** The encryption keys last checked for being stored in the archive, and that check's promise. */
   #prepared: { readonly names: string; readonly done: Promise<void> } | null = null;
 
   constructor(setup: EnabledSetup, timeline: Timeline) {
@@ -18,7 +18,7 @@ export class Uploader {
     this.directory = directoryOf(timeline.id);
   }
 
-  /** Makes the next upload check the stored keys again, in case one was deleted. */
+  /** Makes the next upload check that the encryption keys saved in the archive still exist. */
   recheck(): void {
     this.#prepared = null;
   }
@@ -26,13 +26,13 @@ export class Uploader {
   /** Encrypts and uploads an object. @throws ArchiveError */
   async put(path: string, plain: Uint8Array): Promise<void> {
     const { destination } = this.#setup;
-    // Encrypt first, so that `prepare` stores the key that this object uses.
+    // Encrypt before `prepare`, so that it archives the encryption key that this object uses.
     const sealed = destination.cipher.seal(path, plain);
     await this.prepare();
     await destination.store.put(path, sealed);
   }
 
-  /** Stores the timeline and the keys, unless they are known to be there. @throws ArchiveError */
+  /** Uploads the timeline's record and the encryption keys if needed. @throws ArchiveError */
   async prepare(): Promise<void> {
     const names = this.#setup.destination
       .recoverableKeys()
@@ -58,7 +58,7 @@ export class Uploader {
     const keys = destination.recoverableKeys();
     const { id } = this.#timeline;
     if (shard === 0 && !(await listTimelines(store)).some((one) => one.id === id)) {
-      // Record the backup history from the latest state, as its first revision may have risen.
+      // Upload the newest record of the backup history, as its first revision may have risen.
       const latest = replica.status().state.settings.archive?.timeline;
       const { name, namespace } = options;
       const timeline = { ...(latest?.id === id ? latest : this.#timeline), name, namespace };

@@ -20,7 +20,7 @@ export class WriteHold {
     this.#isReleased = setup.destination === null;
   }
 
-  /** Whether writes are still held. Call it at each tick. Once false, it stays false. */
+  /** Whether writes must still wait for the check of the archive. Once false, it stays false. */
   isHolding(): boolean {
     if (this.#isReleased) return false;
     const { replica, runtime, clusterId } = this.#setup;
@@ -41,7 +41,7 @@ export class WriteHold {
   }
 
   /**
-   * Runs `write` after the hold ends. @param write gets the time that remains
+   * Runs `write`, with the time left, once a leader has checked the cluster against its archive.
    * @throws ReplicaError NO_LEADER if the deadline passes first; nothing was written
    */
   async after<T>(deadlineMs: number, write: (leftMs: number) => Promise<T>): Promise<T> {

@@ -35,7 +35,7 @@ export interface AuditFileSetup {
   readonly freeBytesMin: (volumeBytes: number) => number;
 }
 
-/** Returns the extra bytes that an audit file allows for reads, and separately for rejections. */
+/** Returns the extra space that an audit file has for read entries, and again for rejections. */
 export function extraBytesMax({ fileBytesMax }: AuditFileSetup): number {
   return Math.floor(fileBytesMax / 4);
 }
@@ -108,7 +108,7 @@ async function readEnd(file: FileHandle, path: string): Promise<End> {
     const end = findSeal(piece);
     if (end !== null) return end;
     if (from > 0) continue;
-    // The node was killed while it wrote the first lines.
+    // A file without a hash line is valid only if the node was killed during its first lines.
     const start = piece.toString("latin1", 0, FIRST_START.length);
     if (FIRST_START.startsWith(start)) return { sealed: null, unsealed: piece };
     throw new AuditFileError(`${path} isn't an audit log: move it or choose another file`);
@@ -252,7 +252,7 @@ export class AuditFile implements AuditOutput {
     const { path, filesMax } = this.#setup;
     const directory = dirname(path);
     const full = await findFullNames(path);
-    // Leave room for two more files: the one being rotated, and the new current one.
+    // Delete the oldest audit files, leaving room for the one being rotated and the new one.
     const old = full.slice(0, Math.max(0, full.length + 2 - filesMax));
     for (const name of old) await unlink(join(directory, name));
     await this.#log.datasync();

@@ -54,7 +54,7 @@ test("changed, removed, added, moved and truncated audit lines are detected", as
     [withLines([c]), /^audit\.log:4: 1 lines are missing before this seal/],
     [withLines([b, b, c]), /1 lines are too many before this seal/],
     [withLines([c, b]), /the 4 lines before this seal were changed, or moved/],
-    // A parser that takes the last of two duplicate fields would read this seal as an entry.
+    // Disguise a seal (checksum line) as an audit entry, by adding a duplicate JSON field.
     [whole.replace('"seal"', '"seal","audit":"request"'), /goes on after line 4, but ended with/],
     [whole.slice(0, lastSeal), /the last 3 lines have no seal/],
     [whole.slice(0, -9), /the last \d lines have no seal/],
@@ -85,7 +85,7 @@ test("a node that was killed during an audit write continues the same hash chain
   }
 });
 
-test("a node that was killed before its first audit seal also continues the log", async () => {
+test("the audit log stays verifiable after a node was killed while it wrote the log's very first line", async () => {
   using audit = makeAudit();
   writeFileSync(audit.path, '{"audit":"sta');
   await audit.write(["a"]);
@@ -193,7 +193,7 @@ test("in `block` mode, a client that floods the audit log is rejected before oth
   assert.equal(requestsIn(entriesOf(disk.text)), 7 + 7 + 10_000 + 2);
 });
 
-test("in `drop` mode, a change waits for room in the queue while the audit log is writable", async () => {
+test("even in \"drop\" mode, a write waits for room in the audit queue as long as the audit log's disk works", async () => {
   using audit = makeAudit();
   const { disk, output } = makeDisk();
   disk.isFull = false;
@@ -208,7 +208,7 @@ test("in `drop` mode, a change waits for room in the queue while the audit log i
   assert.deepEqual([entriesOf(disk.text).length, log.stats().lost], [20, 0]);
 });
 
-test("a change that is larger than the audit queue is recorded in parts", async () => {
+test("a batch write whose audit entry is larger than the audit queue is recorded as several numbered entries", async () => {
   using audit = makeAudit();
   const log = await audit.open({ fileBytesMax: 2 ** 30 });
   const keys = Array.from({ length: 4200 }, (_, i) => `${i}`.padEnd(4096, "k"));

@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { type AuditExtra, type AuditPosition, auditLine } from "@kvcluster/protocol";
 import type { AuditStats } from "../../service/index.ts";
 
-/** The bytes of the lines about reads and rejections, which don't count toward rotation. */
+/** The size of the audit lines about reads and rejections. They don't trigger file rotation. */
 export type ExtraBytes = Record<AuditExtra, number>;
 
 export function noExtraBytes(): ExtraBytes {
@@ -20,9 +20,9 @@ export interface AuditOutput {
   readonly end: { readonly sealed: AuditPosition; readonly unsealed: Uint8Array };
   /** If the audit log was truncated, the position that it had reached before; otherwise null. */
   readonly missing: AuditPosition | null;
-  /** Whether the next batch needs a new file. Reads and rejections never make a file full. */
+  /** Whether the audit file must be rotated. Logged reads and rejections don't count for it. */
   readonly isFull: boolean;
-  /** Returns how many more bytes of reads or of rejections the current file can take. */
+  /** Returns the bytes that the current file has left for lines about reads, or rejections. */
   roomFor(extra: AuditExtra): number;
   beginAnother(): Promise<void>;
   /** Writes a batch, either completely or not at all. */
@@ -45,7 +45,7 @@ export interface ChainWriterSetup {
 export interface Line {
   readonly text: string;
   readonly bytes: number;
-  /** Whether the line is a read or a rejection, or null if it counts toward file rotation. */
+  /** The line's kind if it's a read or a rejection, which don't count toward file rotation. */
   readonly extra: AuditExtra | null;
   /** Called once the line has been written. */
   readonly release: (() => void) | null;
@@ -59,7 +59,7 @@ const SYNC_MS = 1000;
 const RETRY_MS = 1000;
 /** Maximum number of bytes that are hashed and written in one batch. */
 const BATCH_BYTES = 2 ** 20;
-/** Time per batch after which an output counts as failing. Closing waits just as long. */
+/** The audit output counts as failing if one batch takes this long. Also the limit for closing. */
 export const STALL_SECONDS = 5;
 
 const nothing = new Uint8Array(0);
@@ -177,8 +177,8 @@ export class ChainWriter {
     const seal = Buffer.from(auditLine("seal", sealed));
     const extraBytes = noExtraBytes();
     for (const { extra, bytes } of lines) if (extra !== null) extraBytes[extra] += bytes;
-    // Count a batch's hash line as a read or rejection if the batch starts with one, so that a
-    // trickle of rejections can't make the file rotate.
+    // If a batch starts with a read or a rejection, charge its closing hash line to that kind's
+    // disk allowance. Otherwise a trickle of rejections could make the audit file rotate.
     const cause = lines[0]?.extra ?? null;
     if (cause !== null) extraBytes[cause] += seal.length;
     await output.write(Buffer.concat([added, seal]), extraBytes);
@@ -203,7 +203,7 @@ export class ChainWriter {
 
   #positionAfter(added: Uint8Array, count: number): AuditPosition {
     const { lines, hash: previous } = this.#sealed;
-    // Only the first batch can be preceded by unsealed lines from an earlier run.
+    // The first batch's hash also covers any lines that the previous process left unhashed.
     const { sealed: first, unsealed } = this.#setup.output.end;
     const before = first === this.#sealed ? unsealed : nothing;
     return {
@@ -230,7 +230,7 @@ export class ChainWriter {
     this.#problem = problem;
   }
 
-  /** Pauses between batches unless one is full, so entries aren't lost while the disk is idle. */
+  /** Waits for more audit entries before the next write, but not if a full batch is queued. */
   async #pause(): Promise<void> {
     if (this.#isClosing) return;
     const batchMs = this.#waitingBytes < BATCH_BYTES ? BATCH_MS : 0;

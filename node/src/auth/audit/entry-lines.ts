@@ -12,7 +12,7 @@ export const NAME_CHARS_MAX = 256;
 
 interface Part {
   readonly about: object;
-  /** The total number of list items in this part of an entry. */
+  /** When an audit entry's lists are split across lines, the number of items on this line. */
   readonly items: number;
 }
 

@@ -24,7 +24,7 @@ function makeLimited(t: TestContext) {
   return { limited, state };
 }
 
-test("a flood's count is logged without waiting for another rejection, and hides no other client", (t) => {
+test("a flooding client's rejected requests are audited as a periodic count, and other clients' still get entries", (t) => {
   const { limited, state } = makeLimited(t);
   let described = 0;
   const about = (): object => {
@@ -50,7 +50,7 @@ test("a flood's count is logged without waiting for another rejection, and hides
   );
 });
 
-test("rejections of any number of clients with long names are counted in limited space", (t) => {
+test("the audit log counts all rejected requests in bounded space, even from very many clients with long names", (t) => {
   const { limited, state } = makeLimited(t);
   const flood = (clients: number): void => {
     for (let i = 0; i < clients; i += 1) limited.add(clientOf(`${"s".repeat(1000)}${i}`), rejected);
@@ -63,7 +63,7 @@ test("rejections of any number of clients with long names are counted in limited
   const subjects = new Set(state.entries.slice(detailed).map(({ subject }) => subject));
   assert.equal(subjects.size, NAMED_COUNTS_MAX + 1);
   assert.ok(state.bytes < 600 * state.entries.length);
-  // After writing so many summary lines, the log waits longer before it writes the next ones.
+  // Many summary lines were just written, so the next one must come only after the longest wait.
   const written = state.entries.length;
   flood(1);
   for (let tick = 0; tick < COUNT_TICKS_MAX; tick += 1) {
@@ -73,7 +73,7 @@ test("rejections of any number of clients with long names are counted in limited
   assert.equal(state.entries.length, written + 1);
 });
 
-test("while the audit log has a backlog, rejections of every kind are only counted", (t) => {
+test("while the audit log's queue is full, rejected requests are counted, and the counts are logged later", (t) => {
   const { limited, state } = makeLimited(t);
   state.hasRoom = false;
   for (let i = 0; i < 2 * NAMED_COUNTS_MAX; i += 1) {

@@ -15,7 +15,7 @@ interface Rate {
 /** The byte rate of lines for each client, and for all clients without a valid token together. */
 export const CLIENT_RATE: Rate = { burstBytes: 64 * 1024, bytesPerSecond: 512 };
 export const TOTAL_RATE: Rate = { burstBytes: 128 * 1024, bytesPerSecond: 4096 };
-/** The byte rate above which counts are collected for longer, up to `COUNT_TICKS_MAX`. */
+/** Rate limit for audit lines that count requests. Above it, each line covers a longer time. */
 const COUNTS_RATE: Rate = { burstBytes: 2 * 2 ** 20, bytesPerSecond: 16 * 1024 };
 export const COUNT_TICK_MS = 1000;
 export const COUNT_TICKS_MAX = 60;

@@ -6,7 +6,7 @@
 import type { ClientName } from "./entry-lines.ts";
 
 export const QUEUE_BYTES_MAX: number = 16 * 2 ** 20;
-/** The most queue memory that one audit entry is charged, so that even a huge one is accepted. */
+/** An audit entry counts as at most this size in the queue, so that even a huge one fits. */
 const ENTRY_BYTES_MAX = QUEUE_BYTES_MAX / 4;
 
 export class QueueShares {
@@ -18,7 +18,7 @@ export class QueueShares {
     return (this.#used.get(client) ?? 0) + counted <= this.#freeBytes - counted;
   }
 
-  /** Reserves the memory whether it fits or not. Call the returned function once to release it. */
+  /** Reserves audit queue memory, even above the limit. Returns a function that releases it. */
   take(client: ClientName, bytes: number): () => void {
     const counted = Math.min(bytes, ENTRY_BYTES_MAX);
     this.#add(client, counted);

@@ -120,7 +120,7 @@ function parseDocument(text: string, source: string): unknown {
   try {
     // This parses JSON too. Duplicate keys are an error, and alias limits prevent YAML bombs.
     const document = parseYaml(text, { uniqueKeys: true, schema: "core" });
-    // A warning is an error, too: an unknown tag would be ignored.
+    // Treat YAML warnings as errors, or an unknown tag would be silently ignored.
     const [problem] = [...document.errors, ...document.warnings];
     if (problem !== undefined) throw problem;
     const openEnd = findOpenEnd(text, document);

@@ -45,7 +45,7 @@ test("a key without alg is pinned to the algorithms that its type implies", () =
   }
 });
 
-test("a key is pinned to the alg it names, when that fits its type", () => {
+test("a JSON Web Key that names an algorithm suitable for its key type is restricted to that algorithm", () => {
   const { keys } = parse({ ...rsa.publicJwk, alg: "PS384", use: "sig" });
   assert.deepEqual([keys[0]?.algorithm, keys[0]?.keyId], ["PS384", null]);
   assert.equal(keys[0]?.name, `kubernetes/${keys[0]?.fingerprint}`);
@@ -129,7 +129,7 @@ test("a malformed, empty or oversized key set is rejected with an error that nam
   );
 });
 
-test("a key that is listed twice counts once, and two keys may share an ID", () => {
+test("a JSON Web Key that is listed twice is loaded once, and two different keys may have the same kid", () => {
   const one = { ...p256.publicJwk, kid: "k" };
   assert.equal(parse(one, one).keys.length, 1);
   assert.equal(parse(one, { ...makeKeyPair("ES256").publicJwk, kid: "k" }).keys.length, 2);

@@ -73,7 +73,7 @@ function importKey(jwk: JsonObject): KeyObject | null {
   try {
     return createPublicKey({ key: jwk, format: "jwk" });
   } catch {
-    // The error is dropped, because its message may contain the key.
+    // Don't report the import error, because its message may contain the key material.
     return null;
   }
 }

@@ -54,7 +54,7 @@ test("a secret file that other users can read is rejected, for each permission b
   }
 });
 
-test("the node's group may read a secret file that root owns, but not another user's", () => {
+test("a secret file may be group-readable only if root owns it, and is rejected if an unrelated user owns it", () => {
   const problem = (uid: number, mode: number): string =>
     findSecretProblem({ uid, mode }, 1000) ?? "";
   for (const mode of [0o100400, 0o100440, 0o100600, 0o100640]) assert.equal(problem(0, mode), "");

@@ -17,7 +17,7 @@ export const KEYS_TRIED_MAX = 32;
  * node:crypto verifies that algorithm.
  */
 function isSignedBy(token: CompactToken, key: VerificationKey): boolean {
-  // jsonwebtoken throws a TypeError if an ECDSA signature has the wrong length.
+  // Check the signature's length first, as jsonwebtoken throws a TypeError for a wrong one.
   if (token.signature.length !== signatureBytes(key.algorithm, key.key)) return false;
   if (key.algorithm === "EdDSA") {
     return verifyBytes(null, Buffer.from(token.signingInput), key.key, token.signature);

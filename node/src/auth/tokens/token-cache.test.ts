@@ -6,7 +6,7 @@ function verified(notAfterMs: number) {
   return { notBeforeMs: 0, notAfterMs };
 }
 
-test("a cached token is found by its digest, and later by its header", () => {
+test("the cache finds a verified token on repeated lookups, even after its index of raw auth headers is cleared", () => {
   const memory = createTokenCache(10);
   const alice = verified(1e9);
   memory.remember("alice", alice);
@@ -16,7 +16,7 @@ test("a cached token is found by its digest, and later by its header", () => {
   assert.equal(memory.recall("Bearer bob", "bob", 1), undefined);
 });
 
-test("clearing the token cache removes both the digests and the recent headers", () => {
+test("after the cache of verified auth tokens is cleared, it no longer finds a recently used token", () => {
   const memory = createTokenCache(10);
   memory.remember("alice", verified(1e9));
   memory.recall("Bearer alice", "alice", 1);
@@ -25,7 +25,7 @@ test("clearing the token cache removes both the digests and the recent headers",
   assert.equal(memory.size(), 0);
 });
 
-test("a token evicted from the cache of digests is still found by its raw header until those are cleared", () => {
+test("a token that was evicted from the main cache is found by its raw auth header until that index is cleared", () => {
   const memory = createTokenCache(1);
   memory.remember("alice", verified(1e9));
   memory.recall("Bearer alice", "alice", 1);
@@ -36,7 +36,7 @@ test("a token evicted from the cache of digests is still found by its raw header
   assert.equal(memory.size(), 1);
 });
 
-test("a token whose header overflows the header cache is still found by its digest", () => {
+test("a token that was evicted from the cache of recent Authorization headers is still found by its hash", () => {
   const count = RECENT_HEADERS_MAX * 2 + 1;
   const memory = createTokenCache(count);
   const all = Array.from({ length: count }, (_, i) => ({ ...verified(1e9), i }));
@@ -48,7 +48,7 @@ test("a token whose header overflows the header cache is still found by its dige
   }
 });
 
-test("the cache returns an expired token once more and then deletes it", () => {
+test("the token cache deletes an expired token on lookup, but still returns it from that one lookup", () => {
   const memory = createTokenCache(10);
   memory.remember("alice", verified(100));
   assert.notEqual(memory.recall("Bearer alice", "alice", 100), undefined);

@@ -7,7 +7,7 @@ import { hash } from "node:crypto";
 import { LRUCache } from "lru-cache";
 import type { ValidityWindow } from "./claims.ts";
 
-/** Maximum number of unhashed headers in the cache. When it's exceeded, all are dropped. */
+/** Maximum Authorization headers cached in plain text. Beyond it, that cache is cleared. */
 export const RECENT_HEADERS_MAX = 1024;
 /** Maximum length of an Authorization header that is cached unhashed. Caps that cache at 8 MiB. */
 const RECENT_HEADER_CHARS_MAX = 8192;
@@ -48,7 +48,7 @@ export function createTokenCache<T extends ValidityWindow>(tokensMax: number): T
     const known = byDigest.get(digest) ?? powerless.get(digest);
     if (known === undefined) return undefined;
     if (nowMs >= known.notAfterMs) {
-      // The token has expired, so it will never be accepted again.
+      // Evict the expired token from the cache, because it will never be accepted again.
       for (const cache of [byDigest, powerless]) cache.delete(digest);
       return known;
     }

@@ -92,7 +92,7 @@ test("a maximum token lifetime is enforced, and requires the iat claim", async (
   assert.equal(lived(undefined, NOW_SECONDS + 600), "lifetimeTooLong");
 });
 
-test("only tokens of a trusted key grant themselves rights; policies apply to all", async () => {
+test("a token's own grants count only if its signing key is trusted for that, but policies apply to every token", async () => {
   using directory = makeDirectory();
   const signer = makeSecret();
   const spec = makeSpec({ grants: "policies", file: directory.write("a", signer.secret) });

@@ -85,7 +85,7 @@ function readBearer(authorization: string | undefined): string | AuthFailure {
   if (authorization === undefined || authorization === "") {
     return reject("tokenMissing", "no Authorization header");
   }
-  // Fast path for the form that nearly every client sends, without a regular expression.
+  // Parse the usual form, "Bearer TOKEN" with one space, without a slower regular expression.
   if (authorization.startsWith("Bearer ") && authorization.charCodeAt(7) !== 0x20) {
     return authorization.slice(7);
   }

@@ -38,7 +38,7 @@ export function mintLoginToken(
 ): string {
   const iat = Math.floor(nowMs / 1000);
   const exp = iat + Math.floor(ttlMs / 1000);
-  // Add the exact expiry as `exp_ms`, because some libraries need `exp` in whole seconds.
+  // Add the exact expiry as the claim `exp_ms`, as some JWT libraries need `exp` in seconds.
   const own = { jti: randomBytes(ID_BYTES).toString("base64url"), exp_ms: nowMs + ttlMs };
   const claims = { iss: USER_ISSUER, aud: AUDIENCE, sub: credential.user, iat, exp, ...own };
   const { key } = loginKey(credential, secret);

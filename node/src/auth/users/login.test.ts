@@ -63,7 +63,7 @@ async function openNode(t: TestContext, peerSecrets = OLD_SECRET) {
   };
 }
 
-test("a login token works on all nodes with the peer secret, even in a rotation", async (t) => {
+test("a login token is valid on every node that shares the peer secret, even while that secret is being rotated", async (t) => {
   const token = await (await openNode(t)).logIn(first.password);
   assert.equal((await openNode(t)).verify(token).subject, "app");
   assert.equal((await openNode(t, `${NEW_SECRET}\n${OLD_SECRET}`)).verify(token).subject, "app");
@@ -71,7 +71,7 @@ test("a login token works on all nodes with the peer secret, even in a rotation"
   assert.throws(() => stranger.verify(token), INVALID);
 });
 
-test("removing one of two passwords ends only its own logins, tokens and streams", async (t) => {
+test("removing one of a user's two passwords invalidates only the tokens and streams that came from that password", async (t) => {
   const { authorizer, logIn, verify, load } = await openNode(t);
   const old = await logIn(first.password);
   await load(policiesWith([second.hash, first.hash]));
@@ -120,7 +120,7 @@ test("a request or a stream message renews its login token on every node", async
   }
 });
 
-test("token renewals survive a restart, and an unusable file only causes a warning", async (t) => {
+test("extended login token lifetimes survive a restart, and a corrupt or unwritable state file only logs a warning", async (t) => {
   using directory = makeDirectory();
   const path = directory.write("logins", '{"renewals":');
   const before = await openNode(t);
@@ -140,7 +140,7 @@ test("token renewals survive a restart, and an unusable file only causes a warni
   assert.match(after.logged.pop() ?? "", /ENOENT/);
 });
 
-test("failed logins share one rate limit, and each correct password has its own", async (t) => {
+test("all logins with a wrong password share one rate limit, and each correct password has a separate rate limit", async (t) => {
   const { load, logIn } = await openNode(t);
   await load(policiesWith([second.hash, first.hash]));
   const { mock } = t.mock.method(Pace.prototype, "nextDelayMs");
@@ -154,7 +154,7 @@ test("failed logins share one rate limit, and each correct password has its own"
   );
 });
 
-test("a login token that is signed with a configured key is rejected", async (t) => {
+test("a copy of a password login's token is rejected if it's re-signed with one of the configured JWT keys", async (t) => {
   const { signer, logIn, verify } = await openNode(t);
   const parts = (await logIn(first.password)).split(".", 2);
   const [header, claims] = parts.map((part) => JSON.parse(`${Buffer.from(part, "base64url")}`));

@@ -23,7 +23,7 @@ export type LogIn = (
 /** Logs in the users of the verifier's current rules. Their tokens last `ttlMs`. */
 export function createLogIn(verifier: Verifier, ttlMs: number, nowMs: () => number): LogIn {
   const passwords = new PasswordChecker();
-  // Each password has its own rate limit, and failures share one: a flood delays only its sender.
+  // Rate-limit logins per password, and all failed ones together, so floods don't delay others.
   const paces = new LRUCache<string, Pace>({ max: PACES_MAX, memoMethod: () => new Pace() });
   const failurePace = new Pace();
   let delayed = 0;

@@ -9,7 +9,7 @@ test("a client that logs in sequentially gets a burst, and then the steady rate"
   assert.equal(nowMs, 1000);
 });
 
-test("the login delay is capped, and ends soon after a flood of any size", () => {
+test("the delay that throttles logins has a maximum, and drops to zero soon after a flood of logins ends", () => {
   const pace = new Pace();
   for (let at = 0; at < 100_000; at += 1) pace.nextDelayMs(0);
   assert.equal(pace.nextDelayMs(0), PACED_DELAY_MS_MAX);

@@ -12,10 +12,10 @@ export const PACED_DELAY_MS_MAX = 2000;
 const INTERVAL_MS = 1000 / PACED_PER_SECOND;
 
 export class Pace {
-  /** When the latest response was due, in monotonic ms. */
+  /** The time for which the latest rate-limited login response was scheduled, in monotonic ms. */
   #dueMs = Number.NEGATIVE_INFINITY;
 
-  /** Counts a response, and returns how long it must wait. */
+  /** Rate-limits responses: counts one more, and returns how long to delay it, in ms. */
   nextDelayMs(nowMs: number): number {
     const dueMs = Math.max(this.#dueMs, nowMs - PACED_BURST * INTERVAL_MS) + INTERVAL_MS;
     this.#dueMs = Math.min(dueMs, nowMs + PACED_DELAY_MS_MAX);

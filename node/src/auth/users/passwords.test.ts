@@ -41,7 +41,7 @@ test("a correct password is hashed once, for any number of logins", async () => 
   }
 });
 
-test("a failed login takes two hashes, whether the user has no password, one or two", async () => {
+test("a failed login always computes two password hashes, whether the user has zero, one or two passwords", async () => {
   for (const length of [0, 1, 2]) {
     const { hashed, check } = makeChecker(...Array.from({ length }, () => makeCredential()));
     assert.equal(await check("guess"), "wrong");
@@ -49,7 +49,7 @@ test("a failed login takes two hashes, whether the user has no password, one or 
   }
 });
 
-test("guesses from a user's address don't delay a login with a generated password", async () => {
+test("a login with a generated password doesn't queue behind wrong guesses that come from the same IP address", async () => {
   const credential = makeCredential();
   const { hashed, check, flood } = makeChecker(credential);
   const guesses = flood(QUEUED_PER_ADDRESS_MAX + 5);
@@ -58,7 +58,7 @@ test("guesses from a user's address don't delay a login with a generated passwor
   assert.equal((await guesses).filter((result) => result === "limited").length, 5);
 });
 
-test("a rate-limited address can't use the password cache, but others are served", async () => {
+test("an address that floods logins is rate-limited even for a cached password, but other addresses can log in", async () => {
   const credential = makeCredential("chosen");
   const { hashed, check, flood } = makeChecker(credential);
   await check("chosen");
@@ -77,7 +77,7 @@ test("logins are rate-limited even if they use a generated password's prefix or 
   assert.equal((await Promise.all(spread)).at(-1), "limited");
 });
 
-test("a wrong password is checked again only after the user's passwords have changed", async () => {
+test("a password that was already found wrong isn't hashed again until the user's passwords change", async () => {
   const { hashed, check, credentials } = makeChecker(makeCredential());
   assert.deepEqual([await check("next"), await check("next")], ["wrong", "wrong"]);
   assert.equal(hashed.length, 2);
@@ -94,7 +94,7 @@ test("a rate-limited address is rejected even while another client's login check
   await guesses;
 });
 
-test("concurrent logins with a generated password bypass a full queue", async () => {
+test("logins with a correct generated password succeed even while wrong guesses fill the password check queue", async () => {
   const credential = makeCredential();
   const { check, flood } = makeChecker(credential);
   const guesses = flood(QUEUED_PER_ADDRESS_MAX);
@@ -103,7 +103,7 @@ test("concurrent logins with a generated password bypass a full queue", async ()
   await guesses;
 });
 
-test("a login doesn't reuse a running check against outdated credentials", async () => {
+test("a login doesn't share the result of a concurrent password check that uses the user's outdated credentials", async () => {
   const checker = new PasswordChecker(async (password) => hash("sha256", password, "buffer"));
   const login = { name: "app", password: "next" };
   const next = makeCredential("next");

@@ -20,13 +20,13 @@ import type { Credential } from "./credentials.ts";
 export const QUEUED_MAX = 256;
 /** Maximum number of queued login attempts from one client address. */
 export const QUEUED_PER_ADDRESS_MAX = 32;
-/** Maximum attempts waiting for an identical one. They stay in memory if clients disconnect. */
+/** Maximum logins that wait for the result of an identical login, to bound their memory. */
 const JOINED_MAX = 2048;
-/** An attempt that has waited this long is rejected without a check. */
+/** A login that has queued this long is rejected without checking its password. */
 const QUEUED_MS_MAX = 4000;
 /** Logins pause for this multiple of a failed check's duration, so failures get 1/8 of a core. */
 const PAUSE_FACTOR = 8;
-/** Failed logins cause no delay until their penalty pauses add up to this many milliseconds. */
+/** Each failed login earns a penalty pause. Pauses are skipped until they total this many ms. */
 const BURST_MS = 8000;
 /** The delay for a password that is known to be wrong. Clients retry without a pause. */
 const REPEATED_FAILURE_MS = 100;
@@ -70,13 +70,13 @@ export class PasswordChecker {
   /** The digest of the correct password, by credential ID. */
   readonly #verified = new LRUCache<string, string>({ max: CACHED_MAX });
   /**
-   * Attempts that have failed. Clients with an outdated password repeat it, and would fill the
-   * queue until others saw a timeout instead of their error.
+   * Caches failed login attempts, so that repeats fail without queuing. Clients that keep sending
+   * an outdated password would otherwise fill the queue and make others time out.
    */
   readonly #failed = new LRUCache<string, true>({ max: CACHED_MAX });
   /** Checks in progress. Concurrent logins with one password share a check. */
   readonly #pending = new Map<string, Promise<PasswordCheck>>();
-  /** IDs of the credentials for which an attempt is skipping the queue, or did so and failed. */
+  /** IDs of the passwords for which a login is bypassing the queue, or did so and failed. */
   readonly #skipping = new LRUCache<string, true>({ max: CACHED_MAX, ttl: QUEUED_MS_MAX });
   readonly #hasher = new Semaphore(1);
   readonly #queue = new Semaphore(1);
@@ -84,7 +84,7 @@ export class PasswordChecker {
   readonly #queued: string[] = [];
   /** The number of login attempts that wait for the result of an identical one. */
   #joined = 0;
-  /** When the pauses for all failed logins so far would end, in monotonic ms. */
+  /** The monotonic time in ms at which the delays imposed for all failed logins so far end. */
   #pausesEndMs = 0;
 
   /** @param derive the password hash function; scrypt by default */
@@ -174,8 +174,8 @@ export class PasswordChecker {
     return this.#hasher.run(null, NO_DEADLINE, async () => {
       const startedMs = performance.now();
       const key = await this.#derive(password, credential?.salt ?? NO_SALT);
-      // HMAC pads its key with zeros (RFC 2104 §2), so one password would have many spellings,
-      // each of which costs a hash and replaces the cached one.
+      // Reject a trailing NUL. HMAC pads its key with zeros (RFC 2104 §2), so a password would have
+      // many spellings, each of which costs a hash and replaces the cached one.
       const isCorrect =
         credential !== undefined &&
         timingSafeEqual(key, credential.key) &&

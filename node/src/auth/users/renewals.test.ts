@@ -51,7 +51,7 @@ test("a token needs no renewal right after its login, and only a few in constant
   assert.deepEqual(all(node), []);
 });
 
-test("renewals propagate through intermediate nodes, and then copying stops", () => {
+test("extensions of login tokens' lifetimes spread from node to node, and aren't copied again once all have them", () => {
   const [a, b, c] = [makeNode(), makeNode(), makeNode()];
   const links = [follow(a, b), follow(b, c), follow(c, a)];
   const count = 2 * PAGE_RENEWALS_MAX + 1;
@@ -62,7 +62,7 @@ test("renewals propagate through intermediate nodes, and then copying stops", ()
   assert.equal(c.since(a.since("").cursor).renewals[0]?.id, "0", "another node's cursor");
 });
 
-test("a renewal copied from another node never shortens a token's life, nor extends it more than a local one", () => {
+test("a token renewal from another node never shortens the token's life, or extends it more than a local renewal would", () => {
   const node = makeNode();
   node.renew(login("a"), 2000);
   node.merge([{ ...login("a"), untilMs: 10_000 }], 2000);
@@ -70,7 +70,7 @@ test("a renewal copied from another node never shortens a token's life, nor exte
   assert.deepEqual([node.notAfterMs(login("a")), node.notAfterMs(login("b"))], [11_000, 11_000]);
 });
 
-test("a password with too many tokens evicts only its own, and the nodes converge", () => {
+test("too many token renewals for one password evict only that password's renewals, and nodes still converge", () => {
   const [a, b] = [makeNode(), makeNode()];
   a.renew(login("quiet", "other"), 1500);
   for (let id = 0; id <= RENEWALS_MAX; id += 1) {

@@ -11,7 +11,7 @@ import type { Renewal, RenewalPage } from "../../service/index.ts";
 
 /** Maximum number of renewals in the table. They take about 6 MiB. */
 export const RENEWALS_MAX = 32_768;
-/** A full table shrinks to this size, so that it's rarely sorted. */
+/** A full table of token renewals is cut to this size, so that eviction rarely has to sort it. */
 const RENEWALS_KEPT = 28_672;
 /** Maximum number of renewals in one page. They take at most 220 KiB as JSON. */
 export const PAGE_RENEWALS_MAX = 2048;
@@ -33,7 +33,7 @@ interface Entry extends Renewal {
 
 export interface RenewalLimits {
   readonly lifetimeMs: number;
-  /** The allowed clock skew. It also gives other nodes time to learn of a late renewal. */
+  /** The tolerated clock skew. It also lets other nodes learn of a last-moment token renewal. */
   readonly clockSkewMs: number;
 }
 
@@ -44,7 +44,7 @@ export class Renewals {
   readonly #extraMs: number;
   /** The renewals by token ID, in the order of their sequence numbers. */
   readonly #entries = new Map<string, Entry>();
-  /** Per password, the latest expiry that was evicted. Renewals up to it aren't added back. */
+  /** Per password, the latest expiry of an evicted token. Renewals up to it are ignored. */
   readonly #evictedUntilMs = new Map<string, number>();
   /** A random ID that distinguishes this process's cursors from those of other processes. */
   readonly #run = randomUUID();

@@ -17,7 +17,7 @@ export interface KeySources {
   loadRing(): Promise<KeyRing | null>;
   /** The path of the recovery key, an `age` identity file. The file needn't exist. */
   readonly recoveryKeyFile: string | undefined;
-  /** Parses a key ring whose keys the key service has wrapped. null: there is no key service. */
+  /** Parses a key ring whose keys are encrypted by a KMS plugin. Null if none is configured. */
   readonly unwrapRing: ((text: string, path: string) => Promise<KeyRing>) | null;
 }
 
@@ -25,7 +25,7 @@ export interface KeySources {
 interface ShardKeys {
   /** The recovered keys, each as a one-key ring, by the name of their archive object. */
   readonly recovered: Map<string, KeyRing>;
-  /** For each key ID, the key ring that has decrypted its objects. */
+  /** For each encryption key ID, the key ring that has successfully decrypted backups with it. */
   readonly used: Map<string, KeyRing>;
   last?: { readonly ring: KeyRing; readonly keyId: string };
 }
@@ -48,12 +48,12 @@ export class ArchiveKeys implements ObjectCipher {
     return openObject((key) => this.#find(directory, key), path, sealed);
   }
 
-  /** Encrypts an object with the key of the shard's most recently decrypted object. */
+  /** Encrypts an archive object with the encryption key that last decrypted one of its shard. */
   seal(path: string, plain: Uint8Array): Uint8Array {
     return sealObject(this.#lastUsed(path), path, plain);
   }
 
-  /** Reports whether a ring has the key of the shard's most recently decrypted object. */
+  /** Whether the key ring `other` has the key that decrypted the shard's latest archive object. */
   isLastKeyIn(directory: string, other: KeyRing): boolean {
     const { ring, keyId } = this.#lastUsed(directory);
     return hasKey(other, { ringId: ring.id, keyId, fingerprint: fingerprintOf(ring, keyId) });
@@ -73,7 +73,7 @@ export class ArchiveKeys implements ObjectCipher {
     return keys;
   }
 
-  /** Lists a shard's key rings. If key IDs collide, the later ring is more likely to be right. */
+  /** Returns the key rings that may decrypt a shard's backups, the most likely one last. */
   #ringsOf(directory: string): readonly KeyRing[] {
     const { recovered, used } = this.#keysOf(directory);
     return [this.#ring, ...recovered.values(), ...used.values()].filter((one) => one !== null);
@@ -99,7 +99,7 @@ export class ArchiveKeys implements ObjectCipher {
     return ring;
   }
 
-  /** Loads a shard's keys. @returns advice for the user, in case a key is still missing */
+  /** Loads the encryption keys of a shard's backups. @returns advice in case one is missing */
   #load(directory: string): Promise<string> {
     const loading =
       this.#loading.get(directory) ??

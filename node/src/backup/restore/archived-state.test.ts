@@ -16,7 +16,7 @@ import { ArchivedState, type ArchivedStateSetup } from "./archived-state.ts";
 const LATEST = { type: "latest" } as const;
 const LARGE = "x".repeat(2000);
 
-/** A state machine that archives its entries. */
+/** A test primary: a state machine that writes each entry it applies to a backup archive. */
 class Primary extends SampleArchive {
   readonly engine = new MemoryEngine();
   readonly machine = StateMachine.open(this.engine);
@@ -62,7 +62,7 @@ class Standby {
   /** The number of writes that succeed before the simulated power cut. */
   writesLeft = Number.POSITIVE_INFINITY;
 
-  /** @param kept how many unsynced batches survive the end of the last process */
+  /** Simulates a restart. @param kept how many unsynced batches survive the previous process */
   start(archive: Primary, kept = 0): ArchivedState {
     const open = (engine: MemoryEngine): MemoryEngine => {
       const write = engine.write.bind(engine);
@@ -116,7 +116,7 @@ function reseal(_key: Uint8Array, sealed: Uint8Array): Uint8Array {
   return Buffer.concat([bytes("new:"), sealed]);
 }
 
-test("a standby resumes after a power cut without needing the objects it already applied", async () => {
+test("a standby resumes after a power cut without needing the archived log files that it has already applied", async () => {
   const [primary, standby] = [startPrimary(), new Standby()];
   await standby.follow(primary);
   const applied = primary.write([put("a", "1")]);
@@ -127,7 +127,7 @@ test("a standby resumes after a power cut without needing the objects it already
   assert.deepEqual([standby.imports, standby.rejections], [1, []]);
 });
 
-test("an import, a replay and a re-encryption survive a power cut at any write", async () => {
+test("a standby survives a power cut at any write while it loads a backup, replays the log and re-encrypts its data", async () => {
   const primary = startPrimary();
   primary.write(Array.from({ length: 600 }, (_, n) => put(`k/${n}`, "")));
   primary.write([remove("gone"), put("small", "3")]);
@@ -151,7 +151,7 @@ test("an import, a replay and a re-encryption survive a power cut at any write",
       importsAfterCut[writes] = Math.max(importsAfterCut[writes] ?? 0, standby.imports - 1);
     }
   }
-  // Only a power cut during the import's own three writes causes a second import.
+  // The backup is imported again only if power was cut during the import's three writes.
   assert.match(importsAfterCut.join(""), /^1110{7,}$/);
 });
 
@@ -172,7 +172,7 @@ test("a standby discards its saved state if the archive is from another cluster 
   assert.match(await follow(one, clone), /its last segment/);
 });
 
-test("a standby state that failed a hash check is still rejected after a restart", async () => {
+test("a standby whose replayed data failed a hash check fails with ARCHIVE_DIVERGED again after a restart", async () => {
   const [wrongSegment, wrongCommand] = [startPrimary(), startPrimary()];
   wrongSegment.write([put("a", "1")], (hash) => (hash ^ 1) >>> 0);
   wrongCommand.write(Array.from({ length: 1024 }, () => put("a", "1")));
@@ -185,7 +185,7 @@ test("a standby state that failed a hash check is still rejected after a restart
   }
 });
 
-test("a standby's saved state is rebuilt if it's past the target, or was re-encrypted for another restore", async () => {
+test("a standby rebuilds its data from the archive if it's past the restore target, or was re-encrypted for another restore", async () => {
   const [primary, standby] = [startPrimary(), new Standby()];
   const { revision } = primary.machine.summary;
   primary.write([put("a", "1")]);
@@ -202,7 +202,7 @@ test("a standby's saved state is rebuilt if it's past the target, or was re-encr
   await assertEqual(await standby.follow(primary), primary);
 });
 
-test("a standby keeps its state after a missing key or an outage, but not after damage", async (t) => {
+test("a standby keeps its local data after a missing encryption key or a timeout, but rebuilds it if it's damaged", async (t) => {
   const [primary, standby] = [startPrimary(), new Standby()];
   primary.write([put("a", "1")]);
   await standby.follow(primary);
@@ -231,7 +231,7 @@ async function restore(primary: Primary, resealer: ArchivedStateSetup["resealer"
   return state;
 }
 
-test("re-encrypting values as they're written doesn't change the state hash", async () => {
+test("re-encrypting values during a restore doesn't change the hash of the restored state", async () => {
   const primary = startPrimary();
   // Re-encryption grows the "edge" value past the inline size limit, but it must stay inline.
   primary.write([put("edge", "x".repeat(1024)), put("large", `${LARGE}2`), put("new", LARGE)]);
@@ -241,7 +241,7 @@ test("re-encrypting values as they're written doesn't change the state hash", as
   await assertEqual(state, primary, "new:");
 });
 
-test("a restore keeps the original encrypted values if it can't re-encrypt them while it writes them", async () => {
+test("a restore falls back to copying encrypted values unchanged if it can't re-encrypt them on the fly", async () => {
   const copying = startPrimary();
   const [key, value, valueRevision] = [bytes("small"), bytes(""), toRevision(0)];
   const keep = { type: "put", key, value, returnsPrevious: false, keepsValue: true } as const;

@@ -57,15 +57,15 @@ export interface ArchivedStateSetup {
    * second pass over the data. Called after one of the shard's archive objects was decrypted.
    */
   resealer?(directory: string): Promise<Resealer | null>;
-  /** Set to keep the state across restarts, which turns off re-encryption during the replay. */
+  /** Set to keep the replayed state across restarts. The replay then doesn't re-encrypt. */
   readonly saved?: {
-    /** Reopens the engine that an earlier process left, if there is one. */
+    /** Reopens the database that an earlier restore process left on disk, if there is one. */
     reopenEngine(): Promise<Engine | null>;
     onRejected(why: string): void;
   };
 }
 
-/** Receives the time of each new revision, while those revisions' events can still be read. */
+/** A callback for the times of restored revisions, called while their events are still readable. */
 export type RevisionsListener = (timesMs: ReadonlyMap<number, number>) => void;
 
 const BROKEN_LOG = ["ARCHIVE_DAMAGED", "ARCHIVE_FORKED", "ARCHIVE_GAP"];
@@ -85,7 +85,7 @@ interface Built {
   readonly machine: StateMachine;
   readonly directory: string;
   readonly full: FullBackup;
-  /** Whether all current values were re-encrypted with the new key while they were restored. */
+  /** Whether the restore has already re-encrypted all current values with the new cluster's key. */
   readonly isResealed: boolean;
 }
 
@@ -96,7 +96,7 @@ export class ArchivedState {
   #timesMs: Map<number, number> | null = null;
   #mayReseal: boolean;
   #mayResume = true;
-  /** The archive position of `#built`, if that state is kept across restarts. */
+  /** How far the restored state has replayed the archive, if it's kept across restarts. */
   #bookmark: Bookmark | null = null;
   #isBookmarkSynced = true;
   #purpose = "";
@@ -106,7 +106,7 @@ export class ArchivedState {
     this.#mayReseal = setup.saved === undefined;
   }
 
-  /** Whether `rekey` has changed values, possibly in an earlier process. */
+  /** Whether values have been re-encrypted with a new key, possibly by an earlier process. */
   get isRekeying(): boolean {
     return this.#bookmark?.rekeyed !== undefined;
   }
@@ -115,7 +115,7 @@ export class ArchivedState {
     return this.#built !== null;
   }
 
-  /** The result of the last `advance`, and the full backup that it began with. */
+  /** The state that the last `advance` restored, and the full backup that it started from. */
   get built(): Built {
     if (this.#built === null) throw new Error("no state has been built");
     return this.#built;
@@ -144,14 +144,14 @@ export class ArchivedState {
   }
 
   /**
-   * Names the restore (its target and new encryption key) that this state is for. Once its values
-   * are re-encrypted, a saved state can be reused only by a restore with the same name.
+   * Labels this state with its restore's target and new encryption key. Once its values are
+   * re-encrypted, a saved state can be reused only by a restore with the same label.
    */
   dedicate(purpose: string): void {
     this.#purpose = purpose;
   }
 
-  /** Re-encrypts the values that an earlier process hasn't. Don't call `advance` afterwards. */
+  /** Re-encrypts the restored values, resuming an interrupted run. Don't call `advance` after. */
   async rekey(reseal: Resealer["reseal"]): Promise<void> {
     const done = this.#bookmark?.rekeyed?.after;
     await rekey(this.built.engine, {
@@ -186,20 +186,20 @@ export class ArchivedState {
     } catch (error) {
       if (!(error instanceof ArchiveError && BROKEN_LOG.includes(error.code))) throw error;
       const { appliedIndex, revision, settings } = this.built.machine.summary;
-      // Ignore a broken log after the target revision, unless sharding or an import may extend it.
+      // Ignore log damage after the target revision, unless later entries could still add to it.
       const isFinal = settings.sharding === undefined && !settings.import?.isActive;
       if (revision === this.#revisionMax && isFinal) return;
       if (!continues || fulls.every(({ index }) => index <= appliedIndex)) {
         error.message += ` (the replay has reached revision ${revision})`;
         throw error;
       }
-      // Start over from a newer full backup, which doesn't need the unreadable entries.
+      // Restart the restore from a newer full backup, to skip the unreadable log entries.
       await this.close();
       await this.#advance(catalog, target, listener);
     }
   }
 
-  /** Resumes from the saved state. An error leaves it unchanged, and the next call retries. */
+  /** Resumes an interrupted restore from its saved state. After an error, it can be retried. */
   async #resume(catalog: Catalog, target: RestoreTarget): Promise<void> {
     const { saved } = this.#setup;
     let engine: Engine | null = null;
@@ -216,7 +216,7 @@ export class ArchivedState {
     this.#mayResume = false;
   }
 
-  /** Adopts a saved state. @returns why it can't be used, or null on success */
+  /** Resumes from a state that an earlier process saved. @returns why it can't, or null */
   async #adopt(engine: Engine, catalog: Catalog, target: RestoreTarget): Promise<string | null> {
     const bookmark = readBookmark(engine);
     if (bookmark === null) return "it's incomplete";
@@ -268,7 +268,7 @@ export class ArchivedState {
         done,
         total: Math.max(done, chain.last - after),
       });
-      // Native buffers are freed only between turns of the event loop.
+      // Yield between compaction steps, as native buffers are freed only between loop turns.
       for (await nextTurn(); machine.isCompactionPending; await nextTurn())
         machine.removeCompacted();
       if (!isWhole) return;
@@ -315,7 +315,7 @@ export class ArchivedState {
   async #resealerFor({ directory, samples }: Catalog, full: FullBackup): Promise<Resealer | null> {
     const { archive, resealer } = this.#setup;
     if (resealer === undefined || !this.#mayReseal) return null;
-    // Don't re-encrypt during replay if it includes shard moves, which depend on stored values.
+    // Don't re-encrypt while replaying a log with shard moves, which depend on the stored bytes.
     if (samples.some(({ index }) => index > full.index)) return null;
     await readObject(archive, fullPath(directory, full), full);
     return await resealer(directory);
@@ -369,7 +369,7 @@ export class ArchivedState {
     );
   }
 
-  /** Applies entries. @returns true if they fail a hash check or belong to another history */
+  /** Applies log entries. @returns true on a hash mismatch, or if their term goes backwards */
   #apply(entries: readonly Entry[]): boolean {
     const [first] = entries;
     if (first !== undefined && first.term < this.built.machine.summary.appliedTerm) return true;
@@ -384,7 +384,7 @@ export class ArchivedState {
     } catch (error) {
       if (!(error instanceof TargetPassed)) throw error;
       if (hasDiverged) return true;
-      // The batch was aborted midway, so reopen the state and apply the entries up to the target.
+      // The batch passed the restore target. Reopen the state, and apply only the earlier entries.
       const machine = this.#open(this.built.engine);
       this.#built = { ...this.built, machine };
       const { appliedIndex } = machine.summary;

@@ -52,7 +52,7 @@ export interface BackupSummary {
   readonly keysPerShard?: readonly number[];
   /** False for a salvaged backup, whose shards were captured at different times. */
   readonly pointInTime?: boolean;
-  /** Moved ranges whose keys may be missing or outdated, however old they are. */
+  /** Key ranges that were moving between shards, so any of their keys may be missing or stale. */
   readonly incompleteRanges?: readonly string[];
 }
 
@@ -278,7 +278,7 @@ function decodeShards(fields: BackupHeader["fields"]): BackupHeader["shards"] {
   return { ...restoreShards(states), revision: Number(revision), isPointInTime };
 }
 
-/** @throws BackupError for a foreign, damaged or incomplete file, possibly only at its end */
+/** Opens a backup file. @throws BackupError if it's invalid, possibly only at its last chunk */
 export async function readBackup(
   source: AsyncIterable<Uint8Array>,
 ): Promise<{ readonly header: BackupHeader; readonly chunks: Chunks }> {

@@ -1,7 +1,7 @@
 /**
- * Records where in an archive a standby's state came from, so that it can continue after a restart.
- * The bookmark is a row of the state's own engine. A crash keeps a prefix of the writes, so the row
- * always fits the state: it's first written after the import, and then ahead of each segment.
+ * Records how far a standby has restored an archive, so that it can continue after a restart. This
+ * bookmark is stored in the same database as the data, so the two still match after a crash. It's
+ * first written after the full backup is loaded, and then before each log segment.
  */
 import {
   type Archive,
@@ -16,7 +16,7 @@ import {
 import { corrupt, type Engine, type EngineBatch } from "../../mvcc/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
 
-/** The bookmark's key. It sorts before all rows of the state, so no snapshot includes it. */
+/** The storage key of a restore's saved progress. It sorts first, so no snapshot includes it. */
 const BOOKMARK_KEY = Uint8Array.of(0, 1);
 const FORMAT = 1;
 /** The error codes that affect a single archive object, so another may still be readable. */
@@ -25,9 +25,9 @@ const UNREADABLE = ["ARCHIVE_DAMAGED", "ARCHIVE_KEY_MISSING"];
 export interface Bookmark {
   readonly directory: string;
   readonly full: FullBackup;
-  /** The latest log segment. The state ends at or before `last`, whose leader hash is `hash`. */
+  /** The last replayed log segment: its path, last index, and the leader's state hash there. */
   readonly segment?: { readonly path: string; readonly last: number; readonly hash: number | null };
-  /** Set once values up to the key `after` (base64) are re-encrypted, which ends log replay. */
+  /** Re-encryption progress: the last key done (base64). Once set, no more log is replayed. */
   readonly rekeyed?: { readonly purpose: string; readonly after: string };
 }
 
@@ -47,7 +47,7 @@ export function putBookmark(batch: EngineBatch, bookmark: Bookmark): void {
   batch.put(BOOKMARK_KEY, Buffer.concat([Uint8Array.of(FORMAT), text]));
 }
 
-/** Removes the bookmark, so that no standby resumes from this state. */
+/** Deletes the state's saved archive position, so that no standby resumes from this state. */
 export function removeBookmark(engine: Engine): void {
   const batch = engine.createBatch();
   batch.delete(BOOKMARK_KEY);
@@ -55,11 +55,11 @@ export function removeBookmark(engine: Engine): void {
 }
 
 /**
- * Checks that a saved state is on the archive's history. Segments and full backups have random IDs,
- * so no other history has an object of the same name, even if it has the same timeline.
+ * Checks that a standby's saved state was built from this archive. Log segments and full backups
+ * have random IDs, so no other cluster's backups have an object of the same name.
  *
  * @returns why the state doesn't belong to the archive, or null if it does
- * @throws ArchiveError if that can't be decided now, or the keys can't read the archive
+ * @throws ArchiveError if that can't be decided now, or the encryption keys can't read the archive
  */
 export async function checkBookmark(
   archive: Archive,
@@ -84,7 +84,7 @@ export async function checkBookmark(
   return `the archive lacks its last segment, ${path}`;
 }
 
-/** Opens any archive object, to check the keys and give the cipher the archive's key ring. */
+/** Decrypts any one archive object, to verify the encryption keys and select the right ring. */
 async function openAny(
   archive: Archive,
   objects: readonly { readonly path: string; readonly id: string; readonly index: number }[],

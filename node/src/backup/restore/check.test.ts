@@ -17,7 +17,7 @@ test("a denied delete is a warning, and any other failed delete is an error", as
   await assert.rejects(checkStore({ store: failing("delete", "HTTP_502"), warn }), /no/);
 });
 
-test("a listing that ends early in one of the archive's directories fails the check", async () => {
+test("the backup bucket check fails if the listing of any archive directory omits existing objects", async () => {
   for (const directory of ["timelines", "0123abcd/full", "0123abcd/markers", "0123abcd/log/1"]) {
     const store = new MemoryStore();
     await store.put(`${directory}/0`, Buffer.of());

@@ -48,7 +48,7 @@ async function probe({ store, warn }: Checker, directory: string): Promise<Store
   return { putMs, ...reads.value, deleteMs: null };
 }
 
-/** Returns the directories to test for a shard: full backups, markers, states, newest log hour. */
+/** Returns a shard's archive directories whose listing is tested, including the newest log's. */
 async function directoriesOf(store: ObjectStore, shard: string): Promise<readonly string[]> {
   const hours = (await store.list(`${shard}/log`)).directories.toSorted().slice(-1);
   const names = ["full", "markers", "states", ...hours.map((hour) => `log/${hour}`)];
@@ -62,7 +62,7 @@ export async function checkStore(checker: Checker): Promise<StoreCheck> {
   const result = await probe(checker, CHECKS);
   // Stop if deletes are denied, because further test objects could never be removed.
   if (result.deleteMs === null) return result;
-  // Test the real directories too: some servers cut a listing short where objects were deleted.
+  // Also test listing in the archive's directories, as some servers stop at deleted objects.
   const { directories } = await checker.store.list("");
   const shards = directories.filter((name) => /^[\da-f]{8}$/.test(name));
   if (directories.includes(TIMELINES) && (await probe(checker, TIMELINES)).deleteMs === null)

@@ -35,7 +35,7 @@ export function parseSchedule(schedule: string, timezone: string): Destination["
   const cron = new Cron(schedule, { timezone, mode: "5-part", sloppyRanges: true });
   const next = (timeMs: number): number | null => {
     let run = cron.nextRun(new Date(timeMs));
-    // When daylight saving ends, an hour repeats, so the next match may be in the past.
+    // Skip scheduled times in the past, which occur when daylight saving ends and an hour repeats.
     while (run !== null && run.getTime() <= timeMs) run = cron.nextRun(run);
     return run?.getTime() ?? null;
   };

@@ -17,7 +17,7 @@ import {
 import { createPrivateFile } from "../../crypto/index.ts";
 import type { Reader } from "./reader.ts";
 
-/** A cluster's backups count as in use for this long after its last upload (one per minute). */
+/** A cluster counts as still backing up for this long after its last upload to the archive. */
 const ACTIVE_MS = 600_000;
 /** Deletes run concurrently, because two weeks of log are about 250,000 segments. */
 const CONCURRENT_DELETES = 16;
@@ -65,7 +65,7 @@ export async function pruneTimeline(
       `timeline ${pruned.id} ${why}: add --force to delete it`,
     );
   }
-  // Don't delete the backups of a shard that also belongs to another backup history.
+  // Keep a shard's backups if another timeline (backup history) in the archive also uses them.
   const directories = [...pruned.catalogs.keys()]
     .filter((one) => !others.some(({ catalogs }) => catalogs.has(one)))
     .reverse();

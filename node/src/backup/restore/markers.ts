@@ -16,7 +16,7 @@ import type { Reader } from "./reader.ts";
 /** Maximum number of damaged objects to recheck. Each may need a full backup's download. */
 const RECHECKED_MAX = 10;
 
-/** Writes markers. @returns "", or why it failed, such as with read-only credentials */
+/** Uploads empty marker objects to the archive. Returns why that failed, or "" on success. */
 export async function record(
   reader: Reader,
   markers: readonly (readonly [string, Marker])[],

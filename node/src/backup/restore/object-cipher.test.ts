@@ -23,7 +23,7 @@ function open(bytes: Uint8Array, path = "a/b", ring = right): Promise<Uint8Array
   );
 }
 
-test("a flipped bit, a changed length or a changed path is reported as damage", async () => {
+test("an encrypted backup object is reported as damaged if a bit is flipped, or its length or path has changed", async () => {
   assert.deepEqual([...(await open(sealed))], [1, 2, 3]);
   const damaged = { code: "ARCHIVE_DAMAGED" };
   for (const [at, byte] of sealed.entries()) {
@@ -36,7 +36,7 @@ test("a flipped bit, a changed length or a changed path is reported as damage", 
   await assert.rejects(open(sealed, "a/c"), damaged);
 });
 
-test("a wrong key or a newer format isn't reported as damage", async () => {
+test("a backup object with a missing encryption key or a newer format gets a specific error, not ARCHIVE_DAMAGED", async () => {
   await assert.rejects(open(sealed, "a/b", ringOf(2)), { code: "ARCHIVE_KEY_MISSING" });
   const newer = Buffer.from("KVA\x02\0....");
   newer.writeUInt32BE(crc32(newer.subarray(0, 5)), 5);

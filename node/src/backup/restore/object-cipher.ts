@@ -24,7 +24,7 @@ const derived = new WeakMap<KeyRing, { cipher: ValueCipher; names: readonly KeyN
 
 function derive(ring: KeyRing) {
   const found = derived.get(ring) ?? {
-    // Ring IDs have no slash, so a client's stored value can never pass as an archive object.
+    // Add a suffix that no key ring's ID has, so a client's value can't pass as an archive object.
     cipher: new ValueCipher({ ...ring, id: `${ring.id}/archive` }),
     names: [...ring.keys.keys()].map((keyId) => ({
       ringId: ring.id,

@@ -19,7 +19,7 @@ function sourceOf(store: MemoryStore, target: RestoreTarget) {
   return { store, target, timeline: null, warn: () => undefined };
 }
 
-test("a cluster restores from its own backup history or an ancestor's, never from that of a test restore", async () => {
+test("a cluster restores keys from its own backups or those of clusters it descends from, never from a test restore's", async () => {
   const store = new MemoryStore();
   begin(store, "a");
   begin(store, "b", { index: 20, parent: "a" });
@@ -33,7 +33,7 @@ test("a cluster restores from its own backup history or an ancestor's, never fro
   await assert.rejects(find({ type: "latest" }, "f"), { code: "TIMELINE_NOT_FOUND" });
 });
 
-test("a restore waits for a recent target time only while the archive may still grow", async () => {
+test("a restore to a very recent time waits for the archive to reach that time, but only for a limited time", async () => {
   const waitedMs = async (timeMs: number, startMs: number, isAlive: boolean): Promise<number> => {
     const archive = begin(new MemoryStore(), "a");
     let nowMs = startMs;

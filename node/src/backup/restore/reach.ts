@@ -5,7 +5,7 @@ import { ArchiveError, compareTo, type StoreCatalog, Timelines } from "../../arc
 import type { Reader } from "./reader.ts";
 
 const LATEST = { type: "latest" } as const;
-/** An archive without a new entry for this long has stopped: even idle leaders add one a minute. */
+/** Archiving counts as stopped after this long without an upload. Leaders upload every minute. */
 const SILENCE_MS_MAX = 70_000;
 const POLL_MS = 1000;
 

@@ -1,4 +1,4 @@
-/** What the commands of the backup tool share: an open archive, and states in scratch space. */
+/** Helpers shared by the backup tool's commands: reading an archive, and temporary restores. */
 import type { BackupProgress, RestoreTarget } from "@kvcluster/protocol";
 import {
   type Archive,
@@ -26,7 +26,7 @@ export interface Reader extends Archive {
   warn(message: string): void;
 }
 
-/** A point of one timeline that is known to be restorable. */
+/** What to restore: one backup history (timeline), and a point in it that is restorable. */
 export interface Selection {
   readonly store: StoreCatalog;
   readonly target: RestoreTarget;
@@ -65,7 +65,7 @@ export function layoutOf(
   return readLayout({ archive, store, target, replay });
 }
 
-/** Reads the shard layout like `layoutOf`, and uses scratch space only if it must replay. */
+/** Reads which shards an archive has at a restore target. May replay logs in scratch space. */
 export async function scratchLayout(
   reader: Reader,
   selection: Selection,

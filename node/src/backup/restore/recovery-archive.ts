@@ -1,4 +1,4 @@
-/** Opens the archive that a salvage compares its survivors with. */
+/** Opens the backup archive, so that a recovery can compare it with the surviving members' data. */
 import { Timelines } from "../../archive/index.ts";
 import { openStore } from "../stores/open-store.ts";
 import { ArchiveKeys, type KeySources } from "./archive-keys.ts";

@@ -1,6 +1,6 @@
 /**
- * Gives a recovery the newest data of one shard: the survivor's, the survivor's with the archived
- * entries after it, or a full backup with its log. Only one of them is on the disk at a time.
+ * Builds the newest state of a shard that lost its quorum: from a surviving member's data, from
+ * that data plus later archived log entries, or from a full backup plus the archived log.
  */
 import { rmSync } from "node:fs";
 import {
@@ -26,11 +26,11 @@ import { extendState, summaryOf } from "./salvaged-state.ts";
 /** The archive for a recovery. `unknown`: the user hasn't said whether the cluster has one. */
 export type RecoveryArchive = (Archive & { readonly history: History }) | "skipped" | "unknown";
 
-/** Errors that mean permanent damage to the archive. Any other error stops the recovery. */
+/** Error codes for permanent archive damage, which a recovery tolerates. Others abort it. */
 const DAMAGE = ["ARCHIVE_DAMAGED", "ARCHIVE_GAP", "ARCHIVE_FORKED", "ARCHIVE_DIVERGED"];
 const SKIP = "--skip-archive continues without it, and loses the writes that only it has";
 const NOTHING = { appliedTerm: 0, appliedIndex: 0, revision: 0 } as const;
-/** The result must fit into the 4 KB of a pod's termination message. */
+/** Maximum length of a damage description, to fit a pod's termination message (4 KB). */
 const DAMAGE_CHARACTERS_MAX = 500;
 
 type LogEnd = Readonly<Record<keyof typeof NOTHING, number>>;
@@ -57,14 +57,14 @@ export class NewestData implements SalvageSource {
   readonly #clusterId: string;
   readonly #member: StoppedMember | null;
   readonly #archive: RecoveryArchive;
-  /** The surviving member's own state, without entries from the archive. */
+  /** The state of the member that survived a quorum loss, before archived entries are added. */
   #own: { readonly found: SalvagedState; readonly end: LogEnd } | null = null;
   #timeline: string | null = null;
   #damage = "";
-  /** Whether archived entries may be applied. False once they've led to a wrong state hash. */
+  /** Whether to add archived entries to the member's data. False after a state hash mismatch. */
   #mayExtend = true;
 
-  /** @param survivor the surviving member, or the shard's cluster ID if none has survived */
+  /** Recovers a shard. @param survivor a member that has data, or else the shard's cluster ID */
   constructor(survivor: StoppedMember | string, archive: RecoveryArchive) {
     this.#clusterId = typeof survivor === "string" ? survivor : survivor.identity.clusterId;
     this.#member = typeof survivor === "string" ? null : survivor;
@@ -101,13 +101,13 @@ export class NewestData implements SalvageSource {
     return decide(this.#archive.history, { type: "recovery", ...position });
   }
 
-  /** The shard's catalog, or null if it's empty. Shard 0 lists even shards without objects. */
+  /** The list of this shard's backup objects, or null if the archive has none for it. */
   get #catalog(): Catalog | null {
     const catalog = this.#decide(NOTHING)?.catalog;
     return catalog && catalog.logDirectories.length + catalog.manifests.length > 0 ? catalog : null;
   }
 
-  /** Builds the state from the surviving member's data. @returns null if there is no member */
+  /** Builds the recovered state from a stopped member's disk. @returns null without a member */
   async #fromMember<T>(
     target: string,
     use: (engine: Engine) => Promise<T> | null,
@@ -117,7 +117,7 @@ export class NewestData implements SalvageSource {
     const mayExtend = this.#mayExtend;
     const result = await this.#member.salvage(target, async (engine, found) => {
       const end = summaryOf(engine);
-      // Ignore the recorded backup history if it's that of the cluster this one was restored from.
+      // Use the member's recorded backup history only if it's this cluster's, not a predecessor's.
       const { archive } = end.settings;
       this.#timeline = archive?.clusterId === this.#clusterId ? archive.timeline.id : null;
       this.#own = { found, end };
@@ -146,7 +146,7 @@ export class NewestData implements SalvageSource {
     });
   }
 
-  /** Restores the newest full backup and its log. @returns null if that ends by `reached` */
+  /** Restores the newest full backup and its log. @returns null unless that gets past `reached` */
   async #fromFullBackup<T>(
     target: string,
     reached: LogEnd,
@@ -196,7 +196,7 @@ export class NewestData implements SalvageSource {
       ? `. The archive goes on to ${describeEnd(last)}, but that can't be restored: ${cause}`
       : "";
     const reason = `${this.#explain(reached, isCut)}${loss}`;
-    // Stay read-only if the lost entries demoted the store: a standby may have taken over.
+    // Stay read-only if the lost log entries had made the store read-only for a standby.
     const isReadOnly = isCut && (tail?.demotedAt ?? 0) > 0;
     return { ...found, source, reason, firstRevision, isReadOnly };
   }

@@ -33,7 +33,7 @@ export interface RestoreSource extends BootstrapAddresses {
   readonly revisionAfter: (revision: number, revisionMin?: number) => number;
   /** Called with each key and its encrypted value. Throwing an error aborts the restore. */
   readonly onValue: (key: Uint8Array, sealed: Uint8Array) => void;
-  /** Called when the state is complete, while the node is still blank. */
+  /** Called after the data is restored, but before the node gets its cluster identity. */
   readonly beforeCommit: () => void;
 }
 
@@ -42,7 +42,7 @@ type RestoreRequest = RestoreSource & BootstrapRequest;
 /** A state that was built from an archive. The restore closes its engine. */
 export interface BuiltState extends Pick<NewCluster, "origin" | "isReadOnly"> {
   readonly engine: Engine;
-  /** The restored shard's state, as `chooseShard` returned it. */
+  /** The restored shard's sharding state, such as the key ranges that it owns. */
   readonly sharding: ShardState | undefined;
 }
 
@@ -60,11 +60,11 @@ export interface Restored {
   readonly identity: Identity;
   readonly keys: number;
   readonly revision: Revision;
-  /** Details of the salvage. Set only if the source was a stopped member. */
+  /** Details of the recovered data. Set only if it was read from a stopped member's directory. */
   readonly salvaged?: Salvaged;
 }
 
-/** @throws BackupError, StorageError: the node is still blank */
+/** Fills an empty node from a backup. @throws BackupError, StorageError: the node stays empty */
 export function restoreMember(directory: DataDir, source: RestoreSource): Promise<Restored> {
   return directory.restore(source, async (path, cluster) => {
     const { state, ...origin } = await restoreState(path, { ...source, ...cluster }, source.from);
@@ -97,7 +97,7 @@ async function restoreState(
   const { engine, sharding: chosen, ...lineage } = await source.build(path);
   try {
     const { summary } = StateMachine.open(engine);
-    // Reset `shardedAt`, since shard 0's record of where each lease has keys may be incomplete.
+    // Reset `shardedAt`, so that existing leases are assumed to have keys on any shard.
     const sharding = chosen
       ? { ...chosen, shardedAt: summary.appliedIndex }
       : restoreOnlyShard(summary.settings.sharding, request);
@@ -120,7 +120,7 @@ async function fromBackup(
   }
 }
 
-/** Restores from a stopped member. The salvaged copy becomes the state, so it's written once. */
+/** Restores from a stopped member's data, which is copied once, straight into the new state. */
 function fromMember(
   path: string,
   request: RestoreRequest,
@@ -143,8 +143,8 @@ function recoveryOf({ firstRevision = 0, isReadOnly = false }: Salvaged): Lineag
 }
 
 /**
- * Returns the sharding state for a salvaged shard. Its shard map keeps the old cluster ID, so it
- * serves no keys until the store readmits it. Its leases are assumed to have keys on any shard.
+ * Returns the sharding state for a shard rebuilt from one member's data. It serves no keys until
+ * the shard map has its new cluster ID. Its leases are assumed to have keys on any shard.
  */
 function salvageShard(
   { settings: { sharding }, appliedIndex }: StateSummary,
@@ -199,7 +199,7 @@ async function importState(
     return { state: found(engine, request, { ...summary, sharding, lineage }) };
   }
   const configuration = { members: [onlyMember(request, summary.appliedIndex)] };
-  // If the shards were saved at different times, assume that leases have keys on any shard.
+  // If shards were saved at different times, make ending an old lease check every shard.
   const sharding = shards?.isPointInTime ? chosen : { ...chosen, shardedAt: summary.appliedIndex };
   return {
     state: forceNewCluster(engine, { configuration, revision, sharding, ...lineage }),

@@ -13,13 +13,13 @@ export interface ShardChoice {
   readonly shard: number;
   /** The node that each shard is restored on, by shard number. The list may be longer. */
   readonly firstMembers: readonly ShardMember[];
-  /** The time of the restore, which identifies it. */
+  /** The time of the restore, which also serves as the restore's ID. */
   readonly timeMs: number;
 }
 
 /**
+ * Returns the sharding state of the shard to restore, or undefined for an unsharded backup.
  * @param revision the first revision of the new store
- * @returns the restored shard's state, or undefined for an unsharded backup
  * @throws BackupError if the backup doesn't have the expected shards
  */
 export function chooseShard(

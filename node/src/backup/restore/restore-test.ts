@@ -44,7 +44,7 @@ export async function testRestore(reader: Reader): Promise<object> {
   const listed = await timelines.select(reader.timeline, reader.target);
   for (const catalog of listed.catalogs.values()) await unmarkRepaired(reader, catalog);
   const store = await timelines.read(listed);
-  // Record the result only when testing the latest point, since it vouches for the newest backup.
+  // Record the test's result only if it restores the latest point, and so the newest backup.
   const isRecorded = reader.target.type === "latest";
   const shards = await testShards(reader, store).catch(async (error: unknown) => {
     const failed = {

@@ -1,7 +1,7 @@
 /**
- * Restores one shard into a blank data directory. A standby is a restore that keeps following the
- * archive until it gets its plan. The node stays blank until the very end. A standby's state has a
- * directory of its own, and the member gets a copy, so the standby can continue after any crash.
+ * Restores one shard into a blank data directory, which stays blank until the very end. A standby
+ * is a restore that keeps replaying the archive until it's promoted. It builds its state in a
+ * separate directory and gives the new member a copy, so it can continue after any crash.
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
@@ -44,7 +44,7 @@ const SCRATCH_BYTES = 64 * 1024;
 /** Thrown if the backed-up store had fewer shards, so this shard has nothing to restore. */
 class UnusedShard extends Error {}
 
-/** Restores a shard. @throws ArchiveError, StorageError, CryptoError: the node stays blank */
+/** Restores a shard. After an ArchiveError, StorageError or CryptoError, the node stays empty. */
 export async function restoreArchive(reader: Reader, request: ArchiveRestore): Promise<object> {
   const { config, loadRing } = request;
   const directory = openDataDir(config.dataDir, { name: config.name });
@@ -54,7 +54,7 @@ export async function restoreArchive(reader: Reader, request: ArchiveRestore): P
     let ring = await loadRing();
     let [restoredRevision, firstRevision] = [0, 0];
     const saved = join(directory.path, STANDBY_DIRECTORY);
-    // Reuse a standby's saved state if it exists, as after Kubernetes replaced the standby's pod.
+    // Reuse the data that a standby has already restored to disk, as after its pod was replaced.
     const isSaved = request.standby !== null || existsSync(saved);
     const build = async (path: string): Promise<BuiltState> => {
       const state = isSaved
@@ -131,7 +131,7 @@ async function obtainPlan(
   );
 }
 
-/** Builds the state that the plan names. @returns the shard's state in the new store */
+/** Restores this shard's data as the restore plan says. @returns its sharding state */
 async function buildPlanned(
   reader: Reader,
   { plan, config, firstMembers }: ArchiveRestore & { readonly plan: RestorePlan },
@@ -185,8 +185,8 @@ async function earlyResealer(reader: Reader, directory: string, ring: KeyRing) {
 }
 
 /**
- * Re-encrypts the values, unless the new cluster's ring has the keys of all of them.
- * @returns whether they now use that ring's active key instead of the key in the state's settings
+ * Re-encrypts the restored values, unless the new cluster's key ring can already decrypt them all.
+ * @returns whether the values are now encrypted with that ring's active key
  */
 async function reencrypt(reader: Reader, state: ArchivedState, ring: KeyRing): Promise<boolean> {
   const { machine, directory, isResealed } = state.built;

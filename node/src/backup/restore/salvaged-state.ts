@@ -16,8 +16,8 @@ export function exportState(engine: Engine): SnapshotSource {
 }
 
 /**
- * Applies the archived entries after a state, if the archive has its last entry (Raft §5.3).
- * @throws ArchiveError; only ARCHIVE_DIVERGED leaves the state unusable
+ * Catches a salvaged member's state up from the archived log, if that has the state's last entry
+ * (Raft §5.3). @throws ArchiveError; only ARCHIVE_DIVERGED leaves the state unusable
  */
 export async function extendState(
   engine: Engine,
@@ -35,7 +35,7 @@ export async function extendState(
     const { divergence } = machine.apply(later, NO_ORIGIN);
     if (divergence !== null || (hash !== null && hash !== machine.summary.hash >>> 0))
       throw new ArchiveError("ARCHIVE_DIVERGED", `${path} has another state hash`);
-    // Native buffers are freed only between turns of the event loop.
+    // Yield between compaction steps, as native buffers are freed only between event loop turns.
     for (await nextTurn(); machine.isCompactionPending; await nextTurn()) machine.removeCompacted();
   }
 }

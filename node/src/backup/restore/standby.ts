@@ -69,13 +69,13 @@ export async function follow(
       problem = { message, delayMs, atMs: performance.now() };
       if (delayMs > 0) continue;
       reader.warn(`${code}: ${message}`);
-      // Mark the damage, so that the primary takes a new full backup.
+      // Flag the damaged object in the archive, so that the primary takes a new full backup.
       if (error instanceof DamageError) await markDamage(reader, error);
     }
   }
 }
 
-/** Selects the backup history to follow. If there are several candidates, keeps the current. */
+/** Selects the backup history that the standby follows. If that's ambiguous, it doesn't switch. */
 async function selectAgain(
   reader: Reader,
   timelines: Timelines,

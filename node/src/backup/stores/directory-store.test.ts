@@ -67,7 +67,7 @@ test("a put succeeds although another process removes its emptied directory", as
   assert.deepEqual(await store.get("a/b/new"), BYTES);
 });
 
-test("a hung mount blocks only one thread, and calls that time out never start", async (t) => {
+test("a hung backup directory blocks only one file operation, and queued operations that time out never start", async (t) => {
   t.mock.timers.enable({ apis: ["setInterval"] });
   const { store } = open();
   const mount = Promise.withResolvers<never>();

@@ -35,7 +35,7 @@ export class DirectoryStore implements ObjectStore {
     const file = join(this.#root, checkPath(path));
     this.#isWriter = true;
     await this.#exclusively(async () => {
-      // Another process may remove the directory while it's empty.
+      // Retry the write, because another process may remove the directory while it's empty.
       for (let attempt = 1; attempt < PUT_ATTEMPTS; attempt += 1) {
         if ((await unless(["ENOENT"], this.#write(file, bytes))) !== null) return;
       }

@@ -59,8 +59,8 @@ export function listBucketChanges(url: string): Promise<readonly BucketChange[]>
 }
 
 /**
- * Keeps a new cluster from starting blank where someone has deleted its backups.
- * @param url of an archive without timelines
+ * Throws if a versioned bucket shows that an empty archive once had backups, so that a new cluster
+ * doesn't start blank after someone deleted them.
  * @throws ArchiveError ARCHIVE_DELETED
  */
 export async function assertNeverUsed(url: string): Promise<void> {

@@ -84,7 +84,7 @@ export async function readChanges(connection: S3Connection): Promise<readonly Bu
   return groupChanges(changes.flat());
 }
 
-/** Lists the deletions of timelines. Empty if the bucket's versions can't be listed. */
+/** Lists when backup histories were deleted. Empty if the bucket's versions can't be listed. */
 export async function readDeletedTimelines(
   connection: S3Connection,
 ): Promise<readonly BucketChange[]> {

@@ -68,9 +68,9 @@ export class S3Store implements ObjectStore {
   }
 
   /**
-   * Some servers end a listing early at delete markers, and call it complete
-   * (findings/seaweedfs-listing-ends-early.sh). Their listings of versions are right. Those also
-   * name every directory that ever existed, so they are used only where the objects are.
+   * Lists a directory. Some servers cut a listing short at delete markers
+   * (findings/seaweedfs-listing-ends-early.sh), so object versions may be listed instead. That is
+   * done only without subdirectories, as a version listing names deleted directories too.
    */
   async list(directory: string): Promise<Listing> {
     const listing = await listObjects(this.#connection, directory);

@@ -113,7 +113,7 @@ function parseAsOf(text: string | null): number | null {
   throw invalid("needs a time such as 2026-03-01T12:00:00Z for asOf");
 }
 
-/** @throws ArchiveError ARCHIVE_URL_INVALID if the URL names a past state of a bucket */
+/** Rejects a URL with `asOf`, a bucket's past state. @throws ArchiveError ARCHIVE_URL_INVALID */
 export function assertPresent(url: string): void {
   const location = parseStoreUrl(url);
   if (location.type === "s3" && location.asOfMs !== null)

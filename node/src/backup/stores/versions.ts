@@ -13,7 +13,7 @@ export interface ObjectVersion {
 }
 
 export interface VersionListing {
-  /** The versions. Each object's are newest first, except that delete markers are unordered. */
+  /** Object versions, newest first for each object. Delete markers may be out of order. */
   readonly versions: readonly ObjectVersion[];
   readonly directories: readonly string[];
 }
@@ -65,12 +65,12 @@ export function changesIn(
   );
 }
 
-/** Joins changes of one type that follow each other closely. The result is sorted by time. */
+/** Groups bucket changes of the same type that are close in time. Sorts the groups by time. */
 export function groupChanges(changes: readonly BucketChange[]): readonly BucketChange[] {
   const groups: BucketChange[] = [];
   const open = new Map<string, number>();
   for (const change of changes.toSorted((one, other) => one.fromMs - other.fromMs)) {
-    // Group changes by type and kind of object, so that an unusual one stands out in the list.
+    // Group bucket changes by type and object kind, so that an unusual change stands out.
     const key = change.type === "deleted" ? change.type : `${change.type} ${change.kinds}`;
     const at = open.get(key) ?? -1;
     const last = groups[at];

@@ -102,13 +102,13 @@ function applyIdempotent(
   const record = view.recordOf(mark);
   if (record !== null) return { type: "repeated", revision: view.revision, record };
   const result = dispatch(view, sink, command);
-  // A rejection is stored too: the client knows that nothing happened, so a late duplicate must not
-  // take effect. The exception is a failure that the proposer retries.
+  // Remember a failed write's result too, so that a late duplicate can't take effect after the
+  // client saw the failure. Skip failures that the proposing node retries.
   if (result.type !== "failed" || !isRetriedByProposer(result.code)) sink.remember(mark, result);
   return result;
 }
 
-/** Whether the proposer retries the request with a new command after this failure. */
+/** Whether the proposing node rebuilds and retries a command that failed with this code. */
 export function isRetriedByProposer(code: CommandFailure): boolean {
   return code === "CONFLICT" || code === "SEALING_KEY_REPLACED";
 }

@@ -29,7 +29,7 @@ const NO_REVISION = toRevision(0);
 
 type Replay = Extract<ImportStep, { readonly type: "replay" }>;
 
-/** Commands that change neither keys nor leases. An active import rejects all others. */
+/** The commands allowed during an import from etcd, because they change no keys or leases. */
 const RUN_DURING_IMPORT: ReadonlySet<Command["type"]> = new Set<Command["type"]>([
   "import",
   "archive",
@@ -69,7 +69,7 @@ export function applyImport(
   return { type: "settings", revision: view.revision };
 }
 
-/** Checks imported puts like ordinary ones, except that a missing lease will be created. */
+/** Returns why imported puts must be rejected, or null. A missing lease isn't an error. */
 function putRejection(view: StateView, changes: readonly ImportedChange[]): CommandFailure | null {
   const puts = changes.filter(({ version }) => version > 0);
   if (!puts.every(({ value }) => isSealedForNow(view.settings, value)))
@@ -112,7 +112,7 @@ function isConsistent(view: StateView, state: ImportState, step: ImportStep): bo
   }
 }
 
-// Maps each byte to a distinct character.
+// Converts binary keys to strings, one character per byte, so that a Set can find duplicates.
 const singleByte = new TextDecoder("latin1");
 
 function canLoad(view: StateView, state: ImportState, changes: readonly ImportedChange[]): boolean {
@@ -139,7 +139,7 @@ function canReplay(view: StateView, { base }: ImportState, step: Replay): boolea
   return revision <= step.revision;
 }
 
-/** Whether one put or delete leads from `previous` to `next`. If not, a change was lost. */
+/** Whether `next` is a key's version directly after `previous`. If not, the import lost one. */
 function isSuccessor(next: RecordMetadata, previous: RecordMetadata | undefined): boolean {
   if (previous !== undefined && previous.modRevision >= next.modRevision) return false;
   if (previous === undefined || previous.version === 0) {
@@ -161,7 +161,7 @@ function applyStep(
 ): Partial<ImportState> {
   switch (step.type) {
     case "begin":
-      // Advance the lease clock by the longest TTL, so imported leases can be backdated on it.
+      // Advance the lease clock by the maximum TTL, so imported leases can start in its past.
       sink.advanceLeaseClock(TTL_MS_MAX);
       return { source: step.source, isActive: true };
     case "rebase": {
@@ -203,17 +203,17 @@ function replay(
   return { isLoading: false, revision: step.revision, changes };
 }
 
-/** Adds an event for a change that is already loaded, since a watch may start at its revision. */
+/** Adds the watch event of an imported change, since a watch may start at its revision. */
 function addBaseEvent(view: StateView, sink: EffectSink, change: ImportedChange): void {
   const { key, version, modRevision } = change;
-  // Skip a superseded put, because a watch reads a put's value from the current record.
+  // Add no event for an overwritten put, as a watch would report the current value for it.
   if (version > 0 && view.get(key)?.modRevision !== modRevision) return;
-  // The previous revision is unknown, so store 1 if the key existed before, and 0 if not.
+  // The key's previous revision is unknown, so store 1 if the key existed before, and 0 if not.
   const previousRevision = toRevision(version === 1 ? 0 : 1);
   sink.addEvent({ type: version === 0 ? "delete" : "put", key, previousRevision });
 }
 
-/** Stores an imported change. etcd's history has no lease events, so leases follow their keys. */
+/** Stores an imported change. Leases are inferred from keys, as etcd's history omits them. */
 function store(
   view: StateView,
   sink: EffectSink,

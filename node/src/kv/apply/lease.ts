@@ -178,9 +178,9 @@ function endLease(
 }
 
 /**
- * Leases live on shard 0. A guest is the row that holds a lease's keys on another shard. When its
- * timer fires, the leader checks with shard 0 whether the lease still exists. A guest's owner
- * matches no client's prefix.
+ * The placeholder row that holds a lease's keys on a shard other than shard 0, where leases live.
+ * Whenever its short TTL runs out, the leader asks shard 0 whether the real lease still exists. Its
+ * owner field matches no client's key prefix.
  */
 const GUEST: Lease = { ttlMs: 500, owner: LAST };
 
@@ -193,8 +193,8 @@ function grantGuest(view: StateView, sink: EffectSink, lease: bigint): void {
 }
 
 /**
- * Creates or refreshes this shard's local copy of a lease before a key is attached. A new
- * `grantedAt` stops an in-flight cleanup of an older lease with this ID from deleting the key.
+ * Creates or refreshes this shard's copy of a lease before a key is attached to it. Refreshing
+ * keeps a pending cleanup of an older lease with the same ID from deleting that key.
  */
 export function hostGuest(view: StateView, sink: EffectSink, lease: bigint): void {
   if (lease === NO_LEASE) return;

@@ -36,7 +36,7 @@ export function applyPut(
   const revision = nextRevision(view);
   sink.put(command.key, recordAfter(command, revision, previous), previous);
   const result = { type: "put", revision, created: previous === undefined } as const;
-  // A retry of the request must learn which lease the first attempt attached.
+  // Include the lease in the result, so a retried put learns the lease of its first attempt.
   return typeof command.lease === "bigint" ? { ...result, lease: command.lease } : result;
 }
 

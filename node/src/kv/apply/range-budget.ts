@@ -9,7 +9,7 @@ import type { StateView } from "./state.ts";
 /** The overhead of a row in bytes, not counting its key. */
 const ROW_BYTES = 24;
 
-/** Returns the existing keys of a span, in order. */
+/** Returns the existing records of a single key or a key range, in order. */
 export function rowsIn(view: StateView, span: KeySpan): ReturnType<StateView["range"]> {
   const { start, end } = span;
   if (end !== null) return isEmptySpan(span) ? [] : view.range(start, end);
@@ -52,7 +52,7 @@ export class RangeBudget {
     return this.#bytesLeft >= 0;
   }
 
-  /** Charges the deletion of a span. Returns false as soon as that exceeds the budget. */
+  /** Counts the deletion of a key range against the size limits. Returns false if it's too big. */
   delete(view: StateView, span: KeySpan): boolean {
     for (const { key, record } of rowsIn(view, span)) {
       this.#bytesLeft -= deletionBytes(key, record);

@@ -33,7 +33,7 @@ interface Context {
 }
 
 type Step<Type extends ShardStep["type"]> = Extract<ShardStep, { readonly type: Type }>;
-/** The fields that a sharding step changes, or null if the step conflicts with the state. */
+/** The shard state fields that a command changes, or null if it conflicts with the state. */
 type Changed = Partial<ShardState> | null;
 
 export function applyShardStep(view: StateView, sink: EffectSink, step: ShardStep): CommandResult {
@@ -55,7 +55,7 @@ export function applyShardStep(view: StateView, sink: EffectSink, step: ShardSte
   return { type: "settings", revision: view.revision };
 }
 
-/** Returns the initial shard state. Only a never-written cluster can become an added shard. */
+/** Returns the state before the first sharding command. Null if an added shard has data. */
 function stateBefore(view: StateView, step: ShardStep): ShardState | null {
   if (step.type !== "configure") return null;
   if (step.shard > 0 && (view.revision > 1 || view.leases > 0)) return null;
@@ -106,8 +106,8 @@ function change(
 }
 
 /**
- * Whether a step is blocked while a backup has paused the shard. All of a backup's snapshots need
- * the same shards and owners, and a restore purges only the copies begun before the pause.
+ * Reports whether a sharding command must wait while a backup has paused the shard. The number of
+ * shards and the owners of key ranges must not change between the snapshots of one backup.
  */
 function waitsForResume({ map }: ShardState, step: ShardStep): boolean {
   if (step.type === "configure") return step.map.shards.length !== map.shards.length;
@@ -118,25 +118,25 @@ function advance({ view, sink }: Context, revision: number): void {
   if (revision > view.revision) sink.skipTo(toRevision(revision), { keepsHistory: true });
 }
 
-/** Advances this shard past `revision`, to a revision at which no shard has an event. */
+/** Raises this shard's revision above `revision`, without creating a watch event. */
 function advancePast(context: Context, revision: number): number {
   const { view } = context;
   advance(context, revisionAfter(view.settings, Math.max(view.revision, revision)));
   return view.revision;
 }
 
-/** Stores a shard map. Shard 0 takes only the next version, and other shards any newer one. */
+/** Stores a new shard map. Shard 0 accepts only the next version, other shards any newer one. */
 function configure({ view, state }: Context, { shard, map }: Step<"configure">): Changed {
   const { version, shards } = state.map;
   const isNext = shard === 0 ? map.version === version + 1 : map.version > version;
-  // Reject another store's map: one that omits this shard and has a different ID for shard 0.
+  // Reject a shard map from another store: it omits this shard and has another ID for shard 0.
   const isSameStore =
     shard < map.shards.length || map.shards[0]?.clusterId === shards[0]?.clusterId;
   if (shard !== state.shard || !isNext || !isSameStore) return null;
   return { map, shardedAt: isSharded(state) ? state.shardedAt : view.index };
 }
 
-/** Returns a shard's range ownerships after compacting to `floor`, with adjacent ones merged. */
+/** Returns the key ranges that a shard owns and once owned, after a compaction at `floor`. */
 export function tenuresFrom(
   state: ShardState,
   floor: number,
@@ -186,7 +186,7 @@ function begin({ state }: Context, { move }: Step<"begin">): Changed {
   return { begun: move.id, incoming: { move, steps: 0, cursor, keys: 0, bytes: 0 } };
 }
 
-/** Returns a record's size. A step that uses this must be listed in `readsValue`. */
+/** Returns a record's size. Commands that call this must be listed in `readsValue`. */
 function bytesOf(key: Uint8Array, record: StoredRecord | undefined): number {
   return record === undefined ? 0 : key.length + valueBytes(record);
 }
@@ -221,7 +221,7 @@ function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
   for (const record of records) {
     if (view.recordOf(record) === null) sink.remember(record, record.result);
   }
-  // Clamp at 0, because a re-encryption may have changed a value's size since it was counted.
+  // Keep the copied byte count at 0 or more: re-encryption may have resized counted values.
   return { incoming: { ...incoming, steps: steps + 1, cursor, keys, bytes: Math.max(0, bytes) } };
 }
 
@@ -238,7 +238,7 @@ function release(context: Context, step: Step<"release">): Changed {
   const { frozen } = state;
   if (move.id <= state.decided.move || frozen === null || !encloses(frozen, move)) return null;
   if (copiedRevision < frozen.revision) return null;
-  // End the ownership at a new revision, since reads were still served while writes were blocked.
+  // Give up the range at a new revision, because reads were served up to the current one.
   const until = advancePast(context, targetRevision);
   const ending = { move: move.id, until, target: move.to, purgedAt: null };
   return {

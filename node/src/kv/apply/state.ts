@@ -44,7 +44,7 @@ export interface StateView extends LeaseView, ReencryptionView {
 
 export type LeaseMarks = Partial<Pick<StoredLease, "idleSinceMs" | "span">>;
 
-/** The progress of a command that deletes all keys of a range, and puts none there. */
+/** The progress of a command that deletes all keys of a range and writes no key in that range. */
 export interface RangeDelete {
   readonly start: Uint8Array;
   /** The end of the range, exclusive. Empty means up to the last key. */
@@ -54,7 +54,7 @@ export interface RangeDelete {
   readonly deleted: number;
 }
 
-/** Receives the effects of a command in order. Only an import has several revisions. */
+/** Receives a command's changes in order. They share one revision, except in an etcd import. */
 export interface EffectSink {
   put(key: Uint8Array, record: KvRecord, previous: StoredRecord | undefined): void;
   delete(key: Uint8Array, revision: Revision, previous: StoredRecord): void;
@@ -68,15 +68,15 @@ export interface EffectSink {
   advanceLeaseClock(clockMs: number): void;
   /** Removes a lease. Call it after the lease's last key has been deleted. */
   endLease(id: bigint, why: LeaseEnd): void;
-  /** Stores an idempotency record. One that comes from another shard keeps its timestamp. */
+  /** Stores an idempotency record. If it's moved here from another shard, it keeps its time. */
   remember(mark: IdempotencyMark & { readonly atMs?: number }, result: CommandResult): void;
   /** Replaces a stored value with the same value encrypted with another key. */
   replaceValue(key: Uint8Array, value: Uint8Array, record: StoredRecord): void;
   compact(compactRevision: Revision): void;
   changeSettings(settings: ClusterSettings): void;
-  /** Advances to a revision without a change. Unless `keepsHistory`, also compacts there. */
+  /** Raises the revision without changing a key, and compacts up to it unless `keepsHistory`. */
   skipTo(revision: Revision, options: { readonly keepsHistory: boolean }): void;
-  /** Continues the latest revision, to which earlier entries have added this many changes. */
+  /** Reopens the latest revision for more changes. `changes` is how many it already has. */
   resumeRevision(changes: number): void;
   /** Sets or removes a record without a watch event, and without keeping its old version. */
   load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void;
@@ -104,7 +104,7 @@ export function nextRevision(view: StateView): Revision {
   return revisionAfter(view.settings, view.revision);
 }
 
-/** The part of the state that a put needs to check its lease. */
+/** The lookups that are needed to check whether a put may attach its key to a lease. */
 export interface LeaseView {
   get(key: Uint8Array): RecordMetadata | undefined;
   lease(id: bigint): { readonly keyBytes: number } | undefined;

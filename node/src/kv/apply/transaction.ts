@@ -49,7 +49,7 @@ export function applyTransaction(
   if (typeof succeeded === "string") return failed(view, succeeded);
   const rejection = putsRejection(view, plan.writes);
   if (rejection !== null) return failed(view, rejection);
-  // Scan only after the cheap checks, or a failing transaction could rescan a range repeatedly.
+  // Count the keys to delete last, so that a transaction that fails anyway costs no range scan.
   if (!plan.chargeDeletes()) return failed(view, "RANGE_TOO_LARGE");
   if (growsTooMuch(view, command, plan.writes)) return failed(view, "CONFLICT");
   const revision = nextRevision(view);
@@ -96,7 +96,7 @@ class Plan {
     return succeeded;
   }
 
-  /** Scans the ranges to delete. Returns false if they exceed the limits. */
+  /** Counts the keys that the transaction would delete. Returns false if they exceed the limits. */
   chargeDeletes(): boolean {
     return this.writes.every(
       (write) => write.type === "put" || this.#budget.delete(this.#view, write.range),
@@ -114,7 +114,7 @@ class Plan {
       } else if (!holdsFor(comparison, record)) return false;
     }
     if (comparison.target !== "value") return keys > 0 || holdsFor(comparison, undefined);
-    // The compared keys are all unchanged here, so a different count means that one was deleted.
+    // No remaining key has changed, so if their count differs, one was deleted: a conflict.
     return keys === comparison.keys ? comparison.holds : "CONFLICT";
   }
 

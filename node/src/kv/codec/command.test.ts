@@ -100,7 +100,7 @@ test("a command with an unknown version or type, or a trailing byte, is rejected
   assert.throws(() => stampTimestamp(encoded.subarray(0, 25), 1), DecodeError);
 });
 
-test("a batch that claims more operations than its bytes can hold is rejected at once", () => {
+test("decoding rejects a batch command whose operation count is too large for the remaining bytes", () => {
   const encoded = encodeCommand(header, { type: "batch", operations: [] });
   const bytes = Uint8Array.from(encoded);
   new DataView(bytes.buffer).setUint32(26, 0xffff_ffff);

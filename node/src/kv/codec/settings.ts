@@ -7,7 +7,7 @@ import { revision } from "./fields.ts";
 import { importStateFormat } from "./import.ts";
 import { shardStateFormat } from "./shard.ts";
 
-/** Throws NewerVersionError for an unknown version. It comes first, so an older binary stops. */
+/** Encodes a feature version. Decoding one that's too new throws NewerVersionError. */
 export const featureVersionFormat: Format<number> = refined(u32, (version) => {
   if (version === 0) throw new RangeError("there is no feature version 0");
   checkFeatureVersion(version);
@@ -30,7 +30,7 @@ const reencryption = struct<Reencryption>({
 });
 const changeable = { featureVersion: featureVersionFormat, sealingKey: sealingKeyFormat };
 
-/** The format of the settings in a `changeSettings` command, which can't set the other fields. */
+/** The binary format of the cluster settings that a `changeSettings` command may change. */
 export const settingsChangeFormat: Format<ClusterSettings> =
   struct<Pick<ClusterSettings, keyof typeof changeable>>(changeable);
 

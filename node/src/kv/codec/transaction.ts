@@ -40,7 +40,7 @@ const comparison = unionBy<Comparison, "target">("target", {
   value: { range, holds: flag, keys: u32, revision },
 });
 
-/** Rejects every value. It ends the nesting, so that no input can overflow the stack. */
+/** The codec used beyond the maximum nesting depth. It always throws, to protect the stack. */
 const tooDeep = {
   write: (): never => {
     throw new RangeError("transactions are nested too deeply");

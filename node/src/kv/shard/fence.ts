@@ -34,7 +34,7 @@ export function isSharded(state: ShardState | undefined): boolean {
   return state !== undefined && (state.shard > 0 || state.map.shards.length > 1);
 }
 
-/** Returns the distance between the revisions of a shard's consecutive writes. */
+/** Returns the step between one shard's revisions: the maximum shard count, or 1 if unsharded. */
 export function revisionStride({ sharding }: ClusterSettings): number {
   return isSharded(sharding) ? SHARDS_MAX : 1;
 }
@@ -68,7 +68,7 @@ export function isHeldByMove({ frozen, incoming }: ShardState, key: string): boo
   );
 }
 
-/** Whether watches see an event. They don't see a shard purge keys that it doesn't own. */
+/** Whether watches see an event. A shard's cleanup of keys that it doesn't own is hidden. */
 export function isVisibleEvent(
   { owned, past }: ShardState,
   key: string,
@@ -79,8 +79,8 @@ export function isVisibleEvent(
 }
 
 /**
- * Returns the revision after which a historical read must ignore all rows, because the range may
- * have moved away and back to this shard since. It's infinite if there are no such rows.
+ * Returns the highest revision of the rows that a historical read may use, or infinity. Later rows
+ * are from after the range moved away from this shard and back.
  *
  * @returns null if this shard can't serve the interval at the revision in one read
  */

@@ -13,7 +13,7 @@ export function toBound(key: Uint8Array): string {
   return Reflect.apply(String.fromCharCode, null, key);
 }
 
-/** Converts an interval bound back to a key. `LAST` becomes the empty end of a `KeySpan`. */
+/** Converts an interval's bound to key bytes. The "no upper bound" value becomes an empty key. */
 export function fromBound(bound: string): Uint8Array {
   return Uint8Array.from(bound === LAST ? "" : bound, (character) => character.charCodeAt(0));
 }

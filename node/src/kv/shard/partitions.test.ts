@@ -18,7 +18,7 @@ function nameOf(prefixes: readonly string[], key: string): string | null {
   return prefix === undefined ? null : prefix + /^[^/]*\/?/.exec(key.slice(prefix.length))?.[0];
 }
 
-test("a key range is atomic only within one partition, and can move to another shard only as whole partitions", () => {
+test("a key range is checked correctly for spanning several partitions, and for containing only part of one", () => {
   for (const prefixes of DECLARATIONS) {
     const named = KEYS.map((key) => ({ key, name: nameOf(prefixes, key) }));
     for (const [at, start] of BOUNDS.entries()) {

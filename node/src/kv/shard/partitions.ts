@@ -54,7 +54,7 @@ export function findCrossing(
   return null;
 }
 
-/** Returns a partition that keeps the interval from moving, or null if it can move. */
+/** Returns a partition that moving this key interval would split or can't move, or else null. */
 export function findCut(prefixes: readonly string[], interval: Interval): Partition | null {
   if (!covers(prefixes.map(prefixInterval), interval)) return { ...interval, isDefault: true };
   const edges = [interval.start, interval.end].map((bound) => partitionOf(prefixes, bound));

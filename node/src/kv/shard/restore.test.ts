@@ -21,7 +21,7 @@ function after(shard: number, steps: readonly ShardStep[]): ShardMachine {
   return machine;
 }
 
-/** The expected outcomes, by the steps taken on the source (rows) and the target (columns). */
+/** Expected results of restoring mid-move, by the source's (rows) and target's progress. */
 const OUTCOMES = [
   ["owns, -", "owns, purges", "purges, owns"],
   ["owns, -", "owns, purges", "purges, owns"],
@@ -29,7 +29,7 @@ const OUTCOMES = [
   ["owns, -, incomplete", "-, owns, incomplete", "-, owns"],
 ];
 
-test("a restore gives a moving range one owner, whichever steps the move had taken", () => {
+test("restoring a backup taken at any stage of a key range's move leaves exactly one shard owning the range", () => {
   const outcomeOf = (source: number, target: number): string => {
     const shards = [after(0, SOURCE.slice(0, source)), after(1, TARGET.slice(0, target))];
     const { states, incomplete } = restoreShards(shards.map(({ state }) => state));
@@ -52,14 +52,14 @@ test("a restore gives a moving range one owner, whichever steps the move had tak
   assert.deepEqual(outcomes, OUTCOMES);
 });
 
-test("a restore brings back a removed partition prefix if a shard with older data still owns keys under it", () => {
+test("a restore keeps a key prefix sharded if another shard's older backup still has keys under that prefix", () => {
   const home = after(0, SOURCE).state;
   const map = { ...home.map, version: 9, prefixes: ["x/"], wantedPrefixes: ["x/"] };
   const { states } = restoreShards([{ ...home, map }, after(1, TARGET).state]);
   assert.deepEqual(states[1]?.map, { ...map, prefixes: ["", "x/"] });
 });
 
-test("a move's release and adoption wait until a backup's pause has ended", () => {
+test("while shards are paused for a backup, neither the source nor the target can hand over a moving key range", () => {
   for (const [shard, [first = assert.fail(), step = assert.fail()]] of [SOURCE, TARGET].entries()) {
     const machine = after(shard, [first, { type: "pause" }]);
     assert.equal(machine.step(step).type, "failed");
@@ -68,7 +68,7 @@ test("a move's release and adoption wait until a backup's pause has ended", () =
   }
 });
 
-test("neither a write nor the end of a lease changes a paused shard's keys", () => {
+test("while a shard is paused for a backup, neither a write nor a lease revocation changes its keys", () => {
   const shard = new ShardMachine(0);
   const key = Uint8Array.of(1);
   shard.apply({ type: "grantLease", lease: 1n, ttlMs: 1000, owner: "", leasesMax: 1 });
@@ -83,6 +83,6 @@ test("neither a write nor the end of a lease changes a paused shard's keys", () 
   assert.equal(shard.machine.summary.keys, 0);
 });
 
-test("no move starts to copy during a backup's pause, since the backup wouldn't list it", () => {
+test("a shard that is paused for a backup refuses to begin receiving a key range from another shard", () => {
   assert.equal(after(1, [{ type: "pause" }]).step({ type: "begin", move }).type, "failed");
 });

@@ -8,14 +8,14 @@ import { findCut } from "./partitions.ts";
 import type { Interval, ShardMap, ShardState, Tenure } from "./types.ts";
 
 export interface RestoredShards {
-  /** Each shard's restored state, with one owner per key. Node addresses are still the old ones. */
+  /** Each shard's sharding state after a restore: one owner per key, but the old addresses. */
   readonly states: readonly ShardState[];
-  /** The ranges of which no shard has a complete copy. Only a salvage can have any. */
+  /** Key ranges of which no shard has a complete copy. Possible only after a lost quorum. */
   readonly incomplete: readonly Interval[];
 }
 
 /**
- * Computes the shards' states after a restore. @param states of all shards, by number
+ * Computes which shard owns which keys after a restore. @param states of all shards, by number
  * @param intact the shards that have lost nothing and still serve, so they keep what they own
  */
 export function restoreShards(
@@ -30,7 +30,7 @@ export function restoreShards(
     unowned = subtract(unowned, range);
   };
   for (const shard of intact) for (const one of states[shard]?.owned ?? []) assign(shard, one);
-  // Prefer the latest owner's copy, because it includes all writes of the earlier owners.
+  // Give each unowned range to the shard with the newest complete copy, which has all writes.
   const copies = states.flatMap(completeCopies).sort((one, other) => other.since - one.since);
   for (const copy of copies) assign(copy.shard, copy, copy.restsUntilMs);
   const incomplete = unowned;
@@ -70,7 +70,7 @@ export function reassign(
   return { owned: [...kept, ...gained].sort(byStart), garbage };
 }
 
-/** Returns the ranges that a shard has in full: owned, or released but not yet being purged. */
+/** Returns the key ranges a shard has in full: owned, or moved away but not yet being deleted. */
 function completeCopies({ shard, owned, past, garbage }: ShardState) {
   const released = past.filter((one) =>
     garbage.some((left) => left.move === one.move && encloses(left, one)),
@@ -90,13 +90,13 @@ function storedRanges({ owned, incoming, garbage }: ShardState): ShardState["gar
 function restoreMap(states: readonly ShardState[], tenures: readonly Tenure[]): ShardMap {
   const maps = states.map(({ map }) => map);
   const map = newestMap(maps);
-  // Bring back removed prefixes if a shard with older data owns keys that must move to shard 0.
+  // Keep removed partition prefixes if an outdated shard still has keys that belong on shard 0.
   const isCut = tenures.some((one) => one.source > 0 && findCut(map.prefixes, one) !== null);
   const prefixes = isCut ? [...new Set(maps.flatMap((one) => one.prefixes))].sort() : map.prefixes;
   return { ...map, prefixes, goal: null, move: null, cancelReason: "", last: null };
 }
 
-/** Returns the shard map with the highest version. @param maps at least one */
+/** Returns the shard map with the highest version from a list that must not be empty. */
 export function newestMap(maps: readonly ShardMap[]): ShardMap {
   return maps.reduce((newest, map) => (map.version > newest.version ? map : newest));
 }

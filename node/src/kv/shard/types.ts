@@ -6,7 +6,7 @@ export interface Interval {
   readonly end: string;
 }
 
-/** A shard's ownership of a range. */
+/** The record that a shard owns a key range: since which revision, and who owned it before. */
 export interface Tenure extends Interval {
   /** The revision from which this shard owns the range and can serve its history. */
   readonly since: number;
@@ -19,10 +19,10 @@ export interface Tenure extends Interval {
 /** A shard's former ownership of a range that has moved. The history stays on this shard. */
 export interface PastTenure extends Tenure {
   readonly move: number;
-  /** The revision at which the target shard took over. No event has this revision. */
+  /** The revision at which another shard took over the key range. No event has this revision. */
   readonly until: number;
   readonly target: number;
-  /** The revision by which the range's records were deleted here, or null if not yet. */
+  /** The revision by which this shard had deleted the range that moved away. Null until then. */
   readonly purgedAt: number | null;
 }
 
@@ -44,7 +44,7 @@ export interface Move extends Interval {
   readonly startedAtMs: number;
 }
 
-/** How far a move has read its source. */
+/** How far a move between shards has got in copying the source shard's data. */
 export interface CopyCursor {
   /** The next key to copy. Earlier keys were copied, but their later changes may be pending. */
   readonly key: string;
@@ -64,7 +64,7 @@ export interface Incoming extends Size {
   readonly cursor: CopyCursor;
 }
 
-/** Records that a move has left behind: the source's originals, or a canceled copy. */
+/** Keys left to delete after a move between shards: the originals, or a canceled move's copies. */
 export interface Garbage extends Interval, Size {
   readonly move: number;
 }
@@ -82,8 +82,8 @@ export interface ShardEntry {
 }
 
 /**
- * The store's shards and what they should do. Shard 0 has the original, and the others a copy. It
- * doesn't say who owns a range: only each shard's own tenures do.
+ * The store's shards and their desired state. Shard 0 has the original, and the others a copy. It
+ * doesn't record which shard owns a key range: each shard stores the ranges that it owns.
  */
 export interface ShardMap {
   /** The map's version, which increases by one with each change. */
@@ -92,7 +92,7 @@ export interface ShardMap {
   readonly shards: readonly ShardEntry[];
   /** The declared partition prefixes that are in effect, sorted. */
   readonly prefixes: readonly string[];
-  /** The requested prefixes. They take effect once removed prefixes' keys are on shard 0. */
+  /** The partition prefixes requested. They apply once dropped prefixes' keys are on shard 0. */
   readonly wantedPrefixes: readonly string[];
   readonly balances: boolean;
   /** How long a drained shard still serves its history. */
@@ -113,18 +113,18 @@ export interface ShardState {
   readonly owned: readonly Tenure[];
   /** The ranges that the shard used to own, oldest first. */
   readonly past: readonly PastTenure[];
-  /** The oldest revision whose events can be read. Earlier range ownership may be forgotten. */
+  /** The oldest revision whose events can be read. Who owned keys before it may be forgotten. */
   readonly floor: number;
   /** The range whose writes are rejected during a move, and the revision at which that began. */
   readonly frozen: (Interval & { readonly revision: number }) | null;
-  /** The last move away from this shard that ended. `until` is null if it was canceled. */
+  /** The last ended move of keys out of this shard. Its `until` is null if it was canceled. */
   readonly decided: { readonly move: number; readonly until: number | null; readonly atMs: number };
   readonly incoming: Incoming | null;
   /** The IDs of the latest moves to this shard that it has started to copy and has completed. */
   readonly begun: number;
   readonly adopted: number;
   readonly garbage: readonly Garbage[];
-  /** A new history segment starts after this revision, to separate periods of range ownership. */
+  /** Old versions go to a new history segment after this revision, as range ownership changed. */
   readonly splitAt: number;
   /** The log index at which sharding began. Leases from before may have keys on any shard. */
   readonly shardedAt: number;

@@ -163,7 +163,7 @@ test("a history segment that one compaction had to keep is deleted by the next",
   assert.equal(readerOf(engine).getAt(bytes("a"), toRevision(7)).type, "absent");
 });
 
-test("a batch's events share one row, in order, and a large batch uses several rows", () => {
+test("the watch events of one applied batch are stored in order in one row, or in several rows if the batch is large", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   state.apply([commandEntry(1, put("a", "1")), commandEntry(2, put("b", "1"))], ORIGIN);
@@ -206,7 +206,7 @@ test("a batch's events share one row, in order, and a large batch uses several r
   );
 });
 
-test("a compaction behind a concurrent write leaves only a little history, which the next compaction deletes", () => {
+test("a compaction to just before the latest write leaves little old history on disk, and the next one deletes it", () => {
   for (let puts = 2000; puts < 2500; puts += 100) {
     const engine = new MemoryEngine();
     const state = StateMachine.open(engine, { ...UNPACKED, historySegmentBytes: 1_000 });
@@ -225,7 +225,7 @@ test("a compaction behind a concurrent write leaves only a little history, which
   }
 });
 
-test("a history segment has a size limit, survives restarts, and never splits a revision", () => {
+test("the MVCC history is divided into size-limited segments that survive a restart and never split a revision", () => {
   const engine = new MemoryEngine();
   const options = { ...UNPACKED, historySegmentBytes: 1_000 };
   const state = StateMachine.open(engine, options);

@@ -21,8 +21,8 @@ import type { StateStats } from "../meta.ts";
 import type { PendingEffects } from "../write/pending-effects.ts";
 
 /**
- * Whether a compaction has something left to remove.
- * @param keepFrom the history from this revision on stays for now
+ * Whether some compacted history still has to be deleted from disk.
+ * @param keepFrom the history from this revision on must not be deleted yet
  */
 export function isCompactionPending({ stats }: PendingEffects, keepFrom: number): boolean {
   return stats.removedRevision < removableUpTo(stats, keepFrom);
@@ -67,7 +67,7 @@ export function removeCompacted(
   effects.write({ sync: false });
 }
 
-/** Deletes the next values that were superseded in `segments`. @returns true when none is left */
+/** Deletes a batch of old values of these history segments. @returns true when none is left */
 function removeValues(engine: Engine, segments: KeyRange, valuesPerStep: number): boolean {
   const notes = engine.iterate({ ...supersededValueRange(segments), values: false });
   try {

@@ -30,10 +30,10 @@ export class HistoryCursor implements RowSource {
   #batch: readonly EngineRow[] = [];
   #at = 0;
   #isEnded = false;
-  /** The key whose version was already found or found missing: its older versions are skipped. */
+  /** The last key whose state at the read revision is known. Its older versions are skipped. */
   #doneKey: Uint8Array | null = null;
 
-  /** @param rows an unread iterator over the keys of `segment`; the caller closes it */
+  /** Opens a cursor on a history segment. @param rows an unread iterator; the caller closes it */
   constructor(
     path: string,
     rows: EngineIterator,
@@ -53,8 +53,8 @@ export class HistoryCursor implements RowSource {
   }
 
   /**
-   * Returns the next key that existed at the requested revision, with its version at that revision
-   * or a newer version from which the caller steps back.
+   * Returns the next key that existed at the requested revision. The row is its version at that
+   * revision, or a newer one from which the caller finds that version.
    */
   next(): Step {
     if (this.#at >= this.#batch.length && !this.#fill()) return null;
@@ -100,7 +100,7 @@ export class HistoryCursor implements RowSource {
     return !this.#isEnded;
   }
 
-  /** Seeks past those versions of the last row's key that this historical read doesn't need. */
+  /** Skips the remaining versions of the last row's key that this read doesn't need. */
   #skipFrom(last: EngineRow): void {
     const location = decodeRow({ path: this.#path, key: last.key }, last.key, decodeHistoryKey);
     if (this.#isDone(location.key)) this.#rows.seek(historyEnd(location));

@@ -35,7 +35,7 @@ function countSteps(engine: Engine): () => number {
   return () => steps;
 }
 
-test("a historical read takes few steps, however often the key was changed", async () => {
+test("reading a key at a past revision takes few iterator steps, however many versions the key has", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   const puts = Array.from({ length: VERSIONS }, (_, at) => put("key", `value ${at + 1}`));
@@ -58,7 +58,7 @@ test("a historical read takes few steps, however often the key was changed", asy
 test("a historical scan yields to the event loop as often as a current one", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
-  // Write each key only 7 times, so that a historical read must step back through every version.
+  // Give each key only 7 versions: few enough that a historical read steps through them all.
   const keys = Array.from({ length: 500 }, (_, at) => `key ${at}`);
   for (let round = 0; round < 7; round += 1) applyAll(state, ...keys.map((key) => put(key, "v")));
   const steps = countSteps(engine);
@@ -79,7 +79,7 @@ test("a historical scan yields to the event loop as often as a current one", asy
   );
 });
 
-test("each write batch packs the records that it supersedes into one row", () => {
+test("the old versions that one write batch overwrites are stored together in a single database row", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   applyAll(state, put("key", "1"), put("key", "2"));
@@ -93,7 +93,7 @@ test("each write batch packs the records that it supersedes into one row", () =>
   }
 });
 
-test("the first 128 records that a batch supersedes share rows, and all are found", () => {
+test("old versions of up to 128 keys that one batch overwrites are stored together, and all stay readable", () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine);
   const keys = Array.from({ length: 150 }, (_, at) => bytes(`key ${at}`));

@@ -46,7 +46,7 @@ export type Change = StoredEvent & Pick<EventPosition, "revision">;
 /** The point in the history that a historical read sees. */
 export interface PastPoint {
   readonly revision: Revision;
-  /** The read ignores rows written after this revision. Infinity means that it ignores none. */
+  /** The newest revision whose rows the read may see, or Infinity for no limit. */
   readonly ceiling: number;
 }
 
@@ -61,8 +61,8 @@ export class PastVersions {
   #listed: readonly Revision[] | null = null;
 
   /**
-   * @param rows an iterator over `PAST_RANGE`. It must be no older than the records that searches
-   * start from, so that it has what they superseded. The caller closes it
+   * Creates a finder of old key versions. @param rows an iterator over the history, opened no
+   * earlier than the current records were read, so that it misses no version. The caller closes it
    */
   constructor(engine: Engine, rows: EngineIterator, { revision, ceiling }: PastPoint) {
     this.#ceiling = ceiling;
@@ -91,7 +91,7 @@ export class PastVersions {
     return this.#back(key, isNearer ? found : near, Number.POSITIVE_INFINITY);
   }
 
-  /** Steps back from `row` to the version that its key had at the revision being read. */
+  /** Returns the version that a row's key had at the revision being read. */
   resolve(row: StoredRow): StoredRow {
     const { key, record } = row;
     if (record.modRevision <= this.#revision) return row;
@@ -112,7 +112,7 @@ export class PastVersions {
     throw corrupt(this.#path, `the record that revision ${revision} superseded is missing`);
   }
 
-  /** Finds the key's oldest version after the revision that has its own row in the segment. */
+  /** Returns the revision of the key's next version that has its own history row, or null. */
   firstAfter({ segment, key }: Pick<HistoryPosition, "segment" | "key">): Revision | null {
     return this.#rowAfter(segment, key)?.revision ?? null;
   }
@@ -120,14 +120,14 @@ export class PastVersions {
   /** Returns the past record of a key that has been deleted since, or null if it didn't exist. */
   #findDeleted(key: Uint8Array): StoredRecord | null {
     const nearest = this.#nearest(key);
-    // A deleted record always has its own row in the history, and so does its tombstone.
+    // If the lookup found no version that old, search the key's own rows in the history.
     if (nearest == null || nearest.createRevision > this.#revision) {
       return this.#sorted(key, this.#revision);
     }
     return this.#back(key, nearest, Number.POSITIVE_INFINITY);
   }
 
-  /** Steps back from `version` toward the version at the revision, at most `stepsMax` times. */
+  /** Follows a key's older versions toward the revision being read, at most `stepsMax` steps. */
   #back(key: Uint8Array, version: StoredRecord, stepsMax: number): StoredRecord {
     let found = version;
     for (let step = 0; step < stepsMax && found.modRevision > this.#revision; step += 1) {
@@ -145,7 +145,7 @@ export class PastVersions {
     return this.#listed;
   }
 
-  /** Finds the key's first version after the revision that has its own row. null: a tombstone. */
+  /** Finds a key's first separately stored version after the read's revision. null: deleted. */
   #nearest(key: Uint8Array): StoredRecord | null | undefined {
     for (const segment of this.#segments.toReversed()) {
       const row = this.#rowAfter(segment, key);
@@ -193,7 +193,7 @@ export class PastVersions {
     }
   }
 
-  /** Returns the newest version up to `revision` that has its own row; null if deleted or none. */
+  /** Returns a key's newest separately stored version up to `revision`; null if deleted or none. */
   #sorted(key: Uint8Array, revision: Revision): StoredRecord | null {
     for (const segment of this.#segments) {
       this.#rows.seek(historyKey({ segment, key, revision }));

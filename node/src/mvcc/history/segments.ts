@@ -22,7 +22,7 @@ import type { Engine, EngineIterator } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
 import { HISTORY_SIZES_KEY } from "../meta.ts";
 
-/** The row of segment sizes is rewritten after the history has grown by this much. */
+/** The stored sizes of the history segments are updated after this many bytes of new history. */
 const NOTED_EVERY_BYTES = 1024 * 1024;
 
 interface HistorySegmentSize {
@@ -34,8 +34,8 @@ const sizeFormat = struct<HistorySegmentSize>({ first: revisionFormat, bytes: u6
 const rowFormat = versioned(1, list(sizeFormat));
 
 /**
- * The size of each segment, which is needed to limit the history in bytes. One row stores all
- * sizes. It isn't written with every batch, so a crash may lose the count of the last megabyte.
+ * Tracks the size of each history segment, to limit the history in bytes. The sizes aren't saved
+ * with every batch, so after a crash they may be about a megabyte too low.
  */
 export class HistorySizes {
   /** The sizes of the history segments, oldest first. */
@@ -79,7 +79,7 @@ export class HistorySizes {
   }
 
   /**
-   * Drops the sizes of the segments that were entirely superseded by the compact revision.
+   * Forgets the sizes of the history segments whose versions have all been compacted.
    * @param boundary every segment that began at or before this revision ended there
    */
   removeCompacted({ revision, compactRevision }: HistorySegmentWindow, boundary: Revision): void {
@@ -151,7 +151,7 @@ export class CurrentSegment {
   #first: Revision | null;
   /** The revision at which the last re-encryption finished. No history segment spans it. */
   #boundary = toRevision(0);
-  /** The revision at which an import or a shard move loaded records. No segment spans it. */
+  /** The revision at which an import or range move added keys. No history segment spans it. */
   #split = 0;
   #bytes = 0;
   #revisionsMax = 0;
@@ -161,15 +161,15 @@ export class CurrentSegment {
   constructor(engine: Engine, limits: HistorySegmentLimits, kept: HistorySegmentWindow) {
     this.sizes = HistorySizes.load(engine);
     this.#limits = limits;
-    // Prefer the stored sizes: a segment whose records are all packed has no rows of its own.
+    // Find the newest history segment by its size record: it may have no rows of its own to find.
     this.#first = this.sizes.newest ?? newestSegment(engine);
     this.#bytes = this.sizes.newestBytes;
     this.#size(kept);
   }
 
   /**
-   * Starts a new segment if this one is full. Call it once per revision, because everything that
-   * one revision supersedes must be in one segment.
+   * Starts a new history segment if the current one is full. Call it once per revision, because all
+   * key versions that one revision overwrites must be stored in the same segment.
    */
   advance(kept: HistorySegmentWindow): void {
     const isFull =
@@ -223,7 +223,7 @@ export class CurrentSegment {
   forgetCompacted(window: HistorySegmentWindow): void {
     this.sizes.removeCompacted(window, this.#boundary);
     if (window.revision === window.compactRevision) this.#first = null;
-    // Recompute the limits for the smaller history. The next write may then end the segment.
+    // Recompute the size limits of a history segment, which depend on the history's total size.
     this.#size(window);
   }
 
@@ -302,7 +302,7 @@ function deadSegments(
   const segments = storedSegments(engine);
   const isAllDead = revision === compactRevision;
   const last = segments.findIndex((segment) => segment <= compactRevision + 1);
-  // Every segment begins after the compact revision, so none can be removed.
+  // Nothing can be deleted if all history segments begin after the compact revision.
   if (last < 0 && !isAllDead) return null;
   const isLastDead = boundary <= compactRevision && (segments[last] ?? revision) <= boundary;
   const newest = segments[isAllDead ? 0 : isLastDead ? last : last + 1];

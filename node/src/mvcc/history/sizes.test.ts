@@ -8,7 +8,7 @@ import { STATE_MACHINE_DEFAULTS, StateMachine } from "../state-machine.ts";
 const MIB = 1_048_576;
 const OPTIONS = { ...STATE_MACHINE_DEFAULTS, historySegmentBytes: 4 * MIB };
 
-test("the history's size determines where to compact, even after a restart", () => {
+test("the store finds the revision to compact at to bring its history under a size limit, even after a restart", () => {
   const engine = new MemoryEngine();
   let state = StateMachine.open(engine, OPTIONS);
   const overwrite = (count: number): void => {

@@ -8,7 +8,7 @@ import type { EngineIterator, EngineRow } from "../engine.ts";
 import { decodeRow } from "../errors.ts";
 import type { StoredRow } from "./records.ts";
 
-/** A row, null at the end, or undefined if this batch had no match and the caller should retry. */
+/** A cursor's result: a row, null at the end, or undefined if the caller must call again. */
 export type Step = StoredRow | null | undefined;
 
 export interface RowSource {
@@ -91,10 +91,10 @@ export class CurrentCursor implements RowSource {
  */
 export class MergedRows implements RowSource {
   readonly #sources: readonly RowSource[];
-  /** The next row of each source, or undefined while that source is still searching. */
+  /** The next row of each merged iterator, or undefined if that iterator hasn't found it yet. */
   readonly #heads: Step[];
 
-  /** @param sources the row sources to merge, newest first */
+  /** Merges several sorted sources of rows, which must be given newest first. */
   constructor(sources: readonly RowSource[]) {
     this.#sources = sources;
     this.#heads = sources.map(() => undefined);

@@ -9,7 +9,7 @@ import type { KeyGrouping, ScanRequest } from "../../replica/index.ts";
 import type { RowSource } from "./cursors.ts";
 import type { StoredRow } from "./records.ts";
 
-/** Returns the common prefix of the key's group, or null if the key is in no group. */
+/** Returns a key up to the first delimiter after the listed prefix, or null if it has none. */
 export function groupOf(key: Uint8Array, grouping: KeyGrouping): Uint8Array | null {
   const { delimiter, prefixBytes } = grouping;
   const bytes = Buffer.from(key.buffer, key.byteOffset, key.length);
@@ -18,13 +18,13 @@ export function groupOf(key: Uint8Array, grouping: KeyGrouping): Uint8Array | nu
   return at === -1 ? null : Uint8Array.from(key.subarray(0, at + delimiter.length));
 }
 
-/** Returns the first key after all keys of a group, or null if there is none. */
+/** Returns the first key after all keys with the prefix `group`, or null if there is none. */
 function afterGroup(group: Uint8Array): Uint8Array | null {
   const end = prefixEnd(group);
   return end.length === 0 ? null : end;
 }
 
-/** A seek past a group costs about as much as reading this many rows. */
+/** Seeking past all keys with a common prefix costs about as much as reading this many rows. */
 const ROWS_PER_SKIP = 8;
 
 const SLAB_BYTES_MAX = 64 * 1024;

@@ -44,7 +44,7 @@ export class PrefixUsage {
   readonly #engine: Engine;
   readonly #counted: readonly Counted[];
 
-  /** @param before an earlier instance, whose counts are taken over; don't use it afterwards */
+  /** Counts usage under `prefixes`. It takes over the counts of `before`, which is then invalid. */
   constructor(engine: Engine, prefixes: readonly Uint8Array[], before: PrefixUsage | null = null) {
     this.#engine = engine;
     const known = before === null ? [] : before.#counted;
@@ -83,7 +83,7 @@ export class PrefixUsage {
     counted.next = null;
   }
 
-  /** Wraps a sink so that the changes that pass through it update the counts. */
+  /** Wraps a receiver of puts and deletes, so that they also update the per-prefix usage. */
   watching(sink: EffectSink): EffectSink {
     return {
       put: (key, record, previous) => {

@@ -22,7 +22,7 @@ function creates(keys: string, at: number): ImportStep {
   return { type: "replay", revision, changes };
 }
 
-test("a key count at a past revision stays correct if an import adds keys to the latest revision meanwhile", async () => {
+test("counting keys at a past revision stays correct while an import from etcd adds keys to the latest revision", async () => {
   for (let at = 0, steps = 1; at < steps; at += 1) {
     const engine = new MemoryEngine();
     const state = StateMachine.open(engine);

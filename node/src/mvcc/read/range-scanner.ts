@@ -35,8 +35,8 @@ export interface ReaderOptions {
   /** The number of rows that a scan reads at a time, across all history segments. */
   readonly historyRows: number;
   /**
-   * A historical scan uses the events since its revision instead of the history segments, if they
-   * take at most this many bytes.
+   * A scan at a past revision is computed from the later events if they take at most this many
+   * bytes. Otherwise it reads the history segments.
    */
   readonly recentEventBytes: number;
   /** Yields to the event loop, so that other work can run. */
@@ -53,7 +53,7 @@ export const READER_DEFAULTS: ReaderOptions = {
 
 /** Minimum number of rows to read from a history segment at a time. */
 const HISTORY_ROWS_MIN = 4;
-/** Maximum number of steps to find a historical row (see `PastVersions`). */
+/** Maximum iterator steps spent on finding the version of one key at a past revision. */
 const STEPS_PER_PAST_ROW = 8;
 
 /** The number of rows that can be skipped for about the cost of reading one. */
@@ -133,7 +133,7 @@ export class RangeScanner {
       if (compactRevision <= page.revision) throw this.#views.lostValue(page.revision);
       if (request.revision !== null)
         return { type: "failed", code: "REVISION_COMPACTED", revision };
-      // The request is for the latest revision, and there is a newer one now, so scan again.
+      // A compaction overtook this scan of the latest revision, so scan the newest one instead.
     }
   }
 
@@ -178,7 +178,7 @@ export class RangeScanner {
     return this.#views.open({ start, end: tagRange(TAG_EVENT).end, sharesMemory: true }, opened);
   }
 
-  /** Returns the changes since `revision`, or null if too many. Some may have been compacted. */
+  /** Returns a range's changes since `revision`, or null if too many. Some may be compacted. */
   #changesSince(
     request: ScanRequest,
     revision: Revision,
@@ -209,7 +209,7 @@ export class RangeScanner {
       const { rows, stats } = this.#openCurrent(request, opened);
       if (windowFailure(stats, revision) !== null) return null;
       const events = this.#openEvents(revision, opened);
-      // Give up if a write came between the two views: the events wouldn't match the rows.
+      // Give up if a write came between opening the rows and the events, as they'd disagree.
       if (events.stats.batches !== stats.batches) return null;
       const changes = this.#changesSince(request, revision, events);
       if (changes === null) return null;
@@ -233,8 +233,8 @@ export class RangeScanner {
   }
 
   /**
-   * Opens a cursor for each history segment with records superseded after `revision`, newest first,
-   * and the lookup for versions that have no rows of their own.
+   * Opens what a read at a past `revision` needs: a cursor for each history segment with later
+   * changes, newest first, and a lookup for old versions that have no rows of their own.
    */
   #openHistory(request: ScanRequest, revision: Revision, opened: Opened): Past {
     const { path } = this.#views.engine;

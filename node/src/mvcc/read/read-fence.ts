@@ -28,7 +28,7 @@ import { decodeSettings, SETTINGS_KEY, STATS_KEY } from "../meta.ts";
 import type { StateViews } from "./state-views.ts";
 
 export interface FencedRead extends KeySpan {
-  /** The revision to read. With null (the latest), the caller must recheck key ownership after. */
+  /** The revision to read, or null for the latest. If null, recheck afterward who owns the keys. */
   readonly revision: Revision | null;
 }
 
@@ -80,7 +80,7 @@ export class ReadFence {
     }
   }
 
-  /** Removes the events that clients must not see. */
+  /** Removes watch events that clients must not see, such as those of keys on another shard. */
   filter(from: EventPosition, result: EventsResult): EventsResult {
     const state = this.#refresh();
     if (state === null || result.type === "compacted") return result;

@@ -57,7 +57,7 @@ test("a scan of a recent revision doesn't read the keys that were deleted before
   assert.ok(counting.rowsRead < 20, `${counting.rowsRead} rows read`);
 });
 
-test("keys created and deleted after a scan's revision cost it no extra time slices", async () => {
+test("a scan at a past revision isn't slowed down by keys that were created and deleted after that revision", async () => {
   const engine = new MemoryEngine();
   applyAll(StateMachine.open(engine), put("q/holder", "1"), ...contenders(500));
   let turns = 0;
@@ -69,7 +69,7 @@ test("keys created and deleted after a scan's revision cost it no extra time sli
   assert.equal(turns, 0);
 });
 
-test("a scan reads only a limited number of events, even within one large revision", async () => {
+test("a read of a recent revision examines a limited number of change events, even if one revision has thousands", async () => {
   const engine = new MemoryEngine();
   const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, eventBlockBytes: 1024 });
   const others = Array.from({ length: 2000 }, (_, n) => put(`z/${n}`.padEnd(100), ""));

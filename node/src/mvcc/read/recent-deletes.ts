@@ -31,7 +31,7 @@ export function readRecentChanges(
 ): readonly Change[] | null {
   const changes: Change[] = [];
   let bytes = 0;
-  // Unlike a watch, this stops in the middle of a revision: one can have megabytes of events.
+  // Read one row at a time, to give up as soon as the events exceed `bytesMax`.
   for (let [row] = rows.next(1); row !== undefined; [row] = rows.next(1)) {
     bytes += row.value.length;
     if (bytes > bytesMax) return null;
@@ -44,7 +44,7 @@ export function readRecentChanges(
   return changes;
 }
 
-/** Returns the first change of each key that existed before these changes and gets deleted. */
+/** Returns the first change of each key that existed before this list and is deleted in it. */
 export function findRecentDeletes(changes: readonly Change[]): readonly Change[] {
   const firstChanges = new Map<string, Change>();
   const deleted = new Set<Change>();
@@ -66,13 +66,13 @@ export function growthOf(changes: readonly Change[]): number {
   return keys;
 }
 
-/** The rows that the deleted keys had at the revision, in key order. */
+/** Yields the keys deleted since a past revision, as they were at that revision, in key order. */
 export class RecentDeletes implements RowSource {
   readonly #past: PastVersions;
   /** The remaining changes in descending key order, so that the next one is at the end. */
   readonly #changes: Change[];
 
-  /** @param changes the result of `findRecentDeletes` for the revision that `past` reads */
+  /** Yields recently deleted keys as they were in the past. @param changes their first changes */
   constructor(past: PastVersions, changes: readonly Change[]) {
     this.#past = past;
     this.#changes = changes.toSorted((one, other) => Buffer.compare(other.key, one.key));

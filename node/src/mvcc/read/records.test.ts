@@ -41,7 +41,7 @@ function replacedBefore(step: number): EngineReader {
   return readerOf(interleaved);
 }
 
-test("a read whose value is compacted midway returns the newer value or an error", async () => {
+test("a read that races with an overwrite and a compaction of its value returns the newer value or an error", async () => {
   const outcomes = new Set<string>();
   const shown = (value: Uint8Array | undefined): string => {
     assert.equal(value?.length, LARGE);

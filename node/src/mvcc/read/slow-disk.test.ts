@@ -27,7 +27,7 @@ for (const { size, length } of [
   { size: "small", length: 10 },
   { size: "large", length: 2_000 },
 ]) {
-  test(`many ${size} values on a slow disk are read in short steps`, async () => {
+  test(`reading many ${size} values from a slow disk never blocks the event loop for long at a time`, async () => {
     const engine = new SlowEngine();
     const state = StateMachine.open(engine);
     const keys = Array.from({ length: KEYS }, (_, n) => `key ${n}`).sort();

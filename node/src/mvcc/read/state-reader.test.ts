@@ -40,7 +40,7 @@ function assertRight(
   }
 }
 
-test("reads are correct whatever is applied and compacted between their steps", async () => {
+test("reads return correct results even if writes and compactions happen while they are in progress", async () => {
   const outcomes = new Set<string>();
   for (let seed = 1; seed <= (isLong ? 60 : 10); seed += 1) {
     const draw = drawFrom(seededRandom(seed));

@@ -60,7 +60,7 @@ import { type FencedRead, ReadFence } from "./read-fence.ts";
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 
-/** Expiring leases are throttled by size. This many bytes (about 16 keys) count as one lease. */
+/** For throttling lease expiry, this many bytes of attached keys (about 16) count as a lease. */
 const KEY_BYTES_PER_WEIGHT = 4096;
 
 /** Maximum size of the values that one `getMany` returns. */
@@ -155,7 +155,7 @@ export class EngineReader implements StateReader {
 
   leases(from: bigint, max: number): readonly LeaseRow[] {
     this.#assertOpen();
-    // A cursor after the highest ID must not wrap around to the first one.
+    // Return nothing past the highest lease ID, where the encoded ID would wrap around to 0.
     if (from > LEASE_ID_MAX) return [];
     const range = { start: leaseKey(from), end: tagRange(TAG_LEASE).end };
     return firstRows(this.#engine, range, max).map((row) => this.#toLease(row));
@@ -240,7 +240,7 @@ export class EngineReader implements StateReader {
     await Promise.allSettled(this.#scans);
   }
 
-  /** Adds the values to current records. If a value is gone, the key has changed and is reread. */
+  /** Loads the large values of records. If one is gone, its key has changed and is reread. */
   #completeMany(
     keys: readonly Uint8Array[],
     records: readonly (StoredRecord | undefined)[],
@@ -266,7 +266,7 @@ export class EngineReader implements StateReader {
     });
   }
 
-  /** Rereads a key whose value was missing. If its record is unchanged, the value must exist. */
+  /** Rereads a key whose large value wasn't found. Throws if the key hasn't changed since. */
   #readAgain(key: Uint8Array, { modRevision }: StoredRecord): KvRecord | undefined {
     const stored = currentKey(key);
     const record = this.#decode(stored, this.#engine.getMany([stored])[0]);
@@ -336,7 +336,7 @@ interface EventRows {
   readonly latest: Revision;
 }
 
-/** Reads whole revisions up to about `bytesMax`, or that much of a longer revision. */
+/** Reads about `bytesMax` of events: whole revisions, or a part of one very large revision. */
 function readEvents(source: EventRows, from: EventPosition, bytesMax: number): EventsResult {
   const events: (EventPosition & StoredEvent)[] = [];
   const endBefore = (revision: number): EventsResult => ({
@@ -360,10 +360,10 @@ function readEvents(source: EventRows, from: EventPosition, bytesMax: number): E
   return endBefore(last + 1);
 }
 
-/** Maximum number of empty event blocks per read. Each jump of the revision leaves one. */
+/** Maximum empty rows of watch events per read. Each skip of revisions leaves one such row. */
 const EMPTY_BLOCKS_MAX = 1024;
 
-/** Yields the events from a position on. After too many empty blocks, yields just a position. */
+/** Yields stored events from a position on, or a bare position after many empty blocks. */
 function* eventsFrom(
   { path, rows }: EventRows,
   { revision, sub }: EventPosition,

@@ -20,12 +20,12 @@ export interface OpenedPast {
 
 export class StateViews {
   readonly engine: Engine;
-  /** Whether any view so far has shown that the store has a sharding state. */
+  /** Whether any read so far has found sharding metadata in the store. */
   sawSharding = false;
   readonly #batchBytesMax: number;
   readonly #window: HistoryWindow;
 
-  /** @param batchBytesMax bytes that an iterator reads at a time */
+  /** Creates views of the stored state, whose iterators read `batchBytesMax` at a time. */
   constructor(engine: Engine, batchBytesMax: number, window: HistoryWindow) {
     this.#window = window;
     this.engine = engine;
@@ -51,7 +51,7 @@ export class StateViews {
     return { rows, stats: this.statsOf(isStats ? first.value : undefined) };
   }
 
-  /** Opens a view of the history. Call it after reading the current records (`PastVersions`). */
+  /** Opens a view of old key versions. Call it after reading the current ones, to miss none. */
   openPast(point: PastPoint, opened: Opened): OpenedPast {
     const { rows, stats } = this.open(PAST_RANGE, opened);
     const versions = new PastVersions(this.engine, rows, point);
@@ -67,7 +67,7 @@ export class StateViews {
     return corrupt(this.engine.path, `a value that can be read at revision ${revision} is missing`);
   }
 
-  /** Decodes the stats. If compacted history may be read, lowers the compact revision to match. */
+  /** Decodes the store's stats. For readers of retained history, lowers the compact revision. */
   statsOf(row: Uint8Array | undefined): StateStats {
     if (row === undefined) return blankStats();
     const stats = decodeRow({ path: this.engine.path, key: STATS_KEY }, row, decodeStats);

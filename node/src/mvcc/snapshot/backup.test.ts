@@ -71,7 +71,7 @@ function large(letter: string): string {
   return letter.repeat(2000);
 }
 
-/** Returns a put with etcd's `ignore_value`, which attaches the key to the lease. */
+/** Builds a command that attaches a key to the test lease and keeps its value (`ignore_value`). */
 function attachLease(key: string): Command {
   const operation = { type: "put", key: bytes(key), value: bytes(""), lease: LEASE } as const;
   const success = [{ ...operation, returnsPrevious: false, keepsValue: true }];

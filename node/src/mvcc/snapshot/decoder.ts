@@ -22,7 +22,7 @@ class RowStream {
   #buffer = new Uint8Array(0);
   #start = 0;
   #held = 0;
-  /** The size of the next row, as far as it's known yet. */
+  /** The bytes needed to decode the next row. Until its length fields arrive, only their size. */
   #needed = LENGTHS_BYTES;
   #rows = 0;
   #lastKey: Uint8Array | null = null;

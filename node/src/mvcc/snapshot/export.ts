@@ -76,7 +76,7 @@ export class RowsWithoutHistory implements ExportedRows {
   /** A second iterator. It sees the same state as `#rows`, since no write comes between them. */
   readonly #records: EngineIterator;
 
-  /** @param revision the state's current revision */
+  /** Opens iterators over the state to export. @param revision the state's current revision */
   constructor(engine: Engine, batchBytesMax: number, revision: Revision) {
     this.#path = engine.path;
     this.#revision = revision;
@@ -124,7 +124,7 @@ function isEqual(one: Uint8Array, other: Uint8Array): boolean {
   return Buffer.compare(one, other) === 0;
 }
 
-/** Returns an empty block of events, since a state only opens if it has one at its revision. */
+/** Returns an empty row of watch events. A state needs one at its revision to be opened. */
 function emptyEventBlock(revision: Revision): EngineRow {
   return {
     key: eventKey({ revision, sub: 0 }),
@@ -132,7 +132,7 @@ function emptyEventBlock(revision: Revision): EngineRow {
   };
 }
 
-/** Limits the work for one chunk while many rows are omitted. The chunk may then be empty. */
+/** Maximum batches of rows read per snapshot chunk. If all are skipped, the chunk is empty. */
 const BATCHES_PER_CHUNK_MAX = 32;
 const LENGTHS_BYTES = 8;
 const lengths = Buffer.alloc(LENGTHS_BYTES);
@@ -143,7 +143,7 @@ class Payloads {
   /** The payload buffer. It's reused to spare the garbage collector. */
   readonly #payload: Buffer;
   #batch: readonly EngineRow[] = [];
-  /** The position of the next row in the batch, and how much of it is in earlier payloads. */
+  /** The index of the next row to export, and how many of its bytes earlier chunks contain. */
   #next = 0;
   #copied = 0;
   /** The number of rows that have been written completely. */

@@ -75,7 +75,7 @@ export interface SnapshotHeader {
   readonly featureVersion: number;
 }
 
-/** Decoding throws NewerVersionError if this version can't read the snapshot's rows. */
+/** The snapshot header's format. Decoding throws NewerVersionError if the snapshot is too new. */
 export const headerFormat: Format<SnapshotHeader> = struct({
   featureVersion: featureVersionFormat,
   metadata: snapshotMetadataFormat,

@@ -13,7 +13,7 @@ import { StateMachine } from "../state-machine.ts";
 import { SnapshotDecoder } from "./decoder.ts";
 import type { SnapshotHeader } from "./format.ts";
 
-/** Maximum number of metadata rows in a snapshot, which is more than any version writes. */
+/** Maximum number of metadata rows accepted in a snapshot. No release writes that many. */
 const META_ROWS_MAX = 1024;
 
 /** Imports one snapshot or backup: call `write` for each chunk, then `finish`. */
@@ -29,7 +29,7 @@ export class SnapshotImport {
   #keys = 0;
 
   /**
-   * @param engine new and empty; if the import fails, its directory must be deleted
+   * Starts importing a snapshot into a new, empty `engine`, which must be deleted after a failure.
    * @param metadata what the leader announced, which the snapshot must match; null for a backup
    * @param onRow called with each row before it is written; an exception ends the import
    */

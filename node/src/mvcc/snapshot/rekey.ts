@@ -30,8 +30,8 @@ interface PageRow extends KeyValue {
 }
 
 /**
- * Yields the current records of a range in key order, whichever shard owns them. The caller may
- * overwrite the records that it has received.
+ * Yields pages of a range's current records in key order, ignoring which shard owns them. The
+ * caller may overwrite the records that it has received.
  */
 export async function* recordPages(
   engine: Engine,
@@ -54,7 +54,7 @@ export async function* recordPages(
         pageBytes += read.record.value.length;
         if (pageBytes < PAGE_MAX.bytes && row !== rows.at(-1)) continue;
         yield page;
-        // Native buffers are freed only between turns of the event loop.
+        // Yield to the event loop, because native buffers are freed only between its turns.
         await nextTurn();
         [page, pageBytes, iteratorBytes] = [[], 0, iteratorBytes + pageBytes];
         if (iteratorBytes < ITERATOR_BYTES_MAX) continue;

@@ -24,11 +24,11 @@ import type {
 export interface Resealer {
   /** Decrypts a value and encrypts it with the new key. The result is valid until the next call. */
   reseal(key: Uint8Array, sealed: Uint8Array): Uint8Array;
-  /** Bytes that re-encryption adds to a value under the source's current key. Can be negative. */
+  /** How many bytes longer a value gets when the restore re-encrypts it. Can be negative. */
   readonly addedBytes: number;
 }
 
-/** Thrown if values can't be re-encrypted while restoring. That must then be a separate pass. */
+/** Thrown if a restore can't re-encrypt values as it writes them, and must do so afterwards. */
 export class ResealingFailed extends Error {}
 
 /** Upper bound on the size of a record that has its value inline. */
@@ -40,7 +40,7 @@ export class ResealingEngine implements Engine {
   readonly #engine: Engine;
   readonly #resealer: Resealer;
   readonly #bytes = new Uint8Array(RECORD_BYTES_MAX);
-  /** A reused buffer and DataView. A new DataView for each row would cost as much as decrypting. */
+  /** A buffer and DataView reused for all rows. One per row would cost as much as decrypting. */
   readonly #scratch = { bytes: this.#bytes, view: new DataView(this.#bytes.buffer) };
   /** The number of records seen whose separately stored value hasn't arrived yet. */
   #unmatched = 0;
@@ -77,7 +77,7 @@ export class ResealingEngine implements Engine {
       if (key[0] === TAG_KEY) return this.#convertRecord(key.subarray(1), row);
       return key[0] === TAG_VALUE ? this.#convertDetached(valueOwner(key), row) : row;
     } catch (cause) {
-      // The restore falls back to re-encrypting at its end, when this value may be overwritten.
+      // Make the restore re-encrypt at its end instead. By then this value may be overwritten.
       throw new ResealingFailed("a value can't be re-encrypted", { cause });
     }
   }
@@ -88,7 +88,7 @@ export class ResealingEngine implements Engine {
     const record = decodeRecordIn(this.#scratch, row.length);
     if (record.value === null) {
       this.#unmatched += 1;
-      // The value's own row arrives much later, so predict its new length now and check it then.
+      // The value is in a later row, so predict its re-encrypted length now and check it there.
       return encodeRecord({ ...record, valueBytes: record.valueBytes + this.#resealer.addedBytes });
     }
     const value = this.#resealer.reseal(key, record.value);

@@ -46,7 +46,7 @@ export async function checkState(
         keys += 1;
         const sealed = readValue(engine, row);
         onValue(row.key.subarray(1), sealed);
-        // Native buffers are freed only between turns of the event loop.
+        // Yield to the event loop after a large value, so that its native buffer is freed.
         if (sealed.length > row.value.length) await nextTurn();
       }
       await nextTurn();
@@ -72,7 +72,7 @@ export interface NewCluster {
   readonly revision: Revision;
   /** If set, replaces the stored sharding state. */
   readonly sharding?: ShardState | undefined;
-  /** The cluster's origin (default "snapshot"). Only "recovery" inherits read-only mode. */
+  /** How the new cluster arose (default "snapshot"). Only "recovery" inherits read-only mode. */
   readonly origin?: TimelineOrigin;
   /** Whether the new cluster starts read-only. */
   readonly isReadOnly?: boolean;
@@ -99,7 +99,7 @@ export function forceNewCluster(
   if (sharding !== undefined) stats.shardingIndex = stats.appliedIndex;
   batch.put(STATS_KEY, encodeStats({ ...stats, ...window }));
   batch.put(CONFIGURATION_KEY, encodeConfigurationRow(stats.appliedIndex, configuration));
-  // Write an empty event block, because the last block must always have the latest revision.
+  // Store an empty list of watch events, as the last event row must have the latest revision.
   batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
   engine.write(batch, { sync: true });
   return StateMachine.open(engine).summary;

@@ -138,7 +138,7 @@ test("a snapshot export doesn't copy the rest of a large value for each chunk", 
   const source = state.exportSnapshot();
   const [header, first] = [source.next(), source.next()];
   assert.ok(header !== null && first !== null);
-  // Modify the stored value. A copy made for the first chunk would still have the old bytes.
+  // Overwrite the stored value, to prove that the export reads it in place and made no copy.
   const [stored] = engine.getMany([valueKey(bytes("big"), state.summary.revision)]);
   stored?.fill(0x77);
   const second = source.next() ?? new Uint8Array(0);
@@ -205,7 +205,7 @@ test("a snapshot other than the announced one is rejected at its header", () => 
   source.close();
 });
 
-test("an unfinished snapshot import leaves a directory that can't be opened as a state", () => {
+test("the state machine refuses to open a database into which a snapshot was only partly imported", () => {
   const source = makeState(new MemoryEngine(), 50).exportSnapshot();
   const engine = new MemoryEngine();
   const target = new SnapshotImport(engine, source.metadata);

@@ -23,8 +23,8 @@ export class BatchRow {
   readonly #last = { revision: toRevision(0), sub: 0 };
 
   /**
-   * @param keyOf returns the row's key, given the revision of its last item
-   * @param bytesMax size at which the row should be closed
+   * Creates the buffer. @param bytesMax size at which the shared row should be closed
+   * @param keyOf returns the row's storage key, given the position of its last item
    */
   constructor(keyOf: (last: EventPosition) => Uint8Array, bytesMax: number) {
     this.#keyOf = keyOf;
@@ -101,8 +101,8 @@ export class ScratchBuffer implements Scratch {
   }
 
   /**
-   * Returns a temporary view of the buffer from `start` to `end`. To avoid an allocation, it reuses
-   * the last view of the call site `use` if that has the same bounds.
+   * Returns a temporary view of the buffer from `start` to `end`. `use` identifies the caller,
+   * whose previous view is reused if it has the same bounds, to save an allocation.
    */
   slice(use: number, start: number, end: number): Uint8Array {
     const last = this.#slices[use];

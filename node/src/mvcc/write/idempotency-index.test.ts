@@ -8,7 +8,7 @@ function idOf(number: number): Uint8Array {
   return Buffer.from(`${number}`.padStart(16));
 }
 
-test("the index finds exactly the IDs it holds, as it grows and wraps around", () => {
+test("the index of idempotency IDs finds exactly the IDs that it holds, while IDs are added and expire", () => {
   const draw = drawFrom(seededRandom(1));
   const index = new IdempotencyIndex(2 ** 40, 10_000);
   /** The numbers of the oldest record and of the next one to add. */

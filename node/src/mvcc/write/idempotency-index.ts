@@ -9,7 +9,7 @@ const ID_BYTES = 16;
 /** The index's initial capacity, which is enough for tests and idle clusters. */
 const CAPACITY_FIRST = 1_024;
 
-/** A record's slot is its number modulo the capacity. A link is a slot plus one, or 0 for none. */
+/** A hash table in a ring buffer. A link is a record's position plus one, or 0 for none. */
 interface Table {
   readonly capacity: number;
   readonly ids: Uint8Array;
@@ -45,7 +45,7 @@ export class IdempotencyIndex {
   #first: number;
   #next: number;
 
-  /** @param first the sequence number of the first record that will be added */
+  /** Creates an empty index. @param first the sequence number of the first record to add */
   constructor(first: number, capacityMax: number) {
     this.#capacityMax = capacityMax;
     this.#table = tableOf(Math.min(CAPACITY_FIRST, capacityMax));

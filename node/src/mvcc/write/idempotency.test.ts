@@ -89,7 +89,7 @@ test("a retry after a snapshot is not applied again", () => {
   assert.deepEqual(applyAt(StateMachine.open(engine, options), write), [repeated(1)]);
 });
 
-test("an idempotency record is stored for a rejection, but not for a conflict", () => {
+test("a write that fails its condition is recorded under its idempotency key, but a transaction conflict isn't", () => {
   const state = StateMachine.open(new MemoryEngine(), options);
   const onlyNew = { ...put("a", "2"), condition: { type: "absent" } } as Command;
   applyAt(state, now(put("a", "1")), now(once("rejected", onlyNew)), now(remove("a")));

@@ -22,18 +22,18 @@ async function valuesAt(engine: MemoryEngine, revision: number): Promise<readonl
 
 for (const isCompacted of [false, true]) {
   const name = isCompacted ? "a crash and a compaction" : "a crash";
-  test(`${name} between the batches of a large delete loses no version of a key`, async () => {
+  test(`a large range delete that is written in several batches loses no key version if interrupted by ${name}`, async () => {
     for (let kept = 0; kept < KEYS.length; kept += 1) {
       const before = new MemoryEngine();
       const options = { ...STATE_MACHINE_DEFAULTS, historyAheadBytes: 1 };
-      // With this segment size, the delete starts a history segment. Its replay won't.
+      // Use tiny history segments, so the delete starts a new one. Its replay uses the default.
       const first = StateMachine.open(before, { ...options, historySegmentRevisions: 1 });
       applyAll(first, ...putAll(KEYS), ...putAll(VALUES));
       const { revision } = first.summary;
       if (isCompacted) applyAll(first, { type: "compact", revision });
       first.sync();
       applyAll(first, deleteAll);
-      // Expect one batch per key: the delete's own, and an earlier one for each further key.
+      // The range delete must have been written as one storage batch for each deleted key.
       assert.equal(before.unsyncedBatches, KEYS.length);
 
       const engine = before.crash(kept);
@@ -53,7 +53,7 @@ for (const isCompacted of [false, true]) {
   });
 }
 
-test("many scans after a range tombstone start one memtable flush, and later wait for it", (t) => {
+test("repeated scans after a range tombstone first request a memtable flush, and later block until it's done", (t) => {
   const engine = new MemoryEngine();
   const flushes = t.mock.method(engine, "suggestFlush").mock;
   const state = StateMachine.open(engine, { ...STATE_MACHINE_DEFAULTS, pointTombstonesMax: 2 });

@@ -75,7 +75,7 @@ test("a lease expiry is ignored if it's committed in a later term than it was de
   assert.deepEqual(resultOf(state, { ...late, term }), { type: "deleted", revision: 2, count: 1 });
 });
 
-test("the end of a lease doesn't end a later one with the same ID", () => {
+test("a delayed expiry command for a revoked lease doesn't end a newer lease that has the same ID", () => {
   const { engine, state } = open();
   const first = next(state, grant);
   applyAll(state, grant);

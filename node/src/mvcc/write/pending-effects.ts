@@ -95,7 +95,7 @@ export interface EffectsOptions extends HistorySegmentLimits {
   readonly recordCacheBytes: number;
   /** The hash table's secret, which keeps clients from choosing keys that are slow to look up. */
   readonly hashSecret: HashSecret;
-  /** Size at which a row of events is closed, which bounds what a reader must load. */
+  /** Size at which a stored block of events is full, which bounds what a reader must load. */
   readonly eventBlockBytes: number;
   /** Size at which a shared row of old key versions is closed. Historical reads load it whole. */
   readonly packedHistoryBytes: number;
@@ -112,7 +112,7 @@ export interface EffectsOptions extends HistorySegmentLimits {
   readonly idempotency: IdempotencyLimits;
 }
 
-/** How many scans after a range tombstone start a memtable flush, and how many wait for it. */
+/** After a range delete, the 8th scan starts a memtable flush, and the 24th waits for it. */
 const SCANS_UNTIL_FLUSH = { started: 8, done: 24 } as const;
 
 const NO_REVISION = toRevision(0);
@@ -137,7 +137,7 @@ export class PendingEffects implements StateView, EffectSink {
   #settings = FIRST_SETTINGS;
   readonly #engine: Engine;
   readonly #batch: EngineBatch;
-  /** The separate batch in which a large delete writes the deleted keys' history early. */
+  /** An extra write batch, in which a large delete saves old versions before it takes effect. */
   readonly #ahead: EngineBatch;
   readonly #aheadBytes: number;
   readonly #onRevision: EffectsOptions["onRevision"];
@@ -225,7 +225,7 @@ export class PendingEffects implements StateView, EffectSink {
     const stored = missing.map(currentKey);
     const values = this.#engine.getMany(stored);
     for (const [at, key] of missing.entries()) {
-      // The same key may be listed twice, so check the overlay again.
+      // Skip a key that is cached by now, because the list may contain the same key twice.
       if (this.#overlay.find(key) === undefined) this.#add(key, stored[at] ?? key, values[at]);
     }
   }
@@ -244,8 +244,8 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * Counts scans to trigger a flush. Until a range tombstone is flushed, each scan that starts
-   * before it steps over all rows under it, and one transaction can have thousands of scans.
+   * Counts scans since a range delete, and flushes the memtable after enough of them. Until then,
+   * each scan steps over all deleted rows, and one transaction can have thousands of scans.
    */
   #countScan(): void {
     if (this.#scansSinceTombstone === null) return;
@@ -328,7 +328,7 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * Performs all of a delete except removing the current record.
+   * Records a delete's event and history. The caller must still remove the current record.
    * @returns the key of that record's row, in the scratch buffer
    */
   #noteDelete(key: Uint8Array, revision: Revision, previous: StoredRecord): Uint8Array {
@@ -355,10 +355,10 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * The batch for the history of a deleted key. A large delete writes those rows ahead of its own
-   * batch, so that its memory doesn't depend on the values. That is safe because they stay
-   * invisible: readers already expect the history to be newer than their view of the current
-   * records. After a crash, the committed entry is applied again and writes the same rows.
+   * Returns the write batch for a deleted key's history rows. A large delete writes them early, in
+   * separate batches, to bound its memory. They stay invisible, because readers already ignore
+   * history that is newer than their view of the current records. After a crash, the committed
+   * entry is applied again and writes the same rows.
    */
   #historyBatch(revision: Revision): EngineBatch {
     if (this.#batch.bytes < this.#aheadBytes) return this.#batch;
@@ -366,7 +366,7 @@ export class PendingEffects implements StateView, EffectSink {
     return isNext ? this.#ahead : this.#batch;
   }
 
-  /** Writes a large delete's history early, without advancing the stored revision or index. */
+  /** Writes the history rows of a large delete early, without advancing the stored revision. */
   #writeAhead(): void {
     // Store the history segments' sizes, so that a restart doesn't append to an older segment.
     const sizes = this.#segment.sizes.takeRow();
@@ -442,8 +442,8 @@ export class PendingEffects implements StateView, EffectSink {
   }
 
   /**
-   * Adds a membership change to the state hash. The first entry of the log creates the cluster,
-   * whose empty store is at revision 1.
+   * Adds a membership change to the state hash. If it's the log's first entry, which creates the
+   * cluster, this also sets the empty store's revision to 1.
    */
   changeMembers({ index, data }: Entry): void {
     if (index === 1) this.skipTo(FIRST_REVISION, { keepsHistory: true });
@@ -453,12 +453,12 @@ export class PendingEffects implements StateView, EffectSink {
   skipTo(revision: Revision, { keepsHistory }: { readonly keepsHistory: boolean }): void {
     if (!keepsHistory) {
       this.compact(revision);
-      // The skipped revisions never existed here, so retain no history for readers of them.
+      // Keep no history before `revision`, because this store never had the skipped revisions.
       this.stats.retainedRevision = revision;
     }
     this.#advance(revision);
     this.#events.close(this.#batch);
-    // Write an empty event block, because the last block must always have the latest revision.
+    // Write an empty event block, because the newest block must have the store's latest revision.
     this.#batch.put(eventKey({ revision, sub: 0 }), Uint8Array.of(EVENT_BLOCK_FORMAT));
   }
 

@@ -141,14 +141,14 @@ export class PendingIdempotency {
         !isExpired && index.size < recordsMax && index.sizeOfOldestClient <= shareRecords;
       const kept = isKept ? this.#readOldest() : null;
       index.drop();
-      // Delete the previous block once its last record has been dropped.
+      // Delete a stored block of idempotency records once its last record has been dropped.
       if (index.first % RECORDS_PER_BLOCK === 0)
         this.#batch.delete(recordBlockKey(index.first - 1));
       if (kept !== null) this.#append(kept);
     }
   }
 
-  /** @throws StorageError CORRUPT */
+  /** Reads the oldest idempotency record from the engine. @throws StorageError CORRUPT */
   #readOldest(): IdempotencyRecord {
     const { first } = this.#index;
     const { path } = this.#engine;
@@ -162,7 +162,7 @@ export class PendingIdempotency {
   }
 }
 
-/** @throws StorageError CORRUPT when a record is missing */
+/** Loads the index of idempotency records. @throws StorageError CORRUPT if one is missing */
 function load(
   engine: Engine,
   { first, next }: IdempotencyStats,

@@ -79,7 +79,7 @@ export class PendingLeases {
         const rowKeys = batch.map((row) => currentKey(keyWithLease(row.key)));
         const records = this.#engine.getMany(rowKeys);
         for (const [at, key] of rowKeys.entries()) {
-          // If the key's record is missing, decoding a placeholder reports the corruption.
+          // If the key's record is missing, decode an invalid row, which throws a corruption error.
           const record = decodeRow({ path, key }, records[at] ?? NO_ROW, decodeRecord);
           yield { key: key.subarray(1), record };
         }

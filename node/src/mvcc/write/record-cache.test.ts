@@ -54,7 +54,7 @@ test("keys with the same hash are distinguished", () => {
   );
 });
 
-test("a full bucket evicts its oldest entry", () => {
+test("when too many cached records have the same hash, the oldest of them is evicted", () => {
   const cache = new RecordCache(RING_BYTES);
   const keys = ["a", "b", "c", "d", "e"].map((name) => ({ ...keyOf(name), hash: 7 }));
   for (const [at, key] of keys.entries()) cache.set(key, recordOf(at + 1, 10));
@@ -78,7 +78,7 @@ test("the cache rejects a size too small for a few of the largest entries", () =
   }
 });
 
-test("a client can't forge a cached record by overwriting its place in the ring buffer with crafted bytes", () => {
+test("crafted key bytes that overwrite an old entry in the cache's ring buffer aren't mistaken for a cached record", () => {
   const cache = new RecordCache(RING_BYTES);
   const victim = keyOf("victim");
   cache.set(keyOf("first"), recordOf(1, 100));

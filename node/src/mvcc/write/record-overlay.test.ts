@@ -48,7 +48,7 @@ function keyOfOneCrc(n: number): Uint8Array {
   return new Uint8Array(BigUint64Array.of(bits).buffer);
 }
 
-test("the overlay remembers that a key is absent once the key has been read", () => {
+test("the write path's record cache remembers that a key doesn't exist after it has been looked up once", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   const key = keyOf("a");
   assert.equal(overlay.find(key), undefined);
@@ -80,14 +80,14 @@ test("a key that was written and then deleted in one batch does not come back", 
   assert.equal(overlay.find(keyOf("a")), undefined);
 });
 
-test("records that a batch only read aren't cached", () => {
+test("a record that a write batch has read but not changed isn't added to the record cache", () => {
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   overlay.add(keyOf("a"), recordOf(1));
   overlay.settle();
   assert.equal(overlay.find(keyOf("a")), undefined);
 });
 
-test("colliding keys are distinguished, in the batch and after it", () => {
+test("keys with the same hash keep separate cached records, during a write batch and after it", () => {
   const [one, other] = collidingKeys();
   const overlay = new RecordOverlay(CACHE_BYTES, SECRET);
   overlay.change(one, recordOf(1));

@@ -39,7 +39,7 @@ export interface HashedKey {
 export class RecordCache {
   readonly #ring: Scratch;
   readonly #ringBytes: number;
-  /** Hash buckets of `WAYS` positions. A position is a byte count that ignores wraparound. */
+  /** The hash table. Each slot has an entry's position: the total bytes written before it. */
   readonly #slots: Float64Array;
   /** Each position's offset in the ring, stored because computing it costs as much as a lookup. */
   readonly #offsets: Int32Array;
@@ -50,7 +50,7 @@ export class RecordCache {
   #head = 1;
 
   /**
-   * @param bytesMax the size of the ring buffer, whose memory is committed as it fills
+   * Allocates the cache as a ring buffer of `bytesMax` bytes.
    * @throws RangeError when not even a few of the largest entries fit
    */
   constructor(bytesMax: number) {
@@ -106,7 +106,7 @@ export class RecordCache {
     return -1;
   }
 
-  /** The slot to reuse in a bucket. Free and overwritten slots come first. */
+  /** Returns the slot to reuse in a hash bucket: a free one, or else the oldest entry's. */
   #oldestSlot(hash: number): number {
     const first = (hash & this.#bucketMask) * WAYS;
     let oldest = first;
@@ -154,7 +154,7 @@ export class RecordCache {
   }
 }
 
-/** What is known of one key; `record` is undefined when the key does not exist. */
+/** A key's record as the current batch sees it. `record` is undefined if there's no such key. */
 export interface KnownRecord extends HashedKey {
   record: StoredRecord | undefined;
   isChanged: boolean;
@@ -167,16 +167,16 @@ export class RecordOverlay {
   readonly #secret: HashSecret;
   #known = new Map<number, KnownRecord>();
   readonly #changed: KnownRecord[] = [];
-  /** The last key that was looked up. It's usually the next one to be changed. */
+  /** The last key that was looked up, cached because it's usually changed next. */
   #last: KnownRecord | null = null;
 
-  /** @param cacheBytes the size of the cache of recently written records */
+  /** Creates the in-memory layer of records. @param cacheBytes its cache size for recent writes */
   constructor(cacheBytes: number, secret: HashSecret) {
     this.#cache = new RecordCache(cacheBytes);
     this.#secret = secret;
   }
 
-  /** @returns undefined if the caller must read the key from the engine and `add` it */
+  /** Looks up a key's record in memory. @returns undefined if it must be read from the engine */
   find(key: Uint8Array): KnownRecord | undefined {
     if (this.#last?.key === key) return this.#last;
     const hash = keyedHash(this.#secret, key);
@@ -186,7 +186,7 @@ export class RecordOverlay {
     return record === undefined ? undefined : this.#insert({ key, hash }, record);
   }
 
-  /** Adds the engine's record for a key that `find` missed. Don't modify `key` afterwards. */
+  /** Caches the stored record of a key that isn't cached yet. Don't modify `key` afterwards. */
   add(key: Uint8Array, record: StoredRecord | undefined): KnownRecord {
     return this.#insert({ key, hash: keyedHash(this.#secret, key) }, record);
   }
@@ -200,8 +200,8 @@ export class RecordOverlay {
   }
 
   /**
-   * Records that a command deleted the key. A key that no command has looked up is only evicted
-   * from the cache: it's part of a range delete, which may be huge and always ends the batch.
+   * Records that a command deleted the key. If the batch never looked the key up, it's only evicted
+   * from the cache, to save memory: it's part of a range delete, after which the batch ends.
    */
   delete(key: Uint8Array): void {
     const hashed = { key, hash: keyedHash(this.#secret, key) };

@@ -20,7 +20,7 @@ import { BatchRow } from "./buffers.ts";
 /** A dummy value for a marker row, whose key holds all the information. */
 const SUPERSEDED = Uint8Array.of(1);
 
-/** Slice IDs in the scratch buffer. They don't overlap with those of `PendingEffects`. */
+/** IDs of the scratch buffer's regions used here. `PendingEffects` uses different IDs. */
 const SLICES = { historyKey: 4, history: 5, packed: 6 } as const;
 
 /**
@@ -62,7 +62,7 @@ export class SupersededRecords {
    */
   replace(at: number, old: PackedRecord, sub: number): void {
     const { record } = old;
-    // Don't share a row if the value is stored separately: freeing it needs a history row.
+    // Pack old versions into a shared row, except those whose value is stored in its own row.
     const isPacked = sub < this.#packedChangesMax && record.value !== null;
     if (isPacked) this.#pack(at, old, sub);
     if (!isPacked || record.version % VERSIONS_PER_ROW === 0) this.add(at, old, this.#batch);

@@ -32,7 +32,7 @@ function on(type: "promote" | "demote" | "remove", id: number): MembershipChange
   };
 }
 
-test("a new member is a learner whose id is the index of its entry", () => {
+test("a new member starts as a learner, and its ID is the index of the log entry that added it", () => {
   assert.equal(plan(addition("x")), "1 voter, 2 voter, 3 learner, 77 learner");
 });
 

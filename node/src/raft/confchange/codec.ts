@@ -36,7 +36,7 @@ export const nodeIdFormat: Format<NodeId> = refined(u64, toNodeId);
 export const incarnationFormat: Format<Incarnation> = refined(text, toIncarnation);
 export const entryTypeFormat: Format<EntryType> = oneOf(["noop", "command", "configuration"]);
 
-/** A member as it's stored. Demotion is a third role, so that no voter can be demoted. */
+/** A member as it's stored. "demoted" is a role here, so that a voter can't have that flag. */
 type StoredMember = Omit<Member, "role" | "demoted"> & {
   readonly role: Member["role"] | "demoted";
 };
@@ -76,7 +76,7 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
   return encode(configurationFormat, configuration);
 }
 
-/** @throws DecodeError on an unknown version or role, members out of order, or bytes left over. */
+/** Decodes a membership. @throws DecodeError on a bad version, role or order, or extra bytes */
 export function decodeConfiguration(bytes: Uint8Array): Configuration {
   return decode(configurationFormat, bytes);
 }

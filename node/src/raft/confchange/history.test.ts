@@ -23,7 +23,7 @@ test("the newest configuration is in force, and truncating it restores the previ
   assert.deepEqual(history.voters, [1, 2, 3]);
 });
 
-test("an applied configuration is never rolled back", () => {
+test("truncating the log doesn't undo a membership change that has already been applied", () => {
   const history = new ConfigurationHistory(at(1), voters(1, 2, 3));
   history.append(at(5), voters(1, 2));
   history.forgetBefore(at(7));
@@ -31,7 +31,7 @@ test("an applied configuration is never rolled back", () => {
   assert.deepEqual(history.voters, [1, 2]);
 });
 
-test("the history reports changes in an index range, and members removed after an index", () => {
+test("the membership history tells whether a log range has a change, and which members were removed after an index", () => {
   const history = new ConfigurationHistory(at(1), voters(1, 2, 3));
   history.append(at(5), voters(1, 2));
   assert.ok(history.hasChangeIn(at(4), at(5)));
@@ -40,7 +40,7 @@ test("the history reports changes in an index range, and members removed after a
   assert.deepEqual(history.membersRemovedAfter(at(5)), []);
 });
 
-test("a removed voter counts as losing its vote until the removal is committed", () => {
+test("a voter's removal is reported as pending from when it's appended to the log until it's committed", () => {
   const history = new ConfigurationHistory(at(1), voters(1, 2, 3));
   history.append(at(5), voters(1, 2));
   assert.ok(history.losesVote(toNodeId(3), at(4)));

@@ -49,7 +49,7 @@ export class ConfigurationHistory {
     return this.#generations[at + 1]?.index ?? null;
   }
 
-  /** The voters before the latest change. */
+  /** The voters before the latest membership change. */
   get formerVoters(): readonly NodeId[] {
     return this.#generations.at(-2)?.voters ?? [];
   }

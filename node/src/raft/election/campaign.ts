@@ -30,8 +30,8 @@ export function mayCampaign(node: NodeState): boolean {
 }
 
 /**
- * Steps down and never campaigns again. A leader sends TimeoutNow to the most caught-up voter. If
- * that fails, an election follows after the usual timeout.
+ * Makes this node a follower that never campaigns again. If it's the leader, it first sends
+ * TimeoutNow to the most caught-up voter. If that fails, an ordinary election follows.
  */
 export function barFromLeading(node: NodeState): void {
   node.isBarredFromLeading = true;
@@ -108,7 +108,7 @@ export function handleRequestVoteResponse(node: NodeState, message: RequestVoteR
 export function handleTimeoutNow(node: NodeState, message: TimeoutNow): void {
   if (node.role !== "follower" || node.leader !== message.from) return;
   if (mayCampaign(node)) startElection(node, true);
-  // This node may not have applied the old leader's removal yet, so campaign once it has.
+  // Remember the TimeoutNow, and campaign once pending membership changes have been applied.
   else node.deferredTimeoutNow = { term: message.term, atTick: node.ticks };
 }
 

@@ -76,7 +76,7 @@ export function tickTransfer(node: NodeState): void {
   );
 }
 
-/** Ends a transfer when a new leader is known. It succeeded unless that leader is this node. */
+/** Ends a leadership transfer once a leader is known. It failed if this node was reelected. */
 export function finishTransfer(node: NodeState, leader: NodeId): void {
   const { transfer } = node;
   if (transfer === null) return;

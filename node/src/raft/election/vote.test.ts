@@ -46,12 +46,12 @@ test("a voter rejects a candidate whose log is behind its own", () => {
   assert.equal(votes({}), false);
 });
 
-test("a voter whose removal is pending compares candidates only with its log before the removal", () => {
+test("a voter with an uncommitted removal ignores its log from that entry on when it checks if a candidate is up to date", () => {
   assert.equal(votes(removalAt(5)), true);
   assert.equal(votes(removalAt(6)), false);
 });
 
-test("a learner compares candidates only with the entries it knows to be committed", () => {
+test("a learner considers only its committed log entries when it checks whether a candidate is up to date", () => {
   const configuration = { members: [testMember(1, "learner"), ...others] };
   assert.equal(votes({ configuration }), true);
   assert.equal(votes({ configuration, appliedIndex: at(5) }), false);

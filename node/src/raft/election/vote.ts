@@ -54,7 +54,7 @@ export function isUpToDate(
   return candidate.lastLogIndex >= own.lastLogIndex;
 }
 
-/** Truncates a newly elected leader's log at the uncommitted entry that removes or demotes it. */
+/** Drops a new leader's uncommitted log entry that removes or demotes it, and all later ones. */
 export function dropOwnRemoval({ id, commitIndex, configurations, log }: NodeState): void {
   if (!configurations.losesVote(id, commitIndex)) return;
   log.truncateFrom(configurations.index);

@@ -123,7 +123,7 @@ test("after a snapshot replaces the log, in-flight writes mark nothing beyond it
   assert.equal(log.lastTerm, 7);
 });
 
-test("two followers at the same log position share one array of entries", () => {
+test("reading the same log range twice returns the same array, until an entry is appended", () => {
   const log = logOf(1, 1, 1);
   assert.equal(log.slice(at(2), 100), log.slice(at(2), 100));
   log.append(entry(4, 1));

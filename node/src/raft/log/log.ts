@@ -69,7 +69,7 @@ export class RaftLog {
     return this.#persistedIndex;
   }
 
-  /** Runs of equal terms after the compacted prefix, for checks. */
+  /** Where each term begins in the uncompacted log. Used by the invariant checks. */
   get termRuns(): readonly TermRun[] {
     return this.#runs.all;
   }
@@ -108,7 +108,7 @@ export class RaftLog {
     this.#lastSlice = null;
   }
 
-  /** Records that the driver was given a write that ends at the log's last entry. */
+  /** Records that a disk write up to the log's last entry has been requested. */
   writeIssued(): void {
     this.#pendingWrites.add(this.#lastIndex, this.lastTerm);
   }
@@ -194,7 +194,7 @@ export class RaftLog {
 }
 
 interface PendingWrite {
-  /** The index of the write's last entry, by which the driver reports its completion. */
+  /** The index of the log write's last entry. It identifies the write when that completes. */
   readonly index: LogIndex;
   readonly term: Term;
   /** The highest index that becomes durable when this write completes. */
@@ -210,12 +210,12 @@ export class PendingWrites {
   #writes: PendingWrite[] = [];
   #head = 0;
 
-  /** The number of writes that the driver hasn't reported as complete. */
+  /** The number of log writes that were requested but haven't been reported as durable. */
   get length(): number {
     return this.#writes.length - this.#head;
   }
 
-  /** A write whose last entry is (`index`, `term`) was handed to the driver. */
+  /** Records that a disk write was requested whose last entry has this index and term. */
   add(index: LogIndex, term: Term): void {
     this.#writes.push({ index, term, proves: index });
   }

@@ -12,7 +12,7 @@ function figure7(): TermRuns {
   return runs;
 }
 
-test("the term of every log index is found from the runs of equal terms", () => {
+test("the run-length encoded list of log terms returns the correct term for every log index", () => {
   const runs = figure7();
   const terms = Array.from({ length: 10 }, (_, n) => runs.termAt(at(n + 1)));
   assert.deepEqual(terms, [1, 1, 1, 4, 4, 5, 5, 6, 6, 6]);
@@ -29,7 +29,7 @@ test("truncating inside a run of equal terms keeps the start of the run", () => 
   ]);
 });
 
-test("dropping a prefix inside a run of equal terms keeps the end of the run", () => {
+test("compacting the log in the middle of a term keeps the term of that term's remaining entries", () => {
   const runs = figure7();
   runs.dropBefore(at(5));
   assert.equal(runs.termAt(at(4)), null);
@@ -37,7 +37,7 @@ test("dropping a prefix inside a run of equal terms keeps the end of the run", (
   assert.equal(runs.termAt(at(10)), 6);
 });
 
-test("lastAtMost skips all entries of later terms", () => {
+test("the search for the last entry at or below a given index and term skips all entries of later terms", () => {
   const runs = figure7();
   assert.deepEqual(runs.lastAtMost(at(10), inTerm(5)), { index: 7, term: 5 });
   assert.deepEqual(runs.lastAtMost(at(9), inTerm(3)), { index: 3, term: 1 });

@@ -15,7 +15,7 @@ export interface TermRun {
 export class TermRuns {
   #runs: TermRun[];
 
-  /** @param runs the runs of equal terms, ascending in index and term */
+  /** Takes the first index of each term in the log, in ascending order. */
   constructor(runs: readonly TermRun[]) {
     this.#runs = [];
     for (const run of runs) this.append(run.index, run.term);

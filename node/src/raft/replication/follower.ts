@@ -21,7 +21,7 @@ export function handleAppendEntries(node: NodeState, message: AppendEntries): vo
   followLeader(node, message.from);
   const { prevLogIndex, prevLogTerm, entries } = message;
   if (prevLogIndex < node.commitIndex) {
-    // Acknowledge the commit index without a comparison, because committed entries always match.
+    // The append starts below the commit index. Committed entries always match, so ack that index.
     acknowledgeAppend(node, message.from, node.commitIndex);
     return;
   }

@@ -30,8 +30,8 @@ export function broadcastReadRound(node: NodeState, leadership: Leadership): voi
 }
 
 /**
- * Sends a follower an early heartbeat, so that its reads needn't wait for the next one. That
- * happens if it hasn't been sent the latest commit index, or if replication to it is paused.
+ * Sends a follower an early heartbeat if it hasn't been sent the latest commit index, or if
+ * replication to it is paused. Its reads then needn't wait for the next regular heartbeat.
  */
 export function hurryFollower(node: NodeState, leadership: Leadership, id: NodeId): void {
   const peer = leadership.peers.get(id);

@@ -32,7 +32,7 @@ import {
 import { sendAsLeader } from "./heartbeat.ts";
 
 const NO_ENTRIES: readonly Entry[] = [];
-/** Bytes in flight above which further entries are batched: about two dozen small writes. */
+/** Unacknowledged bytes (about 24 small writes) above which a follower's entries are batched. */
 const AHEAD_BYTES = 8192;
 /**
  * Maximum entry data in a probe. Each heartbeat response repeats the probe, even while the previous
@@ -143,7 +143,7 @@ function sendNext(node: NodeState, peer: PeerProgress): boolean {
   }
   const endIndex = endFor(node, peer);
   const entries = entriesFor(node, peer, endIndex);
-  // If a batch of entries will be sent soon, let it carry the commit index.
+  // Send no separate commit notification if a batch of entries will soon carry the index.
   const isCommitPiggybacked = isBatching(node, peer) && peer.nextIndex <= endIndex;
   const isCommitDue = node.commitIndex > peer.commitSent && !isCommitPiggybacked;
   const hasUpdate = peer.state === "probe" || isCommitDue;
@@ -163,19 +163,19 @@ function endFor({ log, configurations, commitIndex }: NodeState, peer: PeerProgr
 
 function entriesFor(node: NodeState, peer: PeerProgress, endIndex: LogIndex): readonly Entry[] {
   const { log, options, outbox } = node;
-  // With a full window, send only empty appends. Their responses reveal lost messages.
+  // If too many appends are in flight, send empty ones, whose responses reveal lost messages.
   if (peer.nextIndex > endIndex || peer.inflight.isFull) return NO_ENTRIES;
   if (log.holds(peer.nextIndex)) {
     const isProbe = peer.state === "probe";
     const { appendBytesMax } = options;
     const bytesMax = isProbe ? Math.min(PROBE_BYTES_MAX, appendBytesMax) : appendBytesMax;
     const entries = log.slice(peer.nextIndex, bytesMax);
-    // A slice has at least one entry, so it can exceed the size limit for probes.
+    // If even one entry exceeds the size limit for probing a follower, probe without entries.
     if (isProbe && dataBytes(entries) > PROBE_BYTES_MAX) return NO_ENTRIES;
     if (endIndex < log.lastIndex) return entries.filter(({ index }) => index <= endIndex);
     return isBatching(node, peer) && mayGrow(node, entries) ? NO_ENTRIES : entries;
   }
-  // A probe needs no entries to find out where the logs agree.
+  // Read entries from disk only for a follower that is replicating. A probe can be empty.
   if (peer.state === "replicate" && peer.reading === "idle") {
     peer.reading = "asked";
     outbox.readEntries({

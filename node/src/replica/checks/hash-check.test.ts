@@ -61,7 +61,7 @@ test("the leader proposes the majority's hash, not its own", async () => {
   assert.notEqual(await endOf(ended), "pending");
 });
 
-test("once a majority agrees, a hash check waits a second for the others and asks them again", async () => {
+test("once a majority reports the same state hash, the leader asks the others again and waits one second for them", async () => {
   const { world, check, report } = createBench();
   const ended = check.begin(CHECKPOINT);
   report(2, 9);
@@ -75,7 +75,7 @@ test("once a majority agrees, a hash check waits a second for the others and ask
   assert.notEqual(await endOf(ended), "pending");
 });
 
-test("without a majority, a hash check waits longer, and missing reports raise no alarm", async () => {
+test("if too few members report their state hash, the comparison ends after 5 s without a corruption alarm", async () => {
   const { world, check } = createBench();
   const ended = check.begin(CHECKPOINT);
   world.nowMs = 4999;

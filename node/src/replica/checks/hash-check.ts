@@ -68,8 +68,8 @@ interface Round {
 }
 
 /**
- * How long a hash check with a majority waits for the other members. Under full load, a replica
- * forgets a checkpoint after a few seconds, and the result must be applied before that.
+ * How long a hash check waits for the remaining members once a majority has reported. It's short,
+ * because under load a replica keeps each hash to compare for only a few seconds.
  */
 const MAJORITY_WAIT_MS = 1000;
 /** How long a hash check waits for reports. A slower member is down or too far behind. */
@@ -110,7 +110,7 @@ export class HashCheck {
     });
   }
 
-  /** @param from the peer that the handshake authenticated: a member reports only its own hash */
+  /** Handles a peer's request for, or report of, a state hash. `from` is authenticated. */
   receive(from: NodeId, message: HashMessage): void {
     const { index } = message;
     if (message.type === "hashReport") {

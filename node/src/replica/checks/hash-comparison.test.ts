@@ -18,7 +18,7 @@ function members(voters: number, learners = 0): Configuration {
   };
 }
 
-/** Compares the hashes of members 1, 2, … (null: no report). `copies` have unchecked snapshots. */
+/** Compares the hashes of members 1, 2, … `copies` lists those with an unverified snapshot. */
 function compare(
   configuration: Configuration,
   hashes: readonly (number | null)[],
@@ -53,7 +53,7 @@ const cases: readonly (readonly [
 ];
 
 for (const [what, voters, hashes, majority] of cases) {
-  test(`the hash of a majority of all voters counts as correct: ${what}`, () => {
+  test(`a state hash counts as correct only if a majority of all voters reports it (case: ${what})`, () => {
     assert.equal(compare(members(voters), hashes).majority, majority);
   });
 }
@@ -80,7 +80,7 @@ test("a corrupt leader and a member restored from its snapshot can't outvote a h
   assert.equal(compare(members(5), [8, 7, 7, 7, 8], [5]).majority, 7);
 });
 
-test("states copied from a snapshot are confirmed when every voter has the same hash", () => {
+test("the hash of replicas that were restored from a snapshot is trusted if all voters report that same hash", () => {
   assert.equal(compare(members(3), [7, 7, 7], [2, 3]).majority, 7);
   assert.equal(compare(members(3, 1), [7, 7, 7, 8], [2, 3]).majority, null);
 });

@@ -53,7 +53,7 @@ function members(...ids: number[]): RaftStatus["configuration"] {
   return { members: ids.map((id) => ({ id })) } as never as RaftStatus["configuration"];
 }
 
-test("a member is removed once a committed configuration after its admission omits it", () => {
+test("a node considers itself removed only once a committed member list, newer than its own addition, omits it", () => {
   const memberState = new MemberState(node(7), new Health(limits));
   const note = (configurationIndex: number, commitIndex: number, ...ids: number[]): boolean =>
     memberState.noteConfiguration(
@@ -68,7 +68,7 @@ test("a member is removed once a committed configuration after its admission omi
   assert.ok(!note(9, 9, 1), "reported once");
 });
 
-test("corruption and shutdown reject requests with their own codes; a drain only fails readiness", () => {
+test("a corrupt or stopping node rejects requests with CORRUPT or SHUTTING_DOWN, but a draining one is only unready", () => {
   const health = new Health(limits);
   health.succeeded(0);
   const memberState = new MemberState(node(1), health);

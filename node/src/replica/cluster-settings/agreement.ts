@@ -25,7 +25,7 @@ import { needsOfKeys, planSettings } from "./plan.ts";
 export interface AgreementPorts {
   readonly keys: SealingKeys;
   readonly otherShards?: OtherShards | undefined;
-  /** Minimum interval between a node's announcements, and between the leader's plans, in ms. */
+  /** Minimum ms between a node's announcements, and between the leader's settings updates. */
   readonly intervalMs: number;
   status(): RaftStatus;
   state(): StateSummary;
@@ -39,8 +39,8 @@ const NOTHING_PENDING: readonly PendingChange[] = [];
 const NO_NEEDS: readonly KeyNeed[] = [];
 
 /**
- * Returns the feature version and encryption keys that this node supports and needs. A lagging node
- * still needs the key of its applied state, even if the other members have replaced it.
+ * Returns what this node tells its peers: its feature version and the encryption keys it needs. A
+ * lagging node needs the key of its applied state, even if the other members have replaced it.
  */
 export function announcementOf(keys: SealingKeys, { settings }: StateSummary): Announcement {
   const activeKey = keys.active();
@@ -66,7 +66,7 @@ export class SettingsAgreement {
     this.follow(ports.state());
   }
 
-  /** Settings changes that are waiting for members. Only the leader knows them. */
+  /** Cluster settings changes that some members don't support yet. Only the leader knows them. */
   get pending(): readonly PendingChange[] {
     return this.#pending;
   }
@@ -96,7 +96,7 @@ export class SettingsAgreement {
   receive(from: NodeId, announcement: Announcement): void {
     const known = this.#announced.get(from);
     this.#announced.set(from, announcement);
-    // A changed announcement may unblock a settings change, so plan again at the next tick.
+    // If a peer's version or encryption keys changed, replan the settings at the next tick.
     if (JSON.stringify(known) !== JSON.stringify(announcement)) {
       this.#lastMs = Number.NEGATIVE_INFINITY;
     }
@@ -141,7 +141,7 @@ export class SettingsAgreement {
     const ended = (): void => {
       this.#isProposing = false;
     };
-    // A failed change is proposed again, because each plan starts from the current settings.
+    // Errors can be ignored: if the settings change fails, it's planned and proposed again.
     this.#ports
       .propose({ type: "changeSettings", settings: next, configurationIndex })
       .then(ended, ended);

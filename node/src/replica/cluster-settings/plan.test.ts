@@ -35,7 +35,7 @@ function planOf(
   return planSettings({ own, members, announced: new Map(announced), settings });
 }
 
-test("a key can be deleted when every member has announced that it doesn't need it", () => {
+test("an encryption key can be deleted once every member has reported that it no longer needs that key", () => {
   const members = [1, 2, 3].map((id) => ({
     ...{ id: node(id), name: `n${id}`, role: "voter" as const, peerAddress: "", clientAddress: "" },
     incarnation: toIncarnation("0".repeat(32)),
@@ -58,7 +58,7 @@ test("a key can be deleted when every member has announced that it doesn't need 
   assert.deepEqual(needsWith({ activeKey: k1 }, own), { k1: "n2", k2: "n1,n2,n3" });
 });
 
-test("the settings don't change while all members announce the current ones", () => {
+test("the feature version and the encryption key don't change while all members report the current ones", () => {
   const same = [1, k1] as [number, SealingKey];
   assert.deepEqual(planOf([same, same, same]), { next: null, pending: [] });
 });
@@ -71,7 +71,7 @@ test("a feature version is used once every member supports it, learners included
   assert.deepEqual(planOf([upgraded, upgraded, upgraded]).next?.featureVersion, 3);
 });
 
-test("the cluster uses the feature version that all members have, even if one has a newer one", () => {
+test("the cluster uses the highest feature version that all members support, even if one supports a newer one", () => {
   const { next, pending } = planOf([
     [3, k1],
     [2, k1],
@@ -87,7 +87,7 @@ test("the feature version never decreases", () => {
   assert.equal(downgraded.next, null);
 });
 
-test("the cluster switches to an encryption key once it's the active key of every member, whichever is last", () => {
+test("the cluster switches to a new encryption key only when all members, including the leader, have made it active", () => {
   const pending = (...awaited: string[]): unknown => [{ change: "sealingKey", to: "k2", awaited }];
   assert.deepEqual(planOf([[1, k2], [1, k1], null]), { next: null, pending: pending("n2", "n3") });
   const leaderIsLast = planOf([

@@ -9,13 +9,13 @@ import type { KeyNeed } from "../api.ts";
 import type { Announcement, MemberAnnouncement, PendingChange } from "../ports.ts";
 
 export interface SettingsFacts {
-  /** The leader's own announcement. */
+  /** The feature version and the encryption keys that the leader itself supports. */
   readonly own: Announcement;
   readonly members: readonly Member[];
   /** Each member's announcement, including the leader's. Members without one are absent. */
   readonly announced: ReadonlyMap<NodeId, Announcement>;
   readonly settings: ClusterSettings;
-  /** The members of other shards. */
+  /** What the members of the other shards have announced about themselves. */
   readonly others?: readonly MemberAnnouncement[];
 }
 
@@ -80,8 +80,8 @@ function planFeatureVersion(facts: SettingsFacts): Planned<number> {
 }
 
 /**
- * Picks the encryption key that all members name as active. A cluster's first key is the leader's:
- * nothing is encrypted yet, and a member without that key reports that it isn't ready.
+ * Picks the cluster's encryption key: the one that all members report as active. A new cluster
+ * takes the leader's at once, and a member that lacks that key reports that it isn't ready.
  */
 function planSealingKey(facts: SettingsFacts): Planned<SealingKey | null> {
   const { own, settings } = facts;

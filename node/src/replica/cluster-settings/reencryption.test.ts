@@ -49,7 +49,7 @@ test("only the leader continues a re-encryption, from its recorded position", ()
   assert.equal(typeOf(running, { isLeader: false }), "wait");
 });
 
-test("older keys are retired when the history that needs them is gone, and not too early", () => {
+test("old encryption keys are retired only after the history that was encrypted with them has been compacted and removed", () => {
   const gone = { compactRevision: 40 };
   assert.equal(typeOf(DONE, { ...gone, wallMs: 1499 }), "wait", "repeated requests need them");
   assert.equal(typeOf(DONE, gone), "retire");
@@ -116,7 +116,7 @@ test("a value that can't be decrypted is reported until the re-encryption gets p
   assert.equal(await tickAt(15_000), undefined);
 });
 
-test("the leader pauses as long after a slow failed step as after a slow successful one", async () => {
+test("the leader pauses as long after a slow re-encryption batch that failed as after one that succeeded", async () => {
   let nowMs = 0;
   let proposals = 0;
   let fail = (_error: Error): void => undefined;
@@ -149,7 +149,7 @@ test("the leader pauses as long after a slow failed step as after a slow success
   assert.deepEqual([19_909, 19_910].map(proposalsAt), [1, 2]);
 });
 
-test("fast re-encryption commands run back to back, but don't outrun the archive", async () => {
+test("re-encryption batches that finish quickly run without pauses, but wait if the backup archive falls behind", async () => {
   let [proposals, archivedIndex] = [0, 1000];
   const record = { modRevision: toRevision(1), value: new Uint8Array(99) };
   const page = { type: "page", rows: [{ key: Buffer.from("a"), record }], more: true };

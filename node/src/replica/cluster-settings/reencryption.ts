@@ -13,11 +13,11 @@ export const KEYS_MAX = 512;
 export const VALUE_BYTES_MAX: number = 128 * 1024;
 /** A re-encryption command that finishes within this time shows that the cluster isn't busy. */
 const FAST_MS = 50;
-/** After a slow command, the leader pauses this many ms for each ms above `FAST_MS`. */
+/** Re-encryption pauses this many ms for each ms by which its last command was too slow. */
 const REST_FACTOR = 3;
 /** Minimum pause after a failed re-encryption step. */
 const RETRY_MS = 1000;
-/** Re-encryption pauses while this share of the log isn't backed up, to avoid a backup gap. */
+/** Re-encryption pauses while this fraction of the log awaits backup, to avoid a backup gap. */
 const UNARCHIVED_SHARE_MAX = 0.25;
 
 const NO_END = new Uint8Array(0);
@@ -26,7 +26,7 @@ type Limits = Pick<ReplicaOptions, "requestMaxMs" | "oldKeyRetentionMs" | "histo
 
 export interface ReencryptionFacts {
   readonly isLeader: boolean;
-  /** Whether the state is up to date. A lagging state doesn't know about newer encryption keys. */
+  /** Whether the applied state is current. If not, it may lack newer encryption keys. */
   readonly isReady: boolean;
   readonly state: Pick<StateSummary, "settings" | "compactRevision">;
   /** All compacted history before this revision has been deleted from disk. */
@@ -56,7 +56,7 @@ export function nextStep(limits: Limits, facts: ReencryptionFacts): Reencryption
   }
   const { next, startedAt, revision, endedAtMs } = reencryption;
   if (next !== null) return isLeader ? { type: "reencrypt", from: next, startedAt } : WAIT;
-  // Idempotency records need the encryption key that they were made with, for up to an hour.
+  // Keep the old encryption key for a while, as idempotency records need it for up to an hour.
   if (wallMs - endedAtMs < limits.oldKeyRetentionMs) return WAIT;
   if (facts.removedRevision >= revision) return facts.isReady ? { type: "retire" } : WAIT;
   const compacts = isLeader && limits.historyKeptRevisions > 0 && state.compactRevision < revision;
@@ -77,9 +77,9 @@ export class KeyRetirement {
   /** The earliest start of the next re-encryption step, in monotonic ms. */
   #nextAtMs = 0;
   #unreadable: UnreadableValue | null = null;
-  /** The encryption key in use while this node leads, and since when the node has known of it. */
+  /** The ID of the key that encrypts new values, and when this leader first saw it in use. */
   #sealing = { key: "", sinceMs: 0 };
-  /** Log position and size of this node's re-encryption commands that aren't backed up yet. */
+  /** The log index and size of each re-encryption command that still has to be backed up. */
   #unarchived: { readonly after: number; readonly bytes: number }[] = [];
 
   constructor(setup: ReplicaSetup, core: ReencryptionCore) {
@@ -136,7 +136,7 @@ export class KeyRetirement {
   #run(work: () => Promise<unknown>, { continues = false } = {}): void {
     const { runtime } = this.#setup;
     const startedMs = runtime.monotonicMs();
-    // Pause after a failure too, because the most frequent cause is a busy cluster.
+    // Pause after each re-encryption batch, even a failed one, as the cluster is likely busy.
     const ended = (restMsMin: number): void => {
       const endedMs = runtime.monotonicMs();
       this.#isBusy = false;
@@ -144,8 +144,8 @@ export class KeyRetirement {
       if (continues) runtime.defer(() => this.tick());
     };
     this.#isBusy = true;
-    // A failed step is retried, because each plan starts from the applied state. Errors with a code
-    // are expected, and are reported where they're thrown.
+    // Retry a step that fails with an error code: it was already reported, and the retry starts
+    // from the applied state. An error without a code is a bug, and is fatal.
     work().then(
       () => ended(0),
       (error: Error) => ("code" in error ? ended(RETRY_MS) : runtime.fatal(error)),

@@ -17,7 +17,7 @@ import type { Command, LeaseRef } from "../../kv/index.ts";
 const MARKS_MAX = 4096;
 /** A leader first writes the lease clock to the log this long after its election. */
 const FIRST_INTERVAL_MS = 100;
-/** Growth factor of the interval at which a leader logs the time that idle leases have used. */
+/** A leader periodically logs how much TTL idle leases have used. Each interval grows by this. */
 const INTERVAL_GROWTH = 1.5;
 
 export interface CheckpointPorts {
@@ -36,7 +36,7 @@ export class LeaseCheckpoints {
   readonly #marked = new Map<bigint, LeaseRef>();
   readonly #toMark = new Map<bigint, LeaseRef>();
   readonly #toUnmark = new Map<bigint, LeaseRef>();
-  /** Settles with the outcome of the log entry that records renewed leases as no longer idle. */
+  /** A promise for the pending log entry that clears the "idle" flag of renewed leases. */
   #unmarking: { readonly done: Promise<void>; settle(entry: Promise<void>): void } | null = null;
   #isProposing = false;
   #clockDueMs = FIRST_INTERVAL_MS;
@@ -45,7 +45,7 @@ export class LeaseCheckpoints {
     this.#ports = ports;
   }
 
-  /** Tracks a lease from an earlier term, to record in the log that it hasn't been renewed. */
+  /** Tracks a lease from an earlier term, so the log can record that it hasn't been renewed. */
   inherit(ref: LeaseRef, { isMarked }: { readonly isMarked: boolean }): void {
     (isMarked ? this.#marked : this.#toMark).set(ref.lease, ref);
   }

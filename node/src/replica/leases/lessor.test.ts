@@ -15,7 +15,7 @@ function granted(lease: bigint, ttlMs: number): LeaseChange {
   };
 }
 
-/** The part of a leader that a lessor sees, controlled by the test. */
+/** A fake Raft leader for testing lease expiry, with a clock that the test controls. */
 class Leader {
   role: "leader" | "follower" = "leader";
   term = 1;
@@ -154,7 +154,7 @@ test("a lease expiry whose outcome is unknown is proposed again", async () => {
   assert.deepEqual(await leader.run(2000), []);
 });
 
-test("on a full disk, leases last until there is space, and can still be renewed", async () => {
+test("while the disk is full, leases don't expire and can still be renewed", async () => {
   const leader = new Leader();
   leader.apply(granted(1n, 100), granted(2n, 100));
   leader.hasSpace = false;
@@ -197,7 +197,7 @@ test("a lease that is granted or renewed between two ticks counts its TTL from t
   assert.deepEqual(await leader.run(1350), [2n]);
 });
 
-test("leases with many keys expire one at a time, and small ones don't wait for all", async () => {
+test("leases with many keys expire one at a time, and leases with few keys don't queue behind all of them", async () => {
   const leader = new Leader();
   for (const lease of [1n, 2n, 3n]) leader.large.add(lease);
   leader.apply(...[1n, 2n, 3n, 4n].map((lease) => granted(lease, 100)));

@@ -26,7 +26,7 @@ export interface LessorPorts {
   readonly otherShards?: OtherShards | undefined;
 }
 
-/** Number of leases that a new leader loads from the state per tick. */
+/** Number of leases that a new leader reads from storage per tick to start their timers. */
 const LOADED_PER_TICK = 1000;
 /** Maximum number of lease expiries in flight. Applying that many takes about 20 ms. */
 const ENDING_MAX = 256;
@@ -37,7 +37,7 @@ interface Tenure {
   readonly term: number;
   readonly timers: LeaseTimers;
   readonly checkpoints: LeaseCheckpoints;
-  /** The applied state at the start of this leadership. */
+  /** The applied state at the moment when this node started managing leases as the leader. */
   readonly start: Pick<StateSummary, "appliedIndex" | "leaseClockMs" | "settings">;
   /** The lease ID from which loading continues, or null once all leases are loaded. */
   loadFrom: bigint | null;
@@ -66,14 +66,14 @@ export class Lessor {
     for (const { type } of leases) this.#counts[type] += 1;
     const { role, term } = this.#ports.status();
     if (role !== "leader" || summary.appliedTerm !== term) return;
-    // Each command of an etcd import can set remaining TTLs, so it restarts the lease timers.
+    // Restart the lease timers after each step of an etcd import, which can change TTLs.
     const importStep = this.#tenure?.start.settings.import?.sequence;
-    // Restart the lease timers when the store is made read-only, which rejects expiries.
+    // Also restart the lease timers when read-only mode changes, since it blocks expiries.
     const isSame =
       importStep === summary.settings.import?.sequence &&
       this.#tenure?.start.settings.demotedAt === summary.settings.demotedAt;
     if (this.#tenure?.term !== term || !isSame) {
-      // Reload all leases from the state. This batch's changes may be from earlier terms.
+      // Reload all leases from the state, and ignore this batch's possibly outdated lease changes.
       this.#tenure = this.#beginTenure(summary);
       return;
     }
@@ -167,7 +167,7 @@ export class Lessor {
     const { id: lease, grantedAt, idleSinceMs } = row;
     if (idleSinceMs === null) timers.begin(lease, row);
     else timers.begin(lease, row, idleSinceMs - start.leaseClockMs);
-    // Only leases from earlier terms can be idle, so skip those that this leader granted.
+    // Skip leases that this leader granted: only inherited ones are tracked as possibly idle.
     if (grantedAt > start.appliedIndex) return;
     checkpoints.inherit({ lease, grantedAt }, { isMarked: idleSinceMs !== null });
   }
@@ -186,7 +186,7 @@ export class Lessor {
     const ended = (): void => {
       tenure.ending -= weight;
     };
-    // A failed expiry may still be in the log, so the lease can't be renewed any more.
+    // If the expiry fails, retry it and keep refusing renewals, because it may still commit.
     const ending =
       row !== undefined && isGuest(row)
         ? this.#checkGuest(timers, { lease, grantedAt })
@@ -205,7 +205,7 @@ export class Lessor {
   async #checkGuest(timers: LeaseTimers, guest: LeaseRef): Promise<void> {
     const { lease, grantedAt } = guest;
     const { otherShards } = this.#ports;
-    // If shard 0 can't be asked about the lease, check later. On shard 0 itself, it has ended.
+    // If shard 0 can't be asked about a lease, retry later. If this is shard 0, it has ended.
     const isHome = this.#tenure?.start.settings.sharding?.shard === 0;
     const remainingMs = (await otherShards?.remainingMs(lease)) ?? (isHome ? 0 : GUEST_CHECK_MS);
     if (remainingMs === 0) {

@@ -31,7 +31,7 @@ function requestsOf(own: "leader" | "follower"): {
   return { requests, sent };
 }
 
-test("lease requests that arrive between two steps are sent to the leader in one message", async () => {
+test("a follower sends all of its queued lease requests to the leader in one message", async () => {
   const { requests, sent } = requestsOf("follower");
   const one = requests.add({ lease: 1n, renews: true }, 1000);
   const other = requests.add({ lease: 2n, renews: false }, 1000);

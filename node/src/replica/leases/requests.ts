@@ -76,8 +76,8 @@ export class LeaseRequests implements PendingRequests {
   }
 
   /**
-   * @returns a lower bound on the lease's remaining ms, from this call; 0 if it doesn't exist
-   * @throws ReplicaError OVERLOADED at the limit; DEADLINE_EXCEEDED
+   * Queues a lease query, and resolves with a lower bound on the lease's remaining ms (0 if it
+   * doesn't exist). @throws ReplicaError OVERLOADED at the limit; DEADLINE_EXCEEDED
    */
   add(query: LeaseQuery, deadlineAtMs: number): Promise<number> {
     const { requestsMax } = this.#ports;
@@ -148,7 +148,7 @@ export class LeaseRequests implements PendingRequests {
     this.#ports.lessor.applied(applied);
   }
 
-  /** Does nothing after a snapshot install, because only followers install snapshots. */
+  /** Called after a snapshot install. There's nothing to do, as only followers install them. */
   replaced(): void {}
 
   /** Does nothing, because lease requests don't pass through the Raft core. */

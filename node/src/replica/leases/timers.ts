@@ -18,7 +18,7 @@ interface Timer {
   endsAtMs: number;
   /** Whether the lease's expiry may be in the log, so that it can't be renewed any more. */
   hasExpired: boolean;
-  /** The time slot in which the lease is checked next. Null while its expiry is proposed. */
+  /** The timer group with which the lease is checked next. Null while it's being expired. */
   slot: Slot | null;
 }
 
@@ -33,7 +33,7 @@ export class LeaseTimers {
   #elapsedMs = 0;
   #lastMs: number;
 
-  /** @param pauseMs the most time that counts between two clock readings; the rest is a pause */
+  /** Creates lease timers. @param pauseMs the most that one clock reading can advance them */
   constructor(nowMs: number, pauseMs: number) {
     this.#lastMs = nowMs;
     this.#pauseMs = pauseMs;
@@ -54,18 +54,18 @@ export class LeaseTimers {
     return timer.grantedAt;
   }
 
-  /** Time that has passed since these timers were made, without pauses. */
+  /** The time since the lease timers were created, excluding pauses of this process. */
   get elapsedMs(): number {
     return this.#elapsedMs;
   }
 
-  /** Advances the timers' clock. Call it before starting or renewing one, or that ends early. */
+  /** Advances the clock. Call it before starting or renewing a lease, or it would expire early. */
   advance(nowMs: number): void {
     this.#elapsedMs += Math.min(Math.max(0, nowMs - this.#lastMs), this.#pauseMs);
     this.#lastMs = nowMs;
   }
 
-  /** Starts a lease's timer. @param fromMs the TTL's start in `elapsedMs` time; default: now */
+  /** Starts a lease's timer. @param fromMs when the TTL starts, on the timers' clock */
   begin(
     lease: bigint,
     { ttlMs, grantedAt, owner = "" }: Pick<Timer, "ttlMs" | "grantedAt"> & { owner?: string },
@@ -120,7 +120,7 @@ export class LeaseTimers {
     }
     const expired: bigint[] = [];
     const share = Math.ceil(max / this.#due.size);
-    // A client with more due leases rejoins the set's end, so this loop visits it again.
+    // Expire a share of each client's leases in turn. A client with more is queued again.
     for (const slot of this.#due) {
       if (expired.length >= max) break;
       const end = Math.min(max, expired.length + share);

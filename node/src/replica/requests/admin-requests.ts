@@ -145,7 +145,7 @@ export class AdminRequests implements PendingRequests {
     this.#resolveApplied(appliedIndex);
   }
 
-  /** Ignores a snapshot install. The next applied batch settles the pending admin requests. */
+  /** Does nothing after a snapshot install, as the next applied batch resolves admin requests. */
   replaced(): void {}
 
   tick(_status: RaftStatus, nowMs: number): void {
@@ -172,7 +172,7 @@ export class AdminRequests implements PendingRequests {
     }
   }
 
-  /** A local request resolves when this node has applied the entry that the leader appended. */
+  /** Resolves this node's admin requests whose log entries have now been applied. */
   #resolveApplied(appliedIndex: LogIndex): void {
     for (const [requestId, local] of this.#local) {
       if (local.state.type !== "appended" || local.state.index > appliedIndex) continue;
@@ -181,7 +181,7 @@ export class AdminRequests implements PendingRequests {
     }
   }
 
-  /** Fails a local request with OUTCOME_UNKNOWN. Another node's request is left to time out. */
+  /** Fails a request with OUTCOME_UNKNOWN. If another node forwarded it, lets it time out. */
   #leaveInDoubt(requester: Requester): void {
     if (requester.type === "peer") return;
     const detail = "a snapshot replaced the log entry of the change";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { at } from "../../../testing/replica/replica.ts";
 import { DataAge } from "./read-barriers.ts";
 
-test("a lagging node's data age drops with each read index that it applies", () => {
+test("a lagging node's reported staleness drops each time it applies the log up to another confirmed read index", () => {
   const age = new DataAge();
   assert.equal(age.ageMs(0), null);
   for (const moment of [10, 20, 30]) age.confirmed({ askedAtMs: moment, index: at(moment * 100) });

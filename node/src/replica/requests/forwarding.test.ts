@@ -54,7 +54,7 @@ class Bench {
     );
   }
 
-  /** @param leaderMs the clock time that the leader has just sent, or null if it has sent none */
+  /** Routes the waiting proposals. @param leaderMs the leader's clock, or null if not sent */
   route(
     leader: NodeId | null,
     term: Term,
@@ -77,7 +77,7 @@ class Bench {
   }
 }
 
-test("all proposals of a step are sent in one message, once", async () => {
+test("proposals that are made together are forwarded to the leader in one message, and only once", async () => {
   const bench = new Bench();
   const results = [bench.propose(), bench.propose()];
   bench.route(LEADER, toTerm(3));
@@ -161,7 +161,7 @@ test("proposals aren't forwarded without a reachable leader", async () => {
   await assert.rejects(result, { code: "NO_LEADER" });
 });
 
-test("a proposal is resent if an entry of a later term is applied without it", async () => {
+test("a forwarded proposal is resent once an entry of a later term is applied, which proves that it was lost", async () => {
   const bench = new Bench();
   const result = bench.propose();
   bench.route(LEADER, toTerm(3));
@@ -225,7 +225,7 @@ test("a snapshot install makes the outcome of sent proposals unknown, and keeps 
   await parked;
 });
 
-test("proposals beyond the limit are rejected without being sent", async () => {
+test("a proposal is rejected with OVERLOADED if the maximum number of proposals is already pending", async () => {
   const bench = new Bench();
   const results = [bench.propose(), bench.propose(), bench.propose()];
   await assert.rejects(bench.propose(), { code: "OVERLOADED" });
@@ -233,7 +233,7 @@ test("proposals beyond the limit are rejected without being sent", async () => {
   for (const result of results) await assert.rejects(result, { code: "SHUTTING_DOWN" });
 });
 
-test("forwarded proposals beyond the limit are rejected with the term they were for", () => {
+test("the leader rejects too many forwarded proposals as overloaded, and its reply names their term", () => {
   const bench = new Bench();
   const proposals = [0, 1, 2].map((sequence) => ({
     sequence,
@@ -253,7 +253,7 @@ test("forwarded proposals beyond the limit are rejected with the term they were 
   ]);
 });
 
-test("the leader passes its proposals to its own Raft core, with its own timestamp", async () => {
+test("a node that is the leader timestamps its own proposals and passes them to Raft without forwarding them", async () => {
   const bench = new Bench();
   const result = bench.propose();
   const [input] = bench.route(SELF, toTerm(3));
@@ -273,7 +273,7 @@ test("a proposal that an overloaded leader rejects isn't sent again", async () =
   await assert.rejects(result, { code: "OVERLOADED" });
 });
 
-test("a rejection of forwarded proposals is addressed to their node, process and term", () => {
+test("when the leader rejects forwarded proposals, its reply names the sending process and the proposals' term", () => {
   const bench = new Bench();
   const proposals = [0, 1].map((sequence) => ({
     sequence,
@@ -289,7 +289,7 @@ test("a rejection of forwarded proposals is addressed to their node, process and
   assert.deepEqual(bench.sent, [{ ...rejection, reason: "notLeader" }]);
 });
 
-test("a write is forwarded only with its deadline in the leader's clock", async () => {
+test("a follower forwards a write only once it knows the leader's clock, and converts the deadline to that clock", async () => {
   const bench = new Bench();
   const result = bench.propose();
   bench.nowMs = 400;

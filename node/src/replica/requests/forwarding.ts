@@ -52,7 +52,7 @@ export class LeaderClock {
 
   /** Converts a local time to the latest known leader's clock, in whole milliseconds. */
   toLeaderMs(ms: number): number {
-    // A node with the peer secret can send any time. Messages can encode only safe integers.
+    // Clamp the time to a safe integer, which messages need: a faulty leader can send any time.
     const leaderMs = Math.min(Number.MAX_SAFE_INTEGER, ms + this.#aheadMs);
     return Math.max(0, Math.floor(leaderMs));
   }
@@ -73,7 +73,7 @@ export interface ForwardingPorts {
   readonly origin: number;
   /** Maximum number of forwarded proposals that wait for the core. More are rejected. */
   readonly forwardedMax: number;
-  /** Maximum bytes of commands in one message to the leader. It always holds at least one. */
+  /** Maximum bytes of commands forwarded to the leader per message. One command always fits. */
   readonly forwardBytesMax: number;
   send(to: NodeId, message: PeerMessage): void;
   /** Returns false if a message to the peer would probably be dropped now. */
@@ -85,8 +85,8 @@ export interface ForwardingPorts {
 const CLOCK_TICKS = 4;
 
 /**
- * Reports whether a rejected proposal may be resent. That includes `expired`, because a deadline in
- * the leader's clock can be a little early. The proposer enforces the real deadline.
+ * Reports whether a proposal that the leader rejected may be resent. An "expired" one may, because
+ * the leader's estimate of the deadline can be early. The proposer enforces the real deadline.
  */
 function mayRouteAgain(reason: ForwardRejection): boolean {
   return reason === "notLeader" || reason === "leaderNotReady" || reason === "expired";
@@ -123,9 +123,9 @@ function checkForwarded(
 }
 
 /**
- * Reports whether only the leader itself may propose a command. Otherwise another node could, for
- * example, get all replicas declared corrupt with a wrong hash. A leader that was just deposed may
- * still forward such a command, and plans it again if it's re-elected.
+ * Reports whether only the leader itself may propose this type of command. If followers could, one
+ * could get all replicas declared corrupt by proposing a wrong hash. A just-deposed leader may
+ * still forward such a command, and creates it again if it's re-elected.
  */
 function isInternal(type: Command["type"]): boolean {
   return (
@@ -144,7 +144,7 @@ export class Forwarding implements PendingRequests {
   /** Whether sending proposals is paused until the next tick, because the leader rejected some. */
   #waitForLeaderChange = false;
   readonly #leaderClock = new LeaderClock();
-  /** The last term in which this node, as its leader, has sent its time. */
+  /** The last term in which this node, as the leader, sent its clock reading to the followers. */
   #announcedTerm: Term | null = null;
   /** The term of the last applied entry. */
   #appliedTerm: Term = toTerm(0);
@@ -171,7 +171,7 @@ export class Forwarding implements PendingRequests {
     return [];
   }
 
-  /** Proposals that a leader rejected wait for the next tick, to avoid a busy loop. */
+  /** Expires overdue proposals, and lets rejected ones be resent, at most once per tick. */
   tick(status: RaftStatus, nowMs: number): void {
     const { id, leader } = status;
     this.#table.expire(nowMs, leader === id || (leader !== null && this.#ports.reaches(leader)));
@@ -217,12 +217,12 @@ export class Forwarding implements PendingRequests {
     this.#ports.send(from, { type: "forwardRejected", origin, term, sequences, reason });
   }
 
-  /** Stops tracking appended proposals. The proposer learns the results when it applies them. */
+  /** Stops tracking proposals once they're in the log. Their sender gets results at apply time. */
   accepted({ accepted }: Accepted): void {
     for (const { id } of accepted) this.#take(id);
   }
 
-  /** Handles the core's rejections: requeues or fails local proposals, and returns the others. */
+  /** Handles proposals that Raft rejected: retries or fails ours, and returns forwarded ones. */
   rejected(rejections: readonly Rejection[]): void {
     const byPeer = new Map<string, RejectedGroup>();
     for (const { id, reason, detail } of rejections) {

@@ -25,7 +25,7 @@ test("proposals are batched during a log write, and then sent in one message", (
   assert.deepEqual(follower.forwarded, [[FIRST_SEQUENCE, FIRST_SEQUENCE + 1]]);
 });
 
-test("without a log write in flight, a proposal is sent at once, even if others are pending", () => {
+test("a follower that isn't writing to its log forwards a proposal at once, even if earlier ones are unfinished", () => {
   const follower = writingFollower();
   follower.settle();
   follower.propose().catch(assert.fail);
@@ -35,7 +35,7 @@ test("without a log write in flight, a proposal is sent at once, even if others 
   assert.deepEqual(follower.forwarded, [[FIRST_SEQUENCE], [FIRST_SEQUENCE + 1]]);
 });
 
-test("a stalled disk delays proposals by at most one tick", () => {
+test("proposals that are being batched during a stalled disk write are forwarded to the leader after one tick", () => {
   const follower = writingFollower();
   follower.propose().catch(assert.fail);
   follower.tick();

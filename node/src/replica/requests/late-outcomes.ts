@@ -7,7 +7,7 @@ import type { LateOutcome } from "../api.ts";
 
 interface Awaited<Route> {
   readonly resolve: (result: CommandResult | null) => void;
-  /** Where the proposal was last sent, or null if it may have been applied unnoticed. */
+  /** The leader that the proposal was last sent to, or null if it may have been applied unseen. */
   route: Route | null;
 }
 
@@ -15,7 +15,7 @@ export class LateOutcomes<Route = never> {
   readonly #awaited = new Map<number, Awaited<Route>>();
   readonly #max: number;
 
-  /** @param max the number of proposals to track. Beyond it, the oldest outcomes stay unknown. */
+  /** Tracks up to `max` proposals of unknown outcome. Beyond that, the oldest are forgotten. */
   constructor(max: number) {
     this.#max = max;
   }
@@ -34,7 +34,7 @@ export class LateOutcomes<Route = never> {
     this.#awaited.delete(id);
   }
 
-  /** Reports a rejected proposal as never applied, unless it was since sent somewhere else. */
+  /** Reports a rejected proposal as never applied, unless it was resent after that rejection. */
   dismiss(id: number, route: Route): void {
     if (this.#awaited.get(id)?.route === route) this.settle(id, null);
   }

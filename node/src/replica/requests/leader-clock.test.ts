@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { toTerm } from "../../raft/index.ts";
 import { LeaderClock } from "./forwarding.ts";
 
-test("a deadline converted to the leader's clock is never late, however delayed the clock message", () => {
+test("a deadline converted to the leader's clock is never later than the true one, despite any network delay", () => {
   for (const leaderAheadMs of [-1_000_000, 0, 5_000.5]) {
     for (const delayMs of [0, 3, 10_000]) {
       const clock = new LeaderClock();
@@ -27,7 +27,7 @@ test("a clock time from the leader of an earlier term is ignored", () => {
   assert.equal(clock.toLeaderMs(5), 105);
 });
 
-test("a converted deadline can be encoded, whatever clock time a member sends", () => {
+test("a deadline converted to the leader's clock stays a safe integer, even if the leader reports a huge time", () => {
   const clock = new LeaderClock();
   clock.heard(toTerm(1), Number.MAX_SAFE_INTEGER, 0);
   assert.equal(clock.toLeaderMs(60_000), Number.MAX_SAFE_INTEGER);

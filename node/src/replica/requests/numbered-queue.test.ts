@@ -24,7 +24,7 @@ test("items can be taken by number, in any order and only once", () => {
   assert.equal(queue.get(3)?.name, "d");
 });
 
-test("looking up a number that was never assigned returns nothing", () => {
+test("the numbered queue returns nothing for a sequence number that it never assigned", () => {
   const queue = new NumberedQueue<Item>();
   queue.push(item("a"));
   for (const number of [-1, 1, 0.5, Number.NaN]) assert.equal(queue.take(number), undefined);

@@ -12,7 +12,7 @@ export class NumberedQueue<T extends object> {
   #head = 0;
   #size = 0;
 
-  /** @param first the number of the first item */
+  /** Creates an empty queue of consecutively numbered items. @param first the first number */
   constructor(first: number = 0) {
     this.#first = first;
   }
@@ -22,7 +22,7 @@ export class NumberedQueue<T extends object> {
     return this.#size;
   }
 
-  /** The number that the next item gets. */
+  /** The sequence number that the next item added to the queue will get. */
   get next(): number {
     return this.#first + this.#items.length;
   }

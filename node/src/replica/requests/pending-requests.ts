@@ -55,7 +55,7 @@ export interface PendingRequests {
   route(status: RaftStatus, nowMs: number): readonly Input[];
   /** Called after a step with the accepted requests. IDs of other request kinds are ignored. */
   accepted(accepted: Accepted, appliedIndex: LogIndex): void;
-  /** Called after a step with the core's rejections. IDs of other request kinds are ignored. */
+  /** Handles the requests that the Raft core rejected in a step. Ignores IDs it doesn't track. */
   rejected(rejections: readonly Rejection[]): void;
   /** Called after this node has applied a batch of entries. */
   applied(applied: Applied, survived: Survived): void;

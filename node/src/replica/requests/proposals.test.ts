@@ -111,7 +111,7 @@ test("sequence numbers beyond 32 bits still identify their proposals", async () 
   assert.equal(table.pending, 0);
 });
 
-test("the outcomes of the latest proposals that timed out are still reported", async () => {
+test("the eventual outcome of a timed-out proposal is still reported, but only for a limited number of recent ones", async () => {
   const table = new ProposalTable(limits, 0);
   const lates = [];
   for (let i = 0; i <= limits.proposalsMax; i += 1) {
@@ -121,7 +121,7 @@ test("the outcomes of the latest proposals that timed out are still reported", a
   }
   table.settle([0, 1].map((sequence) => ({ sequence, result })));
   table.dismiss(2, term);
-  // The snapshot may contain the last proposal, so a later term doesn't prove that it was lost.
+  // After a snapshot install, the last proposal stays pending, as the snapshot may contain it.
   table.doubt();
   table.revive(toTerm(2));
   assert.deepEqual(await Promise.all(lates.map(endOf)), ["pending", result, null, "pending"]);

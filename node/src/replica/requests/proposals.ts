@@ -108,7 +108,7 @@ export class ProposalTable {
     this.#parked.push(proposal);
   }
 
-  /** Records that the leader of `term` rejected a proposal that has already timed out. */
+  /** Notes that the leader of `term` has rejected a proposal whose caller already timed out. */
   dismiss(sequence: number, term: Term): void {
     this.#late.dismiss(sequence, term);
   }

@@ -13,7 +13,7 @@ function query(reads: ReadBarriers, nowMs: number = 0): number {
   return input.id;
 }
 
-test("reads of one step share a barrier and wait until its index is applied", async () => {
+test("reads that arrive together share one ReadIndex request, and wait until the returned index is applied", async () => {
   const reads = new ReadBarriers(10);
   const two = [reads.wait(1000), reads.wait(1000)];
   const id = query(reads);
@@ -25,7 +25,7 @@ test("reads of one step share a barrier and wait until its index is applied", as
   assert.equal(reads.pending, 0);
 });
 
-test("a read that arrives after a barrier was requested waits for the next barrier", async () => {
+test("a read that arrives after a ReadIndex request was sent waits for the next ReadIndex request", async () => {
   const reads = new ReadBarriers(10);
   const first = reads.wait(1000);
   const id = query(reads);
@@ -73,7 +73,7 @@ test("a read that times out reports whether it waited for the quorum or for this
   ]);
 });
 
-test("the data's age counts from the barrier's request, not from its response", async () => {
+test("the staleness of a node's data is measured from when it sent a ReadIndex request, not from the response", async () => {
   const reads = new ReadBarriers(10);
   const read = reads.wait(1000);
   assert.equal(reads.ageMs(100), null);

@@ -10,15 +10,15 @@ import { NumberedQueue } from "./numbered-queue.ts";
 import type { Accepted, PendingRequests } from "./pending-requests.ts";
 import { requestCount, requestKind, toRequestId } from "./pending-requests.ts";
 
-/** Every write acknowledged before `askedAtMs` is in the log up to `index`. */
+/** A ReadIndex result: every write acknowledged before `askedAtMs` is in the log up to `index`. */
 export interface Confirmation {
   readonly askedAtMs: number;
   readonly index: LogIndex;
 }
 
 /**
- * Bounds the read indexes that a lagging node remembers for its data's age, to about a thousand in
- * a month: they're at least this fraction of its lag apart. That can only overestimate the age.
+ * A lagging node keeps past read indexes to tell how old its data is. It keeps them this fraction
+ * of its lag apart: about a thousand in a month. The gaps can only make the data seem older.
  */
 const RESOLUTION = 1 / 64;
 
@@ -32,7 +32,7 @@ const RESOLUTION = 1 / 64;
 export class DataAge {
   /** Confirmed read indexes that aren't applied yet, oldest first. */
   #pending: Confirmation[] = [];
-  /** The state contains every write acknowledged before this moment. */
+  /** The local state contains every write that was acknowledged before this time. */
   #currentAsOfMs: number | null = null;
 
   confirmed(confirmation: Confirmation): void {
@@ -103,7 +103,7 @@ export class ReadBarriers implements PendingRequests {
     return this.#age.ageMs(nowMs);
   }
 
-  /** @throws ReplicaError OVERLOADED at the limit. */
+  /** Waits for a read barrier. @throws ReplicaError OVERLOADED if too many reads are waiting */
   wait(deadlineAtMs: number): Promise<LogIndex> {
     if (this.#waiting >= this.#readsMax) {
       const detail = `${this.#waiting} reads wait on this node (limit ${this.#readsMax})`;
@@ -133,7 +133,7 @@ export class ReadBarriers implements PendingRequests {
     this.#serve(appliedIndex);
   }
 
-  /** Moves the reads of barriers that the core rejected to a new barrier at the next tick. */
+  /** Retries, at the next tick, the reads whose ReadIndex request the Raft core rejected. */
   rejected(rejections: readonly Rejection[]): void {
     for (const { id } of rejections) {
       const asked = requestKind(id) === "read" ? this.#asked.take(requestCount(id)) : undefined;

@@ -28,7 +28,7 @@ test("heartbeats don't make a lagging follower's data count as fresh", async () 
   assert.equal(follower.stalenessMs(), 29_000);
 });
 
-test("a delayed read index response dates the data to when the request was sent", async () => {
+test("a follower measures its staleness from when it sent a ReadIndex request, not from when the response arrived", async () => {
   const follower = laggingFollower();
   follower.nowMs = 1_000;
   const read = follower.readBarrier();

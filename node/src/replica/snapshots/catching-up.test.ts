@@ -23,7 +23,7 @@ function begin(): CatchingUp {
   return catchingUp;
 }
 
-test("a follower catches up from its snapshot until it lacks only a few entries", () => {
+test("after a snapshot, a follower counts as catching up until it's only a few log entries behind", () => {
   const catchingUp = begin();
   assert.deepEqual([...catchingUp.followers(statusWith(0), 1)], [2]);
   assert.deepEqual([...catchingUp.followers(statusWith(89), 2)], [2]);

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { Follower } from "../../../testing/replica/follower.ts";
 import { endOf } from "../../../testing/replica/replica.ts";
 
-test("entries that arrive while a snapshot is installed are not written before it", () => {
+test("log entries that arrive during a snapshot install aren't written to disk before the install finishes", () => {
   const follower = new Follower();
   follower.offerSnapshot();
   follower.append(6, 12);
@@ -18,7 +18,7 @@ test("entries that arrive while a snapshot is installed are not written before i
   assert.deepEqual(follower.events, ["switch", "accept"]);
 });
 
-test("appends that waited during a snapshot install are checked against the new log", () => {
+test("appends that arrive during a snapshot install are processed afterwards, and only newer entries are written", () => {
   const follower = new Follower();
   follower.offerSnapshot();
   follower.append(6, 12);
@@ -32,7 +32,7 @@ test("appends that waited during a snapshot install are checked against the new 
   assert.equal(acknowledged.at(-1), 12);
 });
 
-test("a read waits until the driver knows about the installed state", async () => {
+test("a linearizable read that needs a snapshot's data waits until the snapshot install has finished", async () => {
   const follower = new Follower();
   follower.hasSlowApplies = true;
   follower.append(6, 9);

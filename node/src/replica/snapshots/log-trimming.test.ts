@@ -50,7 +50,7 @@ test("the log isn't trimmed if only a few entries could be removed", () => {
   assert.equal(target(200, { first: 180 }), null);
 });
 
-test("fewer entries are kept if they are large, and even a few large ones are trimmed", () => {
+test("log trimming keeps fewer entries if they are large, and runs even if it removes only a few large entries", () => {
   assert.equal(target(200, { catchUp: 195 }), 195);
   assert.equal(target(200, { first: 194, catchUp: 195 }), 195);
   assert.equal(target(200, { first: 196, catchUp: 195 }), null);
@@ -78,7 +78,7 @@ test("a follower that is down or too far behind doesn't prevent log trimming", (
   assert.equal(target(200, { progress: [follower(20)] }), 100);
 });
 
-test("the log after a snapshot stays until its follower has caught up, however long it is", () => {
+test("the leader keeps all log entries after a snapshot that it sent, until that follower has caught up", () => {
   assert.equal(target(200, { snapshot: 120 }), 120);
   assert.equal(target(3000, { snapshot: 120, progress: [follower(0)] }), 120);
   assert.equal(target(3000, { isCatchingUp: true, progress: [follower(120)] }), 120);

@@ -1,7 +1,7 @@
 /** Decides how far the log may be trimmed. Pure: everything it needs is an argument. */
 import { type LogIndex, type NodeId, type RaftStatus, toLogIndex } from "../../raft/index.ts";
 
-/** A follower that is unresponsive for longer counts as down. A restart takes less time. */
+/** A follower counts as down after this long without a response. A restart takes less time. */
 export const SILENCE_MS_MAX = 60_000;
 
 /**
@@ -13,7 +13,7 @@ export class CatchingUp {
   readonly #activeAtMs = new Map<NodeId, number>();
   readonly #gapMax: number;
 
-  /** @param gapMax entries that a follower may lack and still count as caught up */
+  /** Creates the tracker. @param gapMax how many entries a caught-up follower may lag behind */
   constructor(gapMax: number) {
     this.#gapMax = gapMax;
   }
@@ -38,9 +38,9 @@ export class CatchingUp {
   }
 }
 
-/** The size from which a state counts as large. A smaller snapshot takes only seconds. */
+/** The size from which sending the state as a snapshot counts as slow (more than seconds). */
 const LARGE_STATE_BYTES = 256 * 1024 * 1024;
-/** Applying a byte of the log costs about as much as this many bytes of a snapshot. */
+/** Replaying a log is about this many times slower per byte than installing a snapshot. */
 const LOG_COST = 4;
 
 /** Whether a member would catch up much sooner from the whole log than from a snapshot. */
@@ -67,11 +67,11 @@ export interface TrimFacts {
   readonly snapshotInFlight: LogIndex | null;
   /** Followers that have installed a snapshot and are still catching up. */
   readonly catchingUp: ReadonlySet<NodeId>;
-  /** Whether snapshots are so costly that the log is kept even for followers that are down. */
+  /** Whether to keep the log even for followers that are down, as a snapshot would cost more. */
   readonly isSnapshotCostly?: boolean;
-  /** The log must be trimmed through this index to meet its size limit. */
+  /** The index through which entries must be trimmed to bring the log within its size limit. */
   readonly excessIndex: number;
-  /** Entries up to here exceed the bytes to keep, and are trimmed once all followers have them. */
+  /** The log up to here exceeds the bytes to keep, and is trimmed once all followers have it. */
   readonly catchUpIndex?: number;
   /** The last log index in the continuous backup. Every member keeps the entries after it. */
   readonly archivedIndex?: number | undefined;
@@ -87,7 +87,7 @@ export interface TrimFacts {
 export function trimTarget(limits: TrimLimits, facts: TrimFacts): LogIndex | null {
   const { status, appliedIndex, snapshotInFlight, catchingUp } = facts;
   const excessIndex = Math.min(facts.excessIndex, appliedIndex);
-  // Find the followers that the log can still serve. A match index of 0 means "unknown".
+  // Find the followers that can catch up from the log, or whose match index is unknown (0).
   const servable = status.progress.filter(
     ({ matchIndex }) => matchIndex === 0 || matchIndex >= status.firstIndex - 1,
   );

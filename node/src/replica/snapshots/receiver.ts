@@ -1,7 +1,7 @@
 /**
- * Receives one snapshot at a time, alongside the live state. The loop pauses while storage switches
- * to the snapshot (`installing`), so that no append falls between the old log and the new one. A
- * snapshot that the log has overtaken meanwhile is dropped.
+ * Receives one snapshot at a time, alongside the live state. The Raft loop pauses while storage
+ * switches to the snapshot (`installing`), so that nothing is appended during the switch. A
+ * snapshot is dropped if the log has passed it in the meantime.
  */
 import {
   type LogIndex,
@@ -12,7 +12,7 @@ import {
 import type { CoreLoop } from "../core-loop.ts";
 import type { IncomingSnapshot, SnapshotSink, StateSummary, Storage } from "../ports.ts";
 
-/** Passes an offered snapshot to the core like any message from a leader, and lets it decide. */
+/** Asks the Raft core whether to accept a snapshot that a leader offers. */
 export function isSnapshotWanted(
   loop: CoreLoop,
   self: NodeId,
@@ -33,7 +33,7 @@ export interface SnapshotReceiverPorts {
   commitIndex(): LogIndex;
   /** Called when storage has switched to the received snapshot. */
   installed(metadata: SnapshotMetadata, summary: StateSummary): void;
-  /** Called when the install is over, so that the loop may run and entries may be applied. */
+  /** Called after a snapshot install ends, so that Raft steps and applies can resume. */
   resumed(): void;
 }
 

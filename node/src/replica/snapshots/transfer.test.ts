@@ -64,7 +64,7 @@ class Reception {
   }
 }
 
-test("a snapshot is written chunk by chunk, and the loop pauses while it is installed", () => {
+test("a received snapshot is written chunk by chunk, and the replica pauses only for the final install", () => {
   const reception = new Reception();
   reception.offer(10);
   reception.chunk();
@@ -94,7 +94,7 @@ test("a damaged chunk, a broken stream and a failed install leave the state as i
   assert.deepEqual(failed.events, ["abort", "reject 10", "resumed"]);
 });
 
-test("a connection that breaks after the last chunk changes nothing", () => {
+test("a snapshot is still installed if the connection breaks after its last chunk has arrived", () => {
   const reception = new Reception();
   reception.offer(10);
   reception.end();
@@ -103,7 +103,7 @@ test("a connection that breaks after the last chunk changes nothing", () => {
   assert.deepEqual(reception.events, ["installed 10", "accept 10", "resumed"]);
 });
 
-test("a snapshot that the log has overtaken is dropped before it is installed", () => {
+test("a received snapshot isn't installed if the follower's commit index has reached its index meanwhile", () => {
   const reception = new Reception();
   reception.offer(10);
   reception.commitIndex = 10;
@@ -170,7 +170,7 @@ test("snapshots are streamed a bounded number at a time, one for each follower",
   assert.equal(sender.oldestIndex(), null);
 });
 
-test("the log is kept for the oldest snapshot in flight", () => {
+test("the sender reports the index of the oldest snapshot in transfer, so that the log after it isn't trimmed", () => {
   const { sender, open, end } = createSender(2);
   sender.request([node(2), node(3)]);
   open();
@@ -179,7 +179,7 @@ test("the log is kept for the oldest snapshot in flight", () => {
   assert.equal(sender.oldestIndex(), 11);
 });
 
-test("a snapshot that opens after its sender has lost leadership is never sent (seed 5095)", () => {
+test("a snapshot isn't sent if the node loses leadership while the snapshot is being opened (seed 5095)", () => {
   for (const later of [term(4), null]) {
     const { sender, events, leads, open } = createSender(1);
     sender.request([node(2)]);

@@ -23,7 +23,7 @@ type Parts = AsyncGenerator<Uint8Array, null>;
 interface Origin {
   readonly clusterId: string;
   readonly name: string;
-  /** Set if the backup was built from a stopped node's files, to recover the same store. */
+  /** Set if this backup is made from a stopped node's files during a recovery from quorum loss. */
   readonly salvage?: { readonly firstRevision: number; readonly isReadOnly: boolean };
 }
 
@@ -129,7 +129,7 @@ export class Backup {
     return value;
   }
 
-  /** Releases the snapshot. Call it exactly once, whether or not the backup is complete. */
+  /** Releases the backup's storage snapshot. Call it exactly once, even if the backup failed. */
   close(): void {
     this.#close();
   }

@@ -55,7 +55,7 @@ export type OwnHistory = (everyMs: number, sinceMs: number) => MemberHistory;
 export interface HistoryRequest {
   /** Minimum length of each interval in the metrics history, in ms. */
   readonly everyMs: number;
-  /** Intervals that ended before this time (ms since 1970) are left out. */
+  /** Metric samples whose interval ended before this time (ms since 1970) are left out. */
   readonly sinceMs: number;
 }
 

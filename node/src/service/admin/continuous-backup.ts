@@ -67,7 +67,7 @@ export class ContinuousBackup {
   }
 
   /**
-   * Executes an action on all shards. After an error, some may have executed it: repeat it.
+   * Executes a backup action on all shards. After an error, only some may have done so: retry.
    * @throws ApiError FORBIDDEN, BACKUP_DISABLED, DEMOTED; ReplicaError NO_LEADER, SHARD_UNAVAILABLE
    */
   async execute(caller: Caller, action: BackupAction): Promise<BackupStatus> {
@@ -101,7 +101,7 @@ export class ContinuousBackup {
   async #askOwnShard(caller: Caller, action: BackupAction): Promise<ShardReport> {
     const { deadlineMs } = caller;
     const replica = this.#gate.replicaForAdmin(caller);
-    // The read barrier waits until a leader is elected.
+    // Use a read barrier to wait for a leader, to which the backup action is then sent.
     await replica.readBarrier(deadlineMs);
     const { leader, id } = replica.status().raft;
     if (leader === null || leader === id) return await this.#local(action, deadlineMs);

@@ -35,7 +35,7 @@ function check(name: string, ok: boolean, detail: string): HealthCheck {
 }
 
 function findLiveness(node: AdminPort): Finding {
-  // If this code runs, the event loop is alive. A restart would fix nothing else.
+  // Liveness always passes: if this runs, the event loop works, and a restart wouldn't help.
   const checks = [check("eventLoop", true, `up ${Math.round(process.uptime())} s`)];
   return { ok: true, body: { ok: true, node: node.name }, checks };
 }

@@ -36,7 +36,7 @@ export const renewalPageSchema: JsonSchema<RenewalPage> = Type.Unsafe(
 const TIMEOUT_MS = 2000;
 /** The interval at which a node that has just started polls for token renewals. */
 const CATCH_UP_INTERVAL_MS = 100;
-/** How long an otherwise ready node waits for its first token renewals before it's ready. */
+/** How long a starting node delays readiness to get login token renewals from its peers. */
 const CATCH_UP_MS_MAX = 2000;
 /** Maximum pages read from one node per round. Even a full table of renewals has fewer. */
 const PAGES_MAX = 32;
@@ -102,7 +102,7 @@ export class LoginSync {
   #round(): void {
     const { intervalMs } = this.#logins;
     this.#isCatchingUp = this.isCatchingUp;
-    // Poll peers rapidly only once this node is ready. A removed node, for example, never is.
+    // Poll peers rapidly for token renewals only once this node is ready, which may be never.
     const isWaiting = this.#isCatchingUp && !this.#isReady();
     if (!isWaiting || performance.now() - this.#askedAtMs >= intervalMs) this.#askAll();
     const waitMs = this.#isCatchingUp ? CATCH_UP_INTERVAL_MS : intervalMs;

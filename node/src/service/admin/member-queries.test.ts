@@ -24,7 +24,7 @@ async function makeMember(): Promise<TestApi> {
   return api;
 }
 
-test("each cluster report includes the other members' entries, without sending them the token", async () => {
+test("the history, watch and security reports collect data from other members without forwarding the caller's token", async () => {
   await using api = await makeMember();
   await using other = await makeApi();
   const sent: unknown[] = [];
@@ -58,7 +58,7 @@ test("an administrator can drain another member through the node that it is conn
   assert.equal(api.node.phaseNow, "draining");
 });
 
-test("the outcome is unknown if a member doesn't confirm its drain", async () => {
+test("a drain request fails with OUTCOME_UNKNOWN if the member to be drained doesn't confirm it", async () => {
   await using api = await makeMember();
   api.peers.onSend = () => Promise.reject(new Error("the peer closed the connection"));
   const response = await api.send({ method: "POST", url: "/v1/cluster/members/node-2/drain" });
@@ -67,7 +67,7 @@ test("the outcome is unknown if a member doesn't confirm its drain", async () =>
   assert.match(detail ?? "", /node-2 didn't confirm .* closed the connection/);
 });
 
-test("a member that sends anything but its own entry is left out of a report", async () => {
+test("a cluster-wide report lists a member as silent if it responds with invalid data or another member's data", async () => {
   await using api = await makeMember();
   const own = (await api.send({ url: "/v1/cluster/history?own=true" })).body;
   for (const [response, why] of [
@@ -81,7 +81,7 @@ test("a member that sends anything but its own entry is left out of a report", a
   }
 });
 
-test("a malformed or unknown query is rejected and does nothing", async () => {
+test("a malformed or unknown query from another member is rejected and has no effect", async () => {
   await using api = await makeApi();
   for (const [query, message] of [
     ["drain", /invalid query/],

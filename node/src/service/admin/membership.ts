@@ -18,7 +18,7 @@ function listMembers(raft: RaftStatus): readonly ClusterMember[] {
   });
 }
 
-/** @throws ApiError NOT_BOOTSTRAPPED */
+/** Returns this node's identity. @throws ApiError NOT_BOOTSTRAPPED if it has none yet */
 export function identityOf(node: AdminPort): NodeIdentity {
   const identity = node.identity();
   if (identity === null) throw new ApiError("NOT_BOOTSTRAPPED", "this node has no identity yet");
@@ -75,7 +75,7 @@ function parsesAsBaseUrl(text: string): boolean {
   return URL.canParse(text);
 }
 
-/** @throws ApiError INVALID_BODY */
+/** Validates a member's peer and client addresses. @throws ApiError INVALID_BODY */
 export function checkAddresses(addresses: {
   readonly peerAddress: string;
   readonly clientAddress: string;

@@ -19,7 +19,7 @@ export interface AdminPort extends Omit<NodeService, "replica" | "writeGuard" | 
 }
 
 /**
- * Returns the replica of a node that may serve requests.
+ * Returns the given replica, or throws if the node is in a phase in which it can't serve requests.
  *
  * @param replica what `node.replica()` returned
  * @throws ApiError NOT_BOOTSTRAPPED, STARTING, REMOVED, CORRUPT, NEWER_VERSION

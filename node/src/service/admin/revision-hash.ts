@@ -10,7 +10,7 @@ import { rejectionOf } from "../kv/writes.ts";
 import type { TaskQueue } from "../limits/scheduler.ts";
 import { lazyValue, type Sealer } from "../sealer.ts";
 
-/** Page settings for the hash's scan. It reads retained history, so it survives a compaction. */
+/** Page settings for hashing all keys. The scan may read compacted history that is retained. */
 const PAGE = {
   limit: 1000,
   bytesMax: 1024 * 1024,
@@ -23,7 +23,7 @@ interface HashPorts {
   readonly replica: Pick<ReplicaPort, "scan">;
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
-  /** Called before each page. It throws to end the scan. */
+  /** Called before each page of keys is hashed. It throws to cancel the hashing. */
   readonly checkCanceled: () => void;
 }
 

@@ -49,7 +49,7 @@ const outcomeFormat = union<Outcome>({
 
 function toRejection(error: unknown): Outcome {
   const { code, message, extras } = toApiError(error, true);
-  // Rethrow an internal error, so that the shard's server logs it.
+  // Rethrow an internal error instead of returning it, so that this shard's RPC server logs it.
   if (code === "INTERNAL") throw error;
   const isUnknown = extras.outcome === "unknown";
   return { type: "rejected", code, message, reason: extras.reason, isUnknown };
@@ -60,7 +60,7 @@ export class ShardForwarding {
   readonly #shards: ShardAccess | undefined;
   readonly #ownShard: number;
 
-  /** @param ownShard the setting `sharding.shard`. Without it, the store is its own shard 0. */
+  /** Creates the forwarder. @param ownShard this node's shard number; negative counts as 0 */
   constructor(gate: Gate, shards: ShardAccess | undefined, ownShard: number) {
     this.#gate = gate;
     this.#shards = shards;

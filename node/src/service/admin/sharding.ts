@@ -61,7 +61,7 @@ export class Sharding {
     const { topology, dryRun } = router;
     const confirmed = await refresh(topology, [topology.home]);
     if (topology.map.version === 0) return { ...this.#unsharded(caller), confirmed };
-    // Read the shard map before the shards' ranges, so that these reflect all finished moves.
+    // Read the shard map first, so the shards' ranges read next include all moves it shows done.
     const { map, shards } = topology;
     await refresh(topology, shards);
     const move = map.move && describeRunning(topology, map.move);
@@ -130,7 +130,7 @@ export class Sharding {
     );
   }
 
-  /** Replaces lost shards with salvaged clusters. Repeating a request changes nothing. */
+  /** Replaces lost shards with clusters rebuilt from their surviving data. It's idempotent. */
   recover(caller: Caller, { shards }: RecoverShardsRequest): Promise<ShardsResponse> {
     const about = { clusterIds: shards.map(({ clusterId }) => clusterId) };
     return this.#change(caller, { action: "recoverShards", about }, ({ admin }) =>
@@ -224,7 +224,7 @@ export function shardingStats(shards: Shards | null): ShardingStats | null {
   };
 }
 
-/** Passes a read barrier on each shard, and reports whether all have responded. */
+/** Refreshes each shard's state with a linearizable read. Returns whether all responded. */
 async function refresh(topology: Topology, shards: Topology["shards"]): Promise<boolean> {
   const deadline = topology.deadline(REFRESH_MS);
   const barriers = shards.map((one) => one.readBarrier(deadline).then(() => true, tolerate));

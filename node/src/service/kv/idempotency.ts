@@ -39,7 +39,7 @@ const ID_BYTES = 16;
 const ATTEMPTS_MAX = 16;
 /** A client may fill 1/6 of the leader's write queue per node, or 5/6 through five nodes. */
 const QUEUE_PARTS = 6;
-/** Bytes charged per proposal, to keep one client's proposals below `replica.proposalsMax`. */
+/** Bytes added to each proposal's size, so one client's byte limit also limits their number. */
 const PROPOSAL_OVERHEAD_BYTES = 2048;
 
 /** Maximum range writes in flight per client. Applying one blocks all other writes. */
@@ -55,7 +55,7 @@ function scansRange(command: Command): boolean {
 
 /** Bytes charged per operation of a large batch, for the time that applying it takes. */
 const OPERATION_BYTES = 512;
-/** Commands up to this size count against write limits by bytes, ignoring their operations. */
+/** Up to this size, a command counts toward the in-flight write limit by its bytes alone. */
 const SHORT_COMMAND_BYTES = 16_384;
 
 /** Returns how much a command counts against its client's limit on writes in flight. */
@@ -71,7 +71,7 @@ export interface WriterPorts {
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
   readonly quotas: Quotas;
-  /** The size of the queues that all writes pass through. */
+  /** The capacity in bytes of the queues that all writes pass through. */
   readonly queueBytes: number;
 }
 
@@ -157,7 +157,7 @@ export class IdempotentWriter {
       });
       const { result, isRepeated } = proposed;
       release(result.type === "failed" ? "rejected" : "applied");
-      // Retry if another write changed the same keys, but leave transactions to the caller.
+      // Retry after a conflict with another write. A transaction's caller does its own retries.
       const isOutdated = result.type === "failed" && result.code === "CONFLICT" && !isRepeated;
       if (!isOutdated || growthMax === undefined || command.type === "transaction") return proposed;
       if (attempts >= ATTEMPTS_MAX || performance.now() >= endsAtMs) return proposed;
@@ -201,7 +201,7 @@ export class IdempotentWriter {
     const result = await replica.propose({ type: "idempotent", mark, command }, deadlineMs);
     if (result.type !== "repeated") return { result, isRepeated: false };
     const record = await replica.idempotencyRecord(result.record);
-    // Use the task queue: after an election, thousands of retries may each hash their body at once.
+    // Queue the comparison with the original request: thousands of retries may hash at once.
     const first = record && (await this.#tasks.run(() => this.#resultOf(record, idempotency)));
     if (first) return { result: first, isRepeated: true };
     const why = "a request with this idempotency key was executed, but its result has expired";

@@ -53,8 +53,8 @@ export interface GetResult {
   /** The key that was found, or null if it doesn't exist. */
   readonly found: StoredKey | null;
   /**
-   * The revision that the read reflects. If a read of the latest revision found nothing, it's a
-   * lower bound, because the read may have seen a deletion before this node's revision advanced.
+   * The revision of the read. If the key wasn't found in the latest state, the true revision may be
+   * higher, because a deletion can become visible before this node's revision advances.
    */
   readonly revision: number;
   readonly age: StateAge | null;
@@ -71,14 +71,14 @@ export interface RangeRequest extends Consistency {
   /** Maximum number of rows, capped at `limits.pageItemsMax`. null: `limits.pageItemsDefault`. */
   readonly limit: number | null;
   readonly keysOnly: boolean;
-  /** Whether to count the keys from `from` on: true stops at `limits.countMax`, "all" doesn't. */
+  /** Whether to count the range's remaining keys: true up to `limits.countMax`, "all" fully. */
   readonly counts: boolean | "all";
   /**
    * Groups keys by their prefix up to the first delimiter after `start`, like S3's common prefixes.
    * null: no groups.
    */
   readonly delimiter: Uint8Array | null;
-  /** Whether the read may use compacted history that is still retained. Default: `visible`. */
+  /** Whether the read may use compacted history that isn't deleted yet. By default, it may not. */
   readonly window?: HistoryWindow;
 }
 
@@ -186,12 +186,12 @@ export class Keys {
       const earlier = this.#toResult(put, { result, isRepeated: true });
       return { ...earlier, lease: earlier.lease ?? NO_LEASE };
     }
-    // The lease gets no key if the put is rejected or repeated. Revoke it then, or clients that
-    // keep retrying would use up all leases.
+    // Revoke the lease created for this put if the put is rejected or is a duplicate. Otherwise
+    // clients that keep retrying would use up all leases.
     const discard = (): Promise<void> => this.#leases.discard(caller, replica, lease);
     const proposed = await this.#propose(caller, replica, { ...put, lease }).catch(
       async (error: unknown) => {
-        // An ApiError means that the put had no effect. After a ReplicaError, the key may exist.
+        // Revoke the put's new lease only after an ApiError, which proves that the put failed.
         if (error instanceof ApiError) await discard();
         throw error;
       },
@@ -243,7 +243,7 @@ export class Keys {
     const { pageBytesMax, pageItemsDefault, pageItemsMax } = this.#limits;
     const countMax = counts === "all" ? Number.MAX_SAFE_INTEGER : this.#limits.countMax;
     for (const key of [start, end, delimiter]) if (key) checkKeyLength(key, this.#limits);
-    // Only the range is authorized, so the page must not start before it.
+    // Only keys from `start` on are authorized, so reject a page that begins before it.
     if (Buffer.compare(from, start) < 0) throw new Error("a page would begin before its range");
     const replica = this.#gate.authorize(caller, [{ verb: "read", ranges: [{ start, end }] }]);
     const age = await replica.catchUp({ revision, stale }, caller.deadlineMs);
@@ -305,7 +305,7 @@ export class Keys {
     });
   }
 
-  /** @throws ApiError when the write was rejected */
+  /** Returns an applied write's result. @throws ApiError if the write was rejected */
   #toResult<W extends Write>(write: W, { result }: Proposed): ResultOf<W["type"]> {
     if (result.type === "failed") throw rejectionOf(result.code, result.revision, result.current);
     if (isResultOf<W["type"]>(write.type, result)) return result;
@@ -313,8 +313,8 @@ export class Keys {
   }
 
   /**
-   * Checks that the caller may attach keys to these leases. A retry may arrive after they ended.
-   * @returns the result of an earlier attempt of the request; null if the write can proceed
+   * Checks that the caller may attach keys to these leases.
+   * @returns null if so, or the stored result if this is a retry and a lease has since ended
    * @throws ApiError LEASE_NOT_FOUND, FORBIDDEN, or ReplicaError
    */
   async #checkLeases(

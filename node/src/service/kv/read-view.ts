@@ -30,7 +30,7 @@ import { rejectionOf } from "./writes.ts";
 export interface StoredKey {
   readonly metadata: RecordMetadata;
   /**
-   * @param scratch memory that the result may use, to save an allocation
+   * Decrypts the key's value, into `scratch` if possible, to save an allocation.
    * @throws ApiError VALUE_UNREADABLE
    */
   readonly value: (scratch?: ArrayBuffer) => Uint8Array;
@@ -61,7 +61,7 @@ export function rowBytes({ key, valueBytes }: Row): number {
   return key.length + valueBytes + 512;
 }
 
-/** Caches the number of keys in a range from `start` on, keyed by revision and range end. */
+/** Caches how many keys a paged list has left from `start` on, by revision and range end. */
 export type CountCache = LRUCache<string, { readonly start: Uint8Array; readonly keys: number }>;
 
 /** Creates the cache for the lists that a node's clients are reading. */
@@ -76,7 +76,7 @@ export interface ReadPorts {
   readonly memory: MemoryBudget;
   readonly limits: LimitsConfig;
   readonly counts: CountCache;
-  /** Waits until a client may have the next time slice of a scan. */
+  /** Waits for a client's turn to continue a long key scan. */
   readonly nextSlice: (client: Identity | null) => Promise<void>;
 }
 
@@ -108,7 +108,7 @@ export interface Scan {
   readonly copies?: boolean;
 }
 
-/** Processes a page while it counts against the memory budget. `more`: the range continues. */
+/** A callback for a page of rows. `more` says whether the range continues after the page. */
 export type Visit<T> = (rows: readonly Row[], more: boolean) => T;
 
 /** Maximum page size. It's below the HTTP API's, because a slow client holds a page for long. */
@@ -123,8 +123,8 @@ export class ReadView {
   #window: HistoryWindow;
 
   /**
-   * @param at the revision to read (null: the latest). Only the first read fails if it's compacted.
-   * Later reads use retained history, so that a compaction doesn't interrupt the request.
+   * Creates a view at one revision (null: the latest). Only the first read fails if that is
+   * compacted. Later reads use retained history, so a compaction doesn't interrupt the request.
    */
   constructor(
     ports: ReadPorts,
@@ -137,7 +137,7 @@ export class ReadView {
     this.#window = at.window;
   }
 
-  /** Returns the view's revision. If nothing was read yet, a read first selects or validates it. */
+  /** Returns the revision that this view reads at, after a dummy read if it isn't fixed yet. */
   async revision(): Promise<Revision> {
     // Read the empty key to get the revision, since the replica's summary may lag earlier reads.
     while (this.#revision === null || this.#window === "visible") await this.get(NO_BYTES, true);
@@ -154,7 +154,7 @@ export class ReadView {
     return toRow(this.ports.sealer, { key, record });
   }
 
-  /** Reads a range in key order, and yields `visit`'s result for each page, at least once. */
+  /** Reads a range page by page, and yields `visit`'s result for each. It always yields once. */
   async *scan<T>(scan: Scan, visit: Visit<T>): AsyncGenerator<T, void, void> {
     const { range, keysOnly } = scan;
     const { end } = range;
@@ -178,9 +178,9 @@ export class ReadView {
   }
 
   /**
-   * Counts the keys in [start, end). etcd's clients get the count with every page of a list, and
-   * send the pages to different nodes. So a node counts a list once, and later only the keys
-   * between its last page and this one.
+   * Counts the keys in [start, end). etcd's clients get the remaining count with every page of a
+   * list, from any node. So a node counts the whole list once and caches the result. For a later
+   * page, it subtracts the keys between the cached start and that page's start.
    */
   async count(start: Uint8Array, end: Uint8Array): Promise<number> {
     const name = await this.#nameOf(end);

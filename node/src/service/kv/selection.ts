@@ -46,7 +46,7 @@ export interface SortOrder {
 /** One sort may use 1/n of the memory budget. A larger sort reads its range several times. */
 const SORT_BUDGET_DIVISOR = 8;
 const SORT_PASSES_MAX = 64;
-/** Sorts up to this size reserve no memory, since the number of requests is limited. */
+/** Sorts up to this many bytes skip the memory budget. The limit on requests bounds their sum. */
 const SMALL_SORT_BYTES = 8192;
 
 /** The keys that a query selects at one revision. They can be read any number of times. */
@@ -59,7 +59,7 @@ export class Selection {
   readonly #view: ReadView;
   readonly #written: readonly Written[];
 
-  /** @param written the earlier writes of the same transaction to this range, in key order */
+  /** Prepares a range read. @param written the transaction's earlier writes to it, in key order */
   constructor(view: ReadView, query: RangeQuery, written: readonly Written[] = []) {
     this.#view = view;
     this.query = query;
@@ -91,7 +91,7 @@ export class Selection {
   async *#inKeyOrder<T>(format: (keys: readonly Row[]) => T): AsyncGenerator<T, void, void> {
     const { range, keysOnly, filter, counts = false } = this.query;
     let left = this.query.limit ?? Number.POSITIVE_INFINITY;
-    // With no filter and no uncommitted writes to merge, rows past the limit are only counted.
+    // Without a filter or pending transaction writes, storage itself can apply the limit.
     const isAsStored = filter === undefined && this.#written.length === 0;
     const seen = { start: range.start, last: range.start, keys: 0, isCut: false, continues: false };
     const scan = {
@@ -155,8 +155,8 @@ export class Selection {
   }
 
   /**
-   * Runs one large sort at a time, because sorts that shared the memory would each need many
-   * passes. It yields nothing, so a slow client can't hold up the queue.
+   * Runs a large sort while no other runs, as sorts that shared memory would each need many scans.
+   * It sends no results meanwhile, so a slow client can't delay the waiting sorts.
    */
   #runAlone(search: AsyncIterable<unknown>): Promise<void> {
     const { client, waitMs } = this.#view.reader;
@@ -179,14 +179,14 @@ function tooLargeToSort(wasStarved: boolean): ApiError {
   return new ApiError("RANGE_TOO_LARGE", `the range is too large to sort: ${remedy}`);
 }
 
-/** Lays a transaction's own writes over the consecutive pages of a range. */
+/** Merges a transaction's uncommitted writes into the pages of a range that it reads. */
 class Overlay {
   /** The transaction's remaining writes in descending key order, so the next one is last. */
   readonly #writes: Written[];
   readonly #revision: Revision;
   readonly #keysOnly: boolean;
 
-  /** @param options its `revision` is the revision of the transaction's writes */
+  /** Prepares to merge a transaction's writes, made at `options.revision`, into rows it reads. */
   constructor(written: readonly Written[], options: { revision: Revision; keysOnly: boolean }) {
     this.#writes = written.toReversed();
     this.#revision = options.revision;
@@ -208,7 +208,7 @@ class Overlay {
     return merged;
   }
 
-  /** Adds the transaction's new keys that sort before `key`, or all remaining ones if it's null. */
+  /** Adds to `merged` the keys that the transaction created before `key`, or all if it's null. */
   #passWritesBefore(key: Uint8Array | null, merged: Row[]): void {
     for (let write = this.#writes.at(-1); write !== undefined; write = this.#writes.at(-1)) {
       if (key !== null && !endsBefore(write.range, key)) return;
@@ -232,7 +232,7 @@ class Overlay {
 
 interface RunBounds {
   readonly order: SortOrder;
-  /** The last row of the previous sorting pass. This pass continues after it. */
+  /** A large result is sorted in several scans. This scan takes only rows after this row. */
   readonly after: Row | undefined;
   readonly limit: number;
 }
@@ -245,7 +245,7 @@ class SortedRun implements Disposable {
   readonly #bounds: RunBounds;
   readonly #compare: (one: Row, other: Row) => number;
   readonly #rows: sortedBTree.default<Row, undefined>;
-  /** The first dropped row. Rows that sort after it must be dropped too, even if they'd fit. */
+  /** The first row that didn't fit in this sort pass. Rows that sort after it are dropped too. */
   #before: Row | undefined;
   #bytes = 0;
   #reservedBytes = 0;
@@ -326,7 +326,7 @@ function compareBy(target: SortOrder["target"], one: Row, other: Row): number {
   return one.metadata[target] - other.metadata[target];
 }
 
-/** Decrypts a row's value once for all comparisons. The row then holds its value twice. */
+/** Returns a row that caches its decrypted value, and counts both copies in its size. */
 function decrypted(row: Row): Row {
   const value = row.value();
   return { ...row, value: () => value, valueBytes: row.valueBytes + value.length };

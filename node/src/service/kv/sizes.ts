@@ -9,7 +9,7 @@ export function checkKey(key: Uint8Array, limits: LimitsConfig): void {
   checkLength(key, limits.keyBytesMax);
 }
 
-/** How much longer than a key a range bound may be. Clients append bytes to keys to get bounds. */
+/** How many bytes a range bound may exceed the key size limit by, as clients append to keys. */
 const BOUND_SUFFIX_BYTES_MAX = 256;
 
 /** Checks the length of a range bound or prefix. @throws ApiError KEY_TOO_LARGE */
@@ -37,7 +37,7 @@ function checkLength(key: Uint8Array, keyBytesMax: number): void {
   );
 }
 
-/** @throws ApiError VALUE_TOO_LARGE */
+/** Checks a value against the size limit. @throws ApiError VALUE_TOO_LARGE */
 export function checkValue(value: Uint8Array, { valueBytesMax }: LimitsConfig): void {
   if (value.length <= valueBytesMax) return;
   throw new ApiError(

@@ -61,7 +61,7 @@ export function permissionsForTransaction(transaction: ClientTransaction): reado
 
 /** Maximum comparisons and operations in total, unless `limits.batchOperationsMax` is higher. */
 const PARTS_MAX = 10_000;
-/** Nested parts cost more to check, so they count once more for every four levels of depth. */
+/** A nested operation counts once more toward a transaction's limit per this many levels. */
 const LEVELS_PER_PART = 4;
 /** Maximum product of a transaction's write count and range operation count, to bound its work. */
 const RANGE_WRITE_PAIRS_MAX = 65_536;
@@ -83,7 +83,7 @@ export function checkTransaction(transaction: ClientTransaction, limits: LimitsC
   return parts;
 }
 
-/** @throws ApiError BATCH_TOO_LARGE */
+/** Limits a transaction's writes times its range operations. @throws ApiError BATCH_TOO_LARGE */
 function checkPairs(transaction: ClientTransaction): void {
   const operations = allOperations(transaction);
   const writes = operations.filter(({ type }) => type === "put" || type === "delete").length;
@@ -114,7 +114,7 @@ export function checkOverlaps(transaction: ClientTransaction): void {
   }
 }
 
-/** @throws ApiError BATCH_TOO_LARGE */
+/** Counts a transaction's comparisons and operations. @throws ApiError BATCH_TOO_LARGE */
 function countParts({ comparisons, success, failure }: ClientTransaction, depth: number): number {
   if (depth > TRANSACTION_DEPTH_MAX) {
     throw new ApiError(

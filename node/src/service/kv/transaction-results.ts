@@ -29,7 +29,7 @@ export interface Outcome<Result> {
   readonly results: readonly Result[];
 }
 
-/** The result of an operation whose keys are yet to be read. `previous` is null by default. */
+/** The result of a transaction's operation, whose keys are read only when they're needed. */
 export type LazyResult =
   | { readonly type: "put"; readonly previous: Selection | null }
   | { readonly type: "delete"; readonly deleted: number; readonly previous: Selection | null }
@@ -64,13 +64,13 @@ export class Evaluation {
   readonly compared: Map<ValueComparison, ComparedValues> = new Map();
   readonly #endsAtMs: number;
 
-  /** @param endsAtMs deadline for long scans, in the clock of `performance.now` */
+  /** Creates a transaction evaluator. @param endsAtMs scan deadline, as `performance.now()` */
   constructor(view: ReadView, endsAtMs: number) {
     this.view = view;
     this.#endsAtMs = endsAtMs;
   }
 
-  /** @param succeeded the result of the outermost comparisons, if it's known from the commit */
+  /** Finds the operations that run. `succeeded` is the top-level comparison result, if known. */
   async pathOf(transaction: ClientTransaction, succeeded?: boolean): Promise<Path> {
     const holds = succeeded ?? (await this.#allHold(transaction.comparisons));
     const results: Step[] = [];
@@ -82,7 +82,7 @@ export class Evaluation {
     return { succeeded: holds, results };
   }
 
-  /** Compares values, and notes what the state machine needs to check that they're unchanged. */
+  /** Evaluates a value comparison, and records what it read so that the commit can verify it. */
   async compareValues(comparison: ValueComparison): Promise<boolean> {
     const { range, operator, operand } = comparison;
     let [keys, holds] = [0, true];
@@ -116,7 +116,7 @@ export class Evaluation {
           const keys = new Selection(this.view, step, written.overlapping(step.range));
           return { type: step.type, keys };
         }
-        // If the transaction committed, its read may use history that was compacted but is kept.
+        // A committed transaction's read may use compacted history that is still on disk.
         const past = await this.#viewAt(step.revision, changes === null ? "visible" : "retained");
         return { type: step.type, keys: new Selection(past, step) };
       }
@@ -130,7 +130,7 @@ export class Evaluation {
         return { type: step.type, previous };
       }
       const parts = written.delete(range) ?? [];
-      // The last delete's key count needs no scan: subtract the other writes from the total.
+      // Derive the last delete's key count from the total changes, which avoids a scan.
       const isKnown = changes !== null && (step === lastDelete || deletedLeft === 0);
       const deleted = isKnown ? deletedLeft : await this.#count(parts);
       deletedLeft -= deleted;
@@ -197,7 +197,7 @@ export class Collector implements Disposable {
   #bytes = 0;
   #heldBytes = 0;
 
-  /** @param mayOverdraw whether reads succeed even if the budget has no memory for them */
+  /** Creates a collector of read results. With `mayOverdraw`, it may exceed the memory budget. */
   constructor(view: ReadView, mayOverdraw: boolean) {
     this.#view = view;
     this.#mayOverdraw = mayOverdraw;

@@ -198,7 +198,7 @@ test("comparisons of nested transactions are made before anything changes", asyn
   assert.ok(inner?.type === "transaction" && inner.succeeded);
 });
 
-test("a transaction sees what was written while it waited for the log", async () => {
+test("a transaction's reads include writes that were committed while it waited to be appended to the Raft log", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   await store.run({ success: [put("n", "1"), put("a/1", "x")] });
@@ -300,7 +300,7 @@ test("a written value counts against the size limit each time the transaction re
   assert.equal(revision, 1, "the one before has changed nothing");
 });
 
-test("an undecryptable value fails a comparison, or fails the response after the commit", async () => {
+test("an undecryptable value fails a transaction before its commit if it's compared, and after it if it's returned", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   const condition = { type: "none" } as const;
@@ -334,7 +334,7 @@ async function contend(
   return await running;
 }
 
-test("contended transactions take one log entry each, and see the state at their commit", async () => {
+test("concurrent transactions on the same keys each take one log entry, and read the data as of their own commit", async () => {
   await using store = await open();
   const contenders = Array.from({ length: 100 }, (_, n) => ({
     comparisons: [version(`q/${n}`, "=", 0)],
@@ -350,7 +350,7 @@ test("contended transactions take one log entry each, and see the state at their
   }
 });
 
-test("replicas don't read ranges that only a transaction's response needs", async (t) => {
+test("a range read that only feeds a transaction's response isn't included in the replicated command", async (t) => {
   await using store = await open();
   const propose = t.mock.method(store.api.node.memory, "propose");
   const { results } = await store.run({ success: [put("q/1", ""), read(under("q"))] });
@@ -361,7 +361,7 @@ test("replicas don't read ranges that only a transaction's response needs", asyn
   );
 });
 
-test("transactions that compare the same value are queued, and only the winner writes an entry", async () => {
+test("of many concurrent compare-and-swaps on one value, only the one that succeeds writes a Raft log entry", async () => {
   await using store = await open();
   const { memory } = store.api.node;
   await store.run({ success: [put("k", "old")] });
@@ -417,7 +417,7 @@ test("a committed transaction gets its response even after its deadline", async 
   t.mock.method(performance, "now", () => now() + skippedMs);
   const commit = Promise.withResolvers<void>();
   memory.gate = commit.promise;
-  // One response will wait for its turn to read a page, and the other three for memory.
+  // Start four transactions. One's response will wait to read a page, and three for memory.
   const running = [1, 2, 3, 4].map((n) =>
     store.run({ success: [put(`q/${n}`, ""), read(one("large")), read(under("q"))] }),
   );
@@ -456,7 +456,7 @@ test("lists are served while transactions wait for the cluster", async () => {
   await Promise.all(waiting);
 });
 
-test("committed transactions are queued if there is no memory for their reads", async () => {
+test("committed transactions wait their turn to read their results if the memory budget can't hold all of them", async () => {
   await using store = await open("--limits.memoryBudgetBytes=4194304");
   await store.run({ success: [put("large", "x".repeat(1_000_000))] });
   let [held, heldMax] = [0, 0];
@@ -491,7 +491,7 @@ test("a committed transaction isn't reported as rejected if its response lacks m
   await using store = await open("--limits.memoryBudgetBytes=4194304");
   const large = "x".repeat(700_000);
   await store.run({ success: [put("a", large), put("b", large)] });
-  // Build both responses before either is sent.
+  // Hold the first transaction's response until the second one's has been built too.
   const areMade = Promise.withResolvers<void>();
   let pieces = 0;
   t.mock.method(store.service.scheduler.bodies, "run", async (make: () => unknown) => {
@@ -550,7 +550,7 @@ test("the operations of transactions and batches count against the memory budget
   }
 });
 
-test("an existing value that a put keeps counts against the memory budget until it's written", async (t) => {
+test("if a put keeps the key's current value, that value counts against the memory budget until the put is done", async (t) => {
   await using store = await open();
   await store.run({ success: [put("a", "x".repeat(100_000))] });
   const { memory } = store.api.node;
@@ -565,7 +565,7 @@ test("an existing value that a put keeps counts against the memory budget until 
   assert.equal(store.service.memory.uploads.bytes, 0);
 });
 
-test("a transaction can't have both many writes and many operations on ranges", async () => {
+test("a transaction with 256 writes is rejected as too large if the same branch has over 256 range reads", async () => {
   await using store = await open("--limits.batchOperationsMax=2000");
   const writes = Array.from({ length: 256 }, (_, at) => remove(one(`a/${at}`)));
   const reads = (length: number) => Array.from({ length }, () => read(under("a")));

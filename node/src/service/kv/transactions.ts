@@ -116,7 +116,7 @@ export interface TransactionsPorts extends ReadPorts {
 
 /** How the results of a transaction become a response. */
 interface Responder<T> {
-  /** Whether the responder reads all results into memory, which limits their size. */
+  /** Whether `respond` reads all results into memory, in which case their size is limited. */
   readonly collects: boolean;
   respond(result: TransactionResult<LazyResult>, collector: Collector): Promise<T>;
   /** Builds the response for results that contain no keys to read, such as plain puts. */
@@ -125,20 +125,20 @@ interface Responder<T> {
 
 type Decision = Extract<CommandResult, { readonly type: "transaction" }>;
 
-/** An authorized request. */
+/** An authorized transaction request: its caller, replica and deadline. */
 interface Call {
   readonly caller: Caller;
   readonly replica: ReplicaPort;
-  /** Deadline, in the clock of `performance.now`. */
+  /** The transaction's deadline, as a `performance.now()` time. */
   readonly endsAtMs: number;
 }
 
 /** A transaction that can write. */
 interface Write extends Call {
   readonly request: ClientTransaction;
-  /** Returns the put, or an operation that fails when run if the put's lease can't be used. */
+  /** Checks a put's lease. If it's unusable, returns an operation that fails instead of the put. */
   readonly authorize: (put: TransactionPut) => TransactionOperation;
-  /** Whether the results could be too large for the response. */
+  /** Whether the transaction's results might exceed the size limit of a response. */
   readonly mayOverflow: boolean;
 }
 
@@ -148,16 +148,16 @@ type Plan =
   /** The transaction writes nothing, judging by this node's state, which may be stale. */
   | { readonly type: "readOnly"; readonly revision: Revision; readonly succeeded: boolean }
   | { readonly type: "tooLarge"; readonly error: ApiError }
-  /** The transaction depends on a quota, so this node must catch up before planning it. */
+  /** The transaction affects a quota, so this node needs a read barrier before it plans it. */
   | { readonly type: "catchUp" };
 
 const PUT = { type: "put", previous: null } as const;
 const NONE_DENIED: ReadonlyMap<bigint, ApiError> = new Map();
 const NONE_COMPARED: ReadonlyMap<ValueComparison, ComparedValues> = new Map();
-/** Maximum puts in a transaction's fast path, which encrypts at once and reserves no memory. */
+/** Maximum puts in a transaction that is encrypted at once, without reserving memory. */
 const UNREAD_PUTS_MAX = 128;
 const BACKOFF_MS_MAX = 50;
-/** Memory of a comparison or an operation while it runs. It can be far smaller on the wire. */
+/** Estimated memory of one comparison or operation of a running transaction. */
 const PART_BYTES = 1024;
 /** A transaction with up to this many comparisons and operations needs no memory reservation. */
 const UNRESERVED_PARTS_MAX = 8;
@@ -178,7 +178,7 @@ export class Transactions {
   readonly #gate: Gate;
   readonly #ports: TransactionsPorts;
   readonly #queues = new KeyQueues();
-  /** Transactions that don't fit in the memory budget run here, one at a time. */
+  /** Makes transactions that don't fit in the memory budget run one at a time. */
   readonly #overflow = new Semaphore(1);
 
   constructor(gate: Gate, ports: TransactionsPorts) {
@@ -209,8 +209,8 @@ export class Transactions {
   }
 
   /**
-   * Runs a transaction and lets `format` stream the result's keys, so they can have any size.
-   * `format` may be called again if it throws OVERLOADED. As in etcd, no key has to be named.
+   * Runs a transaction and passes its result to `format`, which reads the keys as it sends them.
+   * `format` may be called again if it throws OVERLOADED. As in etcd, the request may be empty.
    */
   runLazily<T>(
     caller: Caller,
@@ -278,8 +278,8 @@ export class Transactions {
   }
 
   /**
-   * Proposes a short transaction that doesn't depend on this node's state, as all of Kubernetes'
-   * transactions are. Returns null for any other transaction, which `#commit` then plans.
+   * Proposes a short transaction directly if it needs no local reads first, like all of
+   * Kubernetes'. Returns null for any other transaction, which `#commit` then prepares.
    */
   #proposeUnread(call: Write, puts: readonly TransactionPut[]): Promise<Proposed> | null {
     const { sealer, quotas, writer, tasks } = this.#ports;
@@ -296,7 +296,7 @@ export class Transactions {
     return writer.propose(call.replica, timed(call), command);
   }
 
-  /** @throws ApiError RANGE_TOO_LARGE */
+  /** Converts a client's transaction to a Raft command. @throws ApiError RANGE_TOO_LARGE */
   #toCommand(
     request: ClientTransaction,
     compared: ReadonlyMap<ValueComparison, ComparedValues>,
@@ -323,7 +323,7 @@ export class Transactions {
   }
 
   async #commit(call: Write): Promise<Proposed> {
-    // Queue per client. In a shared queue, any reader of a key could delay the key's writers.
+    // Queue conflicting transactions per client, so a mere reader can't delay others' writes.
     const { identity } = call.caller;
     const client = identity === null ? "" : clientKey(identity);
     const compared = allComparisons(call.request).flatMap(({ target, range }) =>
@@ -335,7 +335,7 @@ export class Transactions {
       const outcome = await (compared.length === 0
         ? attempt()
         : this.#queues.run(compared, deadlineMs, attempt));
-      // Outcomes that write no key can't conflict, so they're handled outside the per-key queue.
+      // A transaction that writes nothing can't conflict, so finish it outside the per-key queue.
       if ("result" in outcome) return outcome;
       if (isCurrent && outcome.type === "readOnly")
         return await this.#recordReadOnly(call, outcome);
@@ -348,7 +348,7 @@ export class Transactions {
   /** Proposes until an entry doesn't conflict. Returns the plan if there is nothing to propose. */
   async #attempt(call: Write, wasCurrent: boolean): Promise<Proposed | Plan> {
     for (let conflicts = 0; ; conflicts += 1) {
-      // After a conflict, this node is up to date, because it has just applied its own entry.
+      // A retry after a conflict needs no read barrier: this node has just applied its own entry.
       const isCurrent = wasCurrent || conflicts > 0;
       const plan = await this.#evaluate(call, null, (evaluation, collector) =>
         this.#plan(call, { evaluation, collector }, isCurrent),
@@ -410,7 +410,7 @@ export class Transactions {
       return { type: "readOnly", revision, succeeded: path.succeeded };
     }
     if (!isNearQuota) return { type: "propose", command };
-    // Only the expected branches' puts were checked against the quota, so allow no other put.
+    // Near the quota, allow only the puts that were checked against it: the expected branches'.
     const counted = new Set(leaves);
     const expectedDeletes = await deletesOf(path, evaluation.view);
     return {
@@ -419,7 +419,7 @@ export class Transactions {
     };
   }
 
-  /** Encrypts the values of puts. @throws ApiError as `Collector.hold` for the values they keep */
+  /** Encrypts the values of a transaction's puts. @throws ApiError if kept values don't fit */
   async #seal(
     puts: readonly TransactionPut[],
     view: ReadView,
@@ -457,7 +457,7 @@ export class Transactions {
     return await this.#ports.writer.propose(call.replica, timed(call), command);
   }
 
-  /** Stores a RANGE_TOO_LARGE rejection, or returns the result of an earlier attempt if any. */
+  /** Commits a RANGE_TOO_LARGE rejection for retries, or returns an earlier attempt's result. */
   async #recordTooLarge(call: Call, error: ApiError): Promise<Proposed> {
     const result = await this.#ports.writer.reject(call.replica, timed(call), "RANGE_TOO_LARGE");
     if (result === null) throw error;
@@ -470,8 +470,8 @@ export class Transactions {
     responder: Responder<T>,
   ): Promise<T> {
     const { revision, succeeded, changes } = decision;
-    // A committed transaction's response has no deadline, because a lock client that got an error
-    // would leave its key in the lock's queue. Admission limits how many transactions wait here.
+    // Build a committed transaction's response without a deadline: after an error, a lock client
+    // would leave its key in the lock's queue. Request limits bound how many can wait here.
     const endsAtMs = Number.POSITIVE_INFINITY;
     const before = toRevision(changes > 0 ? revision - 1 : revision);
     const respond = async (evaluation: Evaluation, collector: Collector): Promise<T> => {
@@ -585,7 +585,7 @@ function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {
   return items.reduce((sum, { key }) => sum + KEY_OVERHEAD_BYTES + key.length, 0);
 }
 
-/** Converts an error after the commit, so that it doesn't suggest that nothing has changed. */
+/** Converts an error from building a committed transaction's response, to show it took effect. */
 function responseError(
   cause: unknown,
   { revision, changes }: Decision,

@@ -20,7 +20,7 @@ import { checkKey, checkKeyLength, checkValue } from "./sizes.ts";
 
 type WriteType = "put" | "delete" | "deleteRange" | "batch" | "compact";
 
-/** A command with its values as the client sent them. */
+/** A client's write command, before its values are encrypted. */
 export type Write = Extract<Command, { readonly type: WriteType }>;
 
 interface ResultTypes {
@@ -128,7 +128,7 @@ export function checkSizes(write: Write, limits: LimitsConfig): void {
   }
 }
 
-/** @throws ApiError BATCH_TOO_LARGE */
+/** Checks the number of operations in a batch. @throws ApiError BATCH_TOO_LARGE */
 export function checkBatchLength(operations: number, { batchOperationsMax }: LimitsConfig): void {
   if (operations <= batchOperationsMax) return;
   throw batchTooLarge(batchOperationsMax);

@@ -135,7 +135,7 @@ export class Leases {
   ): Promise<CommandResult> {
     const code = error instanceof ApiError ? error.code : null;
     if (code !== "TOO_MANY_LEASES" && code !== "LIMIT_REACHED") throw error;
-    // Record no LIMIT_REACHED, as a retry may succeed. Proposing CONFLICT only does the lookup.
+    // Look up the earlier attempt without storing LIMIT_REACHED, since a retry may succeed.
     const remembered = code === "TOO_MANY_LEASES" ? code : "CONFLICT";
     const earlier = await this.#writer.reject(replica, caller, remembered);
     if (earlier === null) throw error;
@@ -326,7 +326,7 @@ export class Leases {
 
   /**
    * Returns the leases that the caller can't use, with their errors: LEASE_NOT_FOUND or FORBIDDEN.
-   * @param unchecked gets the leases whose keys are on a shard that is down. Else they throw.
+   * @param unchecked collects leases that can't be checked as a shard is down. If omitted, throws.
    * @throws ReplicaError
    */
   async findDenied(
@@ -337,7 +337,7 @@ export class Leases {
     const denied = new Map<bigint, ApiError>();
     if (uses.length === 0) return denied;
     const replica = this.#gate.authorizeLeases(caller);
-    // Catch up first, or the check could miss a lease's keys or see an old lease with its ID.
+    // Pass a read barrier, so that the permission check sees the current leases and their keys.
     await replica.readBarrier(caller.deadlineMs);
     const writable = this.#prefixes(caller, "write");
     const byLease = Map.groupBy(uses, ({ lease }) => lease);
@@ -361,14 +361,14 @@ export class Leases {
     return denied;
   }
 
-  /** @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */
+  /** Checks that the caller may use the lease. @throws ApiError LEASE_NOT_FOUND, FORBIDDEN */
   async #authorize(caller: Caller, lease: bigint): Promise<ReplicaPort> {
     const [error] = (await this.findDenied(caller, [{ lease }])).values();
     if (error !== undefined) throw error;
     return this.#gate.authorizeLeases(caller);
   }
 
-  /** Builds a revocation that rechecks the keys, since one may be attached before it commits. */
+  /** Builds a lease revocation that rechecks write access on apply, as keys may be added first. */
   #revocation(caller: Caller, lease: bigint): Command {
     const { hasAllKeys, prefixes } = this.#prefixes(caller, "write");
     return { type: "revokeLease", lease, ...(hasAllKeys ? {} : { prefixes }) };
@@ -388,7 +388,7 @@ export class Leases {
   }
 }
 
-/** Returns the client to charge for a lease query. All without permissions count as one. */
+/** Returns whose limits a lease query counts against. Clients without permissions share one. */
 function ownerOf({ identity, call }: Caller): Caller["identity"] {
   return call === undefined ? identity : call.owner;
 }

@@ -155,7 +155,7 @@ test("a late cleanup of a failed lock call doesn't take the lock from the client
   assert.equal(store.state.keys, 1);
 });
 
-test("a retried lock call queues again if the first call's key is removed first", async () => {
+test("a retried lock call recreates its waiter key if the canceled first call has deleted that key", async () => {
   await using store = await Store.open();
   await store.lock(10n);
   const left = new AbortController();

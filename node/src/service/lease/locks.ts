@@ -77,7 +77,7 @@ const REMOVAL_RETRY_MS = 250;
 const REMOVAL_MS_MAX = 30 * 60_000;
 /** Maximum pending removals of lock keys. Beyond it, keys stay until their leases end. */
 export const REMOVALS_MAX = 10_000;
-/** A client may have this many lock key removals pending per free slot: at most 4/5 of all. */
+/** One client's pending lock key deletions are limited to four per free slot, or 4/5 of all. */
 const REMOVALS_PER_FREE_SLOT = 4;
 const TEMPORARY: ReadonlySet<string> = new Set([
   "NO_LEADER",
@@ -187,7 +187,7 @@ export class Locks {
         await this.#persist(caller, () => this.#remove(caller, joined));
         throw error;
       }
-      // The lock key is gone. If an earlier, failed call of this client owned it, queue again.
+      // The lock key was deleted. Fail, unless it came from an earlier, failed attempt: then retry.
       if (!joined.isRepeated) {
         throw new ApiError("LEASE_NOT_FOUND", "the contender's key was deleted while it waited");
       }
@@ -230,7 +230,7 @@ export class Locks {
     for (;;) {
       waiter.signal.throwIfAborted();
       const seen: { exists: boolean; before: QueueEntry | null } = { exists: false, before: null };
-      // Scan locally: this node has applied the waiter's key, and so all keys ahead of it.
+      // A stale read is enough: this node has applied the waiter's lock key and all older ones.
       const reading = { name, revision: null, stale: { maxAgeMs: null } };
       const revision = await this.#scan(waiter.caller(), reading, (row) => {
         const created = row.metadata.createRevision;
@@ -266,7 +266,7 @@ export class Locks {
       await this.#run({ ...caller, idempotency: removalOf(joined) }, removal);
       return;
     }
-    // Keep the key if it heads the queue: an earlier call may have granted the client the lock.
+    // Don't delete the key if it holds the lock, as an earlier call may have told the client so.
     const operand = joined.createRevision - 1;
     await this.#run(caller, {
       comparisons: [
@@ -298,7 +298,7 @@ export class Locks {
     const isRetried = (error: unknown): boolean =>
       (error instanceof ApiError || error instanceof ReplicaError) && TEMPORARY.has(error.code);
     const repeat = async (): Promise<void> => {
-      // After an error that can't be retried, the key stays until its lease ends.
+      // Retry deleting the waiter's key. If that fails for good, it stays until its lease ends.
       while ((await removal().then(() => false, isRetried)) && performance.now() < endsAtMs) {
         await sleep(REMOVAL_RETRY_MS, undefined, { ref: false });
       }
@@ -315,7 +315,7 @@ export class Locks {
     else this.#removalsByClient.set(client, own);
   }
 
-  /** Returns the replica that has a contender's key, and thus its writes' idempotency records. */
+  /** Returns the replica that stores a lock waiter's key, and its writes' idempotency records. */
   #ownerOf(caller: Caller, key: Uint8Array): ReplicaPort {
     return this.#gate.authorize(caller, [{ verb: "write", ranges: [{ start: key, end: null }] }]);
   }
@@ -346,7 +346,7 @@ export class Locks {
     }
   }
 
-  /** @throws the signal's reason when the client has left */
+  /** Yields a watch's changes. @throws the signal's reason if the client disconnects */
   async *#changes({ caller, signal }: Waiter, request: WatchRequest): AsyncGenerator<Change, void> {
     const watch = await this.#ports.watches.open(caller(), request);
     const close = (): void => watch.close();

@@ -1,9 +1,9 @@
-/** What a lease stores about its creator, in `Lease.owner`. Pure. */
+/** Encodes and decodes `Lease.owner`: the creator's name and the prefixes it could write. */
 import { hash } from "node:crypto";
 import { creatorOf, withCreator } from "../../kv/index.ts";
 import { PrefixSet } from "./prefix-set.ts";
 
-/** Separates a lease creator's prefixes from its name. Prefixes are Latin-1, so can't have it. */
+/** Separates the prefixes from the name in a lease's owner string. No Latin-1 prefix has it. */
 const SEPARATOR = "\u241e";
 const NAME_CHARS_MAX = 200;
 

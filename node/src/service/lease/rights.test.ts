@@ -30,7 +30,7 @@ function clientOf(api: TestApi, prefixes: readonly string[], verbs: Verb[] = ["r
   };
 }
 
-test("identities that may write the same keys share a lease", async () => {
+test("a client can use, renew and revoke another client's lease if it may write all of the lease's keys", async () => {
   await using api = await makeApi();
   await clientOf(api, ["app/"]).grant();
   const other = clientOf(api, ["app/jobs/", "other/"]);
@@ -62,7 +62,7 @@ test("a client can't use an imported lease that has a key outside the client's p
   }
 });
 
-test("a client can't block the lease creator's renewals by attaching a key of its own", async () => {
+test("a client can't attach a key that the lease's creator may not write, which would block the creator's renewals", async () => {
   await using api = await makeApi();
   const creator = clientOf(api, ["a/", "shared/"]);
   await creator.grant();
@@ -104,7 +104,7 @@ test("authorizing a renewal reads only two of the lease's thousand keys", async 
   );
 });
 
-test("any identity reads a lease, and sees only the keys and leases that it may read", async () => {
+test("any authenticated client can look up a lease, but sees only the attached keys and listed leases that it may read", async () => {
   await using api = await makeApi();
   const admin = clientOf(api, [""]);
   for (const id of [6n, lease, 8n, 9n]) await admin.grant(id);
@@ -118,7 +118,7 @@ test("any identity reads a lease, and sees only the keys and leases that it may 
   assert.deepEqual(await clientOf(api, [""], ["admin"]).list(2), [6n, lease]);
 });
 
-test("a lease creator's encoded prefixes are limited in size and cover all original keys", () => {
+test("a long list of key prefixes is shortened to a size limit when encoded, and still covers all original keys", () => {
   const long = Array.from({ length: 256 }, (_, at) => `é/${at}/${"x".repeat(2000)}`);
   const set = PrefixSet.of([...long, "a\0"].map((prefix) => Buffer.from(prefix)));
   assert.ok(set.encode().length <= ENCODED_CHARS_MAX);

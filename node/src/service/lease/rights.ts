@@ -11,18 +11,18 @@ import type { LeaseRow, ReplicaPort } from "../../replica/index.ts";
 import { decodeOwner } from "./owner.ts";
 import type { PrefixSet } from "./prefix-set.ts";
 
-/** A lease that a request uses, and the key that it attaches, if any. */
+/** A lease that a request uses, and the key that the request attaches to it, if any. */
 export interface LeaseUse {
   readonly lease: bigint;
   readonly key?: Uint8Array;
 }
 
-/** Keys read at a time. Reading two means that a lease with one key needs only one read. */
+/** How many of a lease's keys to read at once. With two, a one-key lease takes one read. */
 const KEYS_PER_SEEK = 2;
 
 /**
- * Reports whether all keys of a lease are in `prefixes`. It skips from prefix to prefix, so its
- * cost doesn't depend on the number of keys.
+ * Reports whether a lease has no keys, only keys under `prefixes`, or some key outside them. It
+ * skips from prefix to prefix, so its cost doesn't depend on the number of keys.
  */
 export async function locateKeys(
   replica: ReplicaPort,
@@ -58,7 +58,7 @@ export async function findDenial(
   const { writable, attached } = use;
   if (writable.hasAllKeys) return null;
   const creator = decodeOwner(lease.owner).writable;
-  // With shards, first check the lease's recorded key range, which works if shards are down.
+  // Allow it if the caller may write the lease's whole key range. That needs no other shard.
   if (use.isSharded && isSpanInside(lease, writable) && writable.covers(creator)) return null;
   const keys = await locateKeys(replica, lease.id, writable);
   if (keys === "outside") return NEEDS_ALL_KEYS;

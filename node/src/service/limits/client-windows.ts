@@ -6,9 +6,9 @@ import { ApiError, toApiError } from "../api-error.ts";
 import type { Identity } from "../authorization.ts";
 import { clientKey } from "./clients.ts";
 
-/** How long a task still counts against its client's limit after an unknown outcome. */
+/** How long a write of unknown outcome keeps counting against its client's share of the queue. */
 export const UNKNOWN_MS = 1000;
-/** A client may queue this multiple of the free queue space, so one alone gets four fifths. */
+/** A client may queue up to four times the free queue space, so at most 4/5 of the queue. */
 const WAITING_PER_FREE_UNIT = 4;
 
 /** The size limits of client windows. All sizes use the same unit. */
@@ -80,7 +80,7 @@ export class ClientWindows {
     return runningSize === 0 || runningSize + size <= this.#limits.windowSize;
   }
 
-  /** Waits until the task fits in the window, and returns the time until its deadline. */
+  /** Waits until the client's running tasks leave room for this one. Returns the time left. */
   #wait(window: Window, { size, deadlineMs }: WindowUse): Promise<number> {
     const { name, overheadSize, waitingSizeMax } = this.#limits;
     if (window.waitingSize >= WAITING_PER_FREE_UNIT * (waitingSizeMax - this.#waitingSize)) {

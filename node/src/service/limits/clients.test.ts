@@ -150,7 +150,7 @@ function granting(grant: () => Promise<bigint>) {
   return { id: 7n, grant };
 }
 
-test("a lease grant with an unknown outcome counts until a check finds no such lease", async (t) => {
+test("a timed-out lease grant counts against the client's lease limit until the lease is found not to exist", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { clients, clock } = makeClients();
   const holder = identityOf("holder", { leases: 1 });
@@ -182,7 +182,7 @@ test("a client at its lease limit can create a lease right after revoking one", 
   }
 });
 
-test("ended leases are dropped from tracking long before a high lease limit is reached", async () => {
+test("a client's ended leases are forgotten regularly, even if its lease limit is too high to ever be reached", async () => {
   const { clients, clock } = makeClients();
   const holder = identityOf("holder", { leases: 1_000_000_000 });
   let looks = 0;
@@ -209,7 +209,7 @@ test("a policy change applies to a client's limits from its next request", () =>
   clients.openWatch(identityOf("a"));
 });
 
-test("a flood of clients without limits leaves request slots for others", () => {
+test("a flooding client that has no limits of its own can't take all of the node's request slots", () => {
   const { clients } = makeClients(1000);
   const fill = (identity: Identity): number => {
     for (let count = 0; ; count += 1) {
@@ -246,7 +246,7 @@ test("the streams of a client share its rate, however many there are", async (t)
   }
 });
 
-test("a small response doesn't wait behind a large one, but small ones are limited too", (t) => {
+test("a client's byte rate limit lets small responses overtake a large one, but only up to a limited amount", (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const { clients } = makeClients();
   const client = clients.enter(identityOf("streams", { bytesPerSecond: 1000 }), false);
@@ -299,7 +299,7 @@ test("rejections are counted by limit, and logged with their client a few times 
   assert.deepEqual(lines[0], about);
 });
 
-test("rejections of a flood are delayed, a limited number at a time", async () => {
+test("error responses to a flooding client are delayed, but only a limited number of them wait at a time", async () => {
   const { clients } = makeClients();
   const delayOf = (subject: string): Promise<number> | undefined => {
     try {
@@ -319,7 +319,7 @@ test("rejections of a flood are delayed, a limited number at a time", async () =
   assert.notEqual(delayOf("flood"), undefined);
 });
 
-test("a request that is already in flight is rejected without a delay", () => {
+test("a watch beyond a client's watch limit is rejected without the delay that throttles other rejections", () => {
   const { clients } = makeClients();
   const watch = () => clients.openWatch(identityOf("a", { watches: 1 }));
   watch();

@@ -22,8 +22,8 @@ export const CLIENTS_MAX = 16_384;
 /** A client's burst size is the amount that its rate limit allows in this time. */
 const BURST_MS = 1000;
 /**
- * Messages up to this size, such as the responses to lease renewals, wait only for each other.
- * Behind a large watch event, the lease could expire.
+ * Messages up to this size, such as responses to lease renewals, don't queue behind larger ones.
+ * Otherwise, a lease could expire while a large watch event is being sent.
  */
 const SMALL_MESSAGE_BYTES = 128;
 /**
@@ -39,12 +39,12 @@ export const REJECTIONS_PER_SECOND = 25;
 /** Maximum number of delayed rejections for all clients. Further ones are sent at once. */
 export const DELAYED_REJECTIONS_MAX = 1024;
 const LEASES_CHECK_MS = 1000;
-/** Leases checked per event loop turn. Each check reads the store, so this takes a few ms. */
+/** How many of a client's leases are checked for expiry per event loop turn, in a few ms. */
 const LEASES_PER_TURN = 100;
-/** Expiry checks of a client's leases start at this many leases, or at its limit if lower. */
+/** Once a client has this many tracked leases, or reaches its limit, expired ones are dropped. */
 const LEASES_CHECKED_MIN = 1024;
 const LINES_MAX = 10;
-/** Maximum name length, so that a response to another member stays below its 1 MiB limit. */
+/** Maximum length of a client's name in a usage report, which must stay below 1 MiB. */
 const NAME_CHARS_MAX = 256;
 
 const noLimits: ClientLimits = {};
@@ -62,16 +62,16 @@ export interface ClientUsage {
   readonly leases: Set<bigint>;
   /** The number of leases that are being created. */
   grants: number;
-  /** When `leases` was last checked for expired leases. */
+  /** When this client's tracked leases were last checked for expiry. */
   leasesCheckedMs: number;
-  /** Ended leases are dropped from tracking at this count, even below the client's limit. */
+  /** When the client has this many tracked leases, those that have ended are forgotten. */
   leasesCheckedFrom: number;
   readonly requestRate: Rate;
   readonly byteRate: Rate;
   readonly smallMessageRate: Rate;
   /** This client's own queue in the scheduler that shares the node's time between clients. */
   readonly lane: Lane;
-  /** Paces rejections: the time by which all so far would be sent at the allowed rate. */
+  /** Rate-limits this client's error responses: the time when the last queued one is due. */
   rejectionsEndMs: number;
   /** Totals of requests, bytes and rejections since the client was first seen. */
   requestsServed: number;
@@ -259,7 +259,7 @@ export class Clients {
     this.#requests += change;
   }
 
-  /** @throws ApiError OVERLOADED if the remaining slots are kept for other clients */
+  /** Rejects a client that has too many of the request slots. @throws ApiError OVERLOADED */
   #checkShare({ requests }: ClientUsage): void {
     const { requestsInFlightMax } = this.#ports;
     if (requests < REQUESTS_PER_FREE_SLOT * (requestsInFlightMax - this.#requests)) return;
@@ -278,13 +278,13 @@ export class Clients {
       this.#ports.log.info(about, "a client has reached its limit");
     }
     const detail = `${subject} may use ${client.limits[name]} ${limitWords[name]} on each node`;
-    // Reject watches and leases at once: a delay would tie up one of the client's request slots.
+    // Don't delay a rejection for too many watches or leases: that would tie up a request slot.
     const delay = name === "watches" || name === "leases" ? {} : this.#delayRejection(client);
     const extras = { ...(waitMs === undefined ? {} : { waitMs }), ...delay };
     return new ApiError("LIMIT_REACHED", detail, extras);
   }
 
-  /** Delays the error response of a client that is rejected too often, by at most a second. */
+  /** Returns a delay, of up to a second, for the error response to an often-rejected client. */
   #delayRejection(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
     const nowMs = this.#ports.nowMs();
     const endMs = Math.max(client.rejectionsEndMs, nowMs) + 1000 / REJECTIONS_PER_SECOND;
@@ -336,12 +336,12 @@ export class Clients {
       }
       if (this.#known.size <= CLIENTS_MAX / 2) break;
     }
-    // Evict next when the count has doubled, because the remaining clients are all active.
+    // The clients left are active, so wait until their number doubles before evicting again.
     this.#forgetAt = Math.max(CLIENTS_MAX, 2 * this.#known.size);
   }
 }
 
-/** Counts a lease grant of unknown outcome against the limit until it can be looked up. */
+/** Counts a lease grant of unknown outcome against its client's lease limit until it's known. */
 function countLater(client: ClientUsage, lease: bigint): void {
   client.grants += 1;
   setTimeout(() => {

@@ -55,7 +55,7 @@ test("anonymous connections never displace authenticated ones, and stay limited"
   assert.deepEqual(closed(sockets), [2, 3]);
 });
 
-test("an authenticated connection displaces an idle one of the most connected client", () => {
+test("at the connection limit, a new authenticated connection closes an idle one of the client that has the most", () => {
   const { idle, watching } = listen(4);
   const sockets = [idle("quiet"), watching("greedy"), idle("greedy"), idle("greedy"), idle("new")];
   assert.deepEqual(closed(sockets), [2]);
@@ -69,7 +69,7 @@ test("a client that keeps all its connections busy loses its newest one", () => 
   assert.deepEqual(closed(sockets), [3]);
 });
 
-test("a connection that can't displace another counts as anonymous until a slot is free", () => {
+test("an authenticated connection over the limit counts as unauthenticated if no idle connection can be closed for it", () => {
   const { connect, identify, watching } = listen(2);
   const sockets = ["a", "b", "c", "c"].map(watching);
   assert.deepEqual(closed(sockets), []);
@@ -79,7 +79,7 @@ test("a connection that can't displace another counts as anonymous until a slot 
   assert.deepEqual(closed(sockets), [0, 3]);
 });
 
-test("a proxy's connection isn't closed because of one of its clients", () => {
+test("a connection that several clients share isn't closed because one of them has too many connections", () => {
   const { identify, idle } = listen(3);
   const sockets = [identify(idle("greedy"), "quiet"), ...["greedy", "greedy", "new"].map(idle)];
   assert.deepEqual(closed(sockets), [1]);

@@ -11,7 +11,7 @@ import type { Identity } from "../authorization.ts";
 import { clientKey } from "./clients.ts";
 import { Groups } from "./groups.ts";
 
-/** Anonymous connections always have room: this fraction of the limit, with a minimum. */
+/** The connections reserved for anonymous clients: the limit divided by this, or a minimum. */
 const ANONYMOUS_DIVISOR = 16;
 const ANONYMOUS_MIN = 32;
 
@@ -59,7 +59,7 @@ class Port {
     connection.identity = identity;
     if (owner === key) return;
     if (owner === null && this.#owned.size >= this.#max) {
-      // A connection that got no slot is still served, and takes the next free slot.
+      // At the limit, try to evict another connection. Failing that, serve this one uncounted.
       const displaced = isFirst ? this.#displacedBy(key) : undefined;
       if (displaced === undefined) return;
       this.#close(displaced);
@@ -78,8 +78,8 @@ class Port {
   }
 
   /**
-   * Picks a connection to close: an idle one of a client with more than `owner` and over half as
-   * many as any other, else an idle one of `owner`, else the newest of a client with far more.
+   * Picks a connection to close for a new one of `owner`: an idle one of a client with among the
+   * most, else an idle one of `owner`, else the newest of a client that has far more than `owner`.
    */
   #displacedBy(owner: string): Connection | undefined {
     const own = this.#owned.of(owner);
@@ -111,7 +111,7 @@ export class Connections {
   readonly #byEndpoints = new Map<string, Connection>();
   readonly #bySocket = new WeakMap<Socket, Connection>();
 
-  /** @param max the maximum number of connections on each port */
+  /** Creates a connection limiter. @param max the maximum number of connections on each port */
   constructor(max: number) {
     this.#max = max;
   }

@@ -157,7 +157,7 @@ test("each turn of the event loop starts only one large request", async (t) => {
   }
 });
 
-test("a flooding client stays limited while a quiet client waits for a slow response", async (t) => {
+test("a flooding client's concurrency stays limited for as long as another client has a request in progress", async (t) => {
   const { pass, createClient } = setUp(t);
   const [quiet, flood] = [createClient(), createClient()];
   flood.send(1);
@@ -185,7 +185,7 @@ test("a client's small messages don't each have to wait for a step of that clien
   assert.equal(sent, 500);
 });
 
-test("a scan isn't paused in favor of a low-traffic client that is itself waiting for that scan", async (t) => {
+test("a busy client's scan isn't paused in favor of a quiet client whose request is blocked by that scan", async (t) => {
   const { queue, pass, createClient } = setUp(t);
   const [quiet, busy] = [createClient(), createClient()];
   quiet.send(1);

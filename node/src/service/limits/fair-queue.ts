@@ -16,7 +16,7 @@ import { addWait, Rate, type Waits } from "./rate.ts";
 
 /** A client counts as active for this long after its last message. */
 export const ACTIVE_MS = 250;
-/** A quiet client also counts as active while it awaits a response, for up to this long. */
+/** For up to this long, a low-traffic client that awaits a response counts as active. */
 const WAITING_MS_MAX = 2000;
 /** Work is measured in units: a message costs one, plus one per this many bytes. */
 const BYTES_PER_UNIT = 8192;
@@ -25,9 +25,9 @@ const BYTES_PER_UNIT = 8192;
  * waits here, and each turn of the event loop starts only one.
  */
 export const LARGE_REQUEST_BYTES = 16_384;
-/** A time slice of a scan takes about as long as this many small messages. */
+/** The work cost of one time slice of a scan, measured in small messages. */
 const SLICE_UNITS = 8;
-/** Marks a large request or a part of a scan. Each event loop turn starts one client's only. */
+/** The cost given to a large request or scan step. Only one client's start per event loop turn. */
 const LONG = Number.POSITIVE_INFINITY;
 /** A client counts as quiet if it uses fewer than this many work units per second. */
 export const QUIET = { unitsPerSecond: 1000, burstMs: 24, memoryMs: 100 } as const;
@@ -35,7 +35,7 @@ export const QUIET = { unitsPerSecond: 1000, burstMs: 24, memoryMs: 100 } as con
 export const WINDOW_MIN = { besideQuiet: 8, amongBusy: 128 } as const;
 /** A request stops counting against its client's concurrency limit after this long. */
 export const WINDOW_MS = 20;
-/** How often, and at what event loop load, busy clients are allowed more concurrent requests. */
+/** Raise busy clients' concurrency by `factor` per interval, if the event loop isn't too busy. */
 const GROWTH = { intervalMs: 50, utilizationMax: 0.6, factor: 1.25 } as const;
 export const PAUSE = { msMax: 10, msPerSecond: 500, burstMs: 50 } as const;
 
@@ -58,7 +58,7 @@ interface Waiter {
 /** One client's waiting work, by kind, so that new requests can't block those in progress. */
 type Queues = Readonly<Record<"requests" | "messages" | "slices", Set<Waiter>>>;
 
-/** A client, its queues, and those of its waiting calls that start next. */
+/** The client to serve next, its queues, and those of its waiting calls that will start. */
 type Choice = readonly [Lane, Queues, readonly Waiter[]];
 
 export interface FairQueuePorts {
@@ -74,23 +74,23 @@ function unitsOf(bytes: number): number {
 
 /** Schedules clients' work. Methods return a promise to await, or undefined to go ahead. */
 export class FairQueue {
-  /** The queueing state that all clients without any permission share. */
+  /** The one queue in which all clients without any permission wait together. */
   readonly anonymous: Lane;
   readonly #ports: FairQueuePorts;
   /** The clients with waiting work. The first one is served next. */
   readonly #waiting = new Map<Lane, Queues>();
-  /** Low-traffic clients whose only request is in progress, with that request's start time. */
+  /** Maps each low-traffic client that has a single running request to that request's start. */
   readonly #urgent = new Map<Lane, number>();
   readonly #pauses: Rate;
   #pausedAtMs: number | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isDue = false;
   #longTurns = 0;
-  /** The most recently active client, and when it and any other client were last active. */
+  /** The last active client, when it was active, and when a different client last was. */
   #last: Lane | null = null;
   #lastAtMs = Number.NEGATIVE_INFINITY;
   #otherAtMs = Number.NEGATIVE_INFINITY;
-  /** The latest request of each low-traffic client, and until when the client counts as active. */
+  /** For each low-traffic client: its latest request, and until when it counts as active. */
   readonly #quiet = new Map<Lane, { readonly call: Waits; untilMs: number }>();
   #window: number = WINDOW_MIN.besideQuiet;
   /** Measurements since the per-client concurrency limit was last adjusted. */
@@ -114,7 +114,7 @@ export class FairQueue {
     return { rate, running: null, lastLongTurn: 0 };
   }
 
-  /** Marks a latency-sensitive client as active, so other clients must share time with it. */
+  /** Records that a latency-sensitive client is active, so that other clients leave it time. */
   noteActive(lane: Lane): void {
     if (lane !== this.#last) [this.#last, this.#otherAtMs] = [lane, this.#lastAtMs];
     this.#lastAtMs = this.#ports.nowMs();
@@ -146,7 +146,7 @@ export class FairQueue {
     if (lane.running?.delete(call)) this.#schedule();
   }
 
-  /** Stops pausing busy clients for this client, as it waits for a resource they may hold. */
+  /** Drops a client's priority over busy clients, because it waits for a resource they may hold. */
   noteBlocked(lane: Lane): void {
     if (this.#urgent.delete(lane)) this.#schedule();
   }
@@ -227,7 +227,7 @@ export class FairQueue {
       this.#timer = setTimeout(() => this.#serve(), pauseMs || WINDOW_MS / 4);
   }
 
-  /** Returns how long busy clients must pause for a low-traffic one, and counts the last pause. */
+  /** Returns how long busy clients must wait so that a low-traffic client is served first. */
   #pauseMs(nowMs: number): number {
     if (this.#pausedAtMs !== null)
       this.#pauses.add(Math.min(nowMs - this.#pausedAtMs, PAUSE.msMax));
@@ -244,12 +244,12 @@ export class FairQueue {
     return 0;
   }
 
-  /** Starts waiting work for one event loop turn. Returns false if none could start. */
+  /** Starts clients' queued work for one event loop turn. Returns false if none could start. */
   #serveLanes(nowMs: number): boolean {
     this.#adjustWindow(nowMs);
     const blocked: [Lane, Queues][] = [];
     let [units, hasServed] = [0, this.#serveLong(nowMs)];
-    // A client with more work is re-added at the end of the map, so this loop visits it again.
+    // A client with more work is put back at the end of the map, for another turn in this loop.
     for (const [lane, queues] of this.#waiting) {
       if (units >= this.#windowMinAt(nowMs)) break;
       this.#waiting.delete(lane);
@@ -265,7 +265,7 @@ export class FairQueue {
     return hasServed;
   }
 
-  /** Starts a large request or part of a scan, for the client that has gone longest without. */
+  /** Starts a large request or scan step for the client that least recently had one started. */
   #serveLong(nowMs: number): boolean {
     let next: Choice | null = null;
     for (const [lane, queues] of this.#waiting) {

@@ -18,7 +18,7 @@ export class LineLimit {
   #lines = 0;
   #suppressed = 0;
 
-  /** @param linesMax the maximum number of log lines per second */
+  /** Creates a rate limiter for logging. @param linesMax the maximum lines per second */
   constructor(linesMax: number) {
     this.#linesMax = linesMax;
   }

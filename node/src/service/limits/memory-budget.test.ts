@@ -131,13 +131,13 @@ class RandomRun {
       .reduce((sum, own) => sum + (own <= shareBytes ? own : 0), 0);
     const isLight = this.#bytesOf(kind, client) + bytes <= shareBytes;
     if (isLight && lightBytes + bytes <= guaranteedBytes / 2) return "clientGuarantee";
-    // Any client is guaranteed a third of the memory that is guaranteed to this kind of use.
+    // Any client may reserve memory while this pool uses at most a third of its guarantee.
     return usedBytes + bytes <= guaranteedBytes / 3 ? "kindGuarantee" : null;
   }
 }
 
 for (const bytesMax of [MIB, 40 * MIB]) {
-  test(`random requests of up to ${bytesMax / MIB} MiB keep every guarantee and limit`, () => {
+  test(`the memory budget keeps its guaranteed shares and limits under random reservations of up to ${bytesMax / MIB} MiB`, () => {
     const seen = new Map<string, number>();
     const capacities = kinds.map((kind) => fill(makeBudget(), kind, { stepBytes: 16_384 }));
     for (let seed = 1; seed <= 24; seed += 1) {

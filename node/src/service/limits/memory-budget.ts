@@ -24,14 +24,14 @@ export type MemoryClient = Pick<Identity, "issuer" | "subject"> | null;
 
 /** The current usage and the limits of one kind of memory use, in bytes. */
 export interface MemoryUsage {
-  /** The kind of memory use: a key of `SHARES`, or `page`. */
+  /** The name of the memory pool: one of the names in `SHARES`, or "page" for list pages. */
   readonly kind: string;
   readonly bytes: number;
   readonly guaranteedBytes: number;
   readonly bytesMax: number;
 }
 
-/** The memory budget is divided into this many parts. On the smallest node, a part is 1 MiB. */
+/** The memory budget is shared out in this many equal parts, each at least 1 MiB. */
 const PARTS = 64;
 /** The guaranteed and maximum memory for each kind of use, in 64ths of the budget. */
 const SHARES = {
@@ -51,13 +51,13 @@ const PAGES_PER_CLIENT_MAX = 4;
 /** Copies of a page briefly in memory: as rows, decrypted values, text and bytes. */
 const PAGE_COPIES = 4;
 
-/** How many low-usage clients can use their whole guaranteed share of a kind at once. */
+/** How many low-usage clients fit in the memory that each pool sets aside for such clients. */
 export const LIGHT_CLIENTS = 4;
 /**
  * When memory runs low, requests above this size are rejected first, so that small ones still fit.
  */
 export const SMALL_REQUEST_BYTES = 65_536;
-/** A client may hold this multiple of the free memory: alone, 4/5 or 2/3 of the total. */
+/** A client may hold this multiple of the memory that is still free, by size of request. */
 const HELD_PER_FREE_BYTE = { small: 4, large: 2 } as const;
 /** With this many accounts in a pool, the empty ones are deleted. */
 export const ACCOUNTS_MAX = 4096;
@@ -66,7 +66,7 @@ interface Account {
   bytes: number;
 }
 
-/** Memory that is neither guaranteed nor borrowed. Negative if a lone request overdraws it. */
+/** The budget's free shared memory. Negative if one oversized request has exceeded it. */
 interface Spare {
   bytes: number;
 }
@@ -124,7 +124,7 @@ class Pool {
     const isAlone = this.bytes <= heldBytes;
     const ownBytes = account.bytes;
     this.add(account, bytes);
-    // Always accept the pool's only request, or one covered by the reserve for light users.
+    // Always grant memory to the pool's only request, or if light users' reserve covers it.
     if (isAlone || this.#committedBytes <= committedBytes) return true;
     const size = heldBytes + bytes <= SMALL_REQUEST_BYTES ? "small" : "large";
     const isExempt = this.#isAnonymous || this.#isLight(account);
@@ -168,7 +168,7 @@ class Pool {
       if (subjects.size === 0) this.#accounts.delete(issuer);
       this.#accountCount += subjects.size;
     }
-    // Clean up next when the count has doubled, because the remaining accounts are all in use.
+    // The clients' accounts left are in use, so clean up again only once their number doubles.
     this.#sweepAt = Math.max(ACCOUNTS_MAX, 2 * this.#accountCount);
   }
 }
@@ -215,7 +215,7 @@ export class MemoryKind {
     return pool.tryAdd(pool.accountOf(client), bytes, heldBytes);
   }
 
-  /** Reserves memory even if none is free. The caller must bound the excess. */
+  /** Reserves memory even beyond the budget. The caller must limit how far it goes over. */
   overdraw(client: MemoryClient, bytes: number): void {
     const pool = this.#poolOf(client);
     pool.add(pool.accountOf(client), bytes);
@@ -233,7 +233,7 @@ export class MemoryKind {
   }
 }
 
-/** A node has one budget. Example: `memory.uploads.reserve(identity, body.length)`. */
+/** A node's memory limits for serving clients, divided by kind of use, such as uploads. */
 export class MemoryBudget {
   /** Memory for request bodies, held from their first byte until the response. */
   readonly uploads: MemoryKind;
@@ -247,7 +247,7 @@ export class MemoryBudget {
   readonly transactions: MemoryKind;
   /** Lists and range reads take a slot here while they build a page. */
   readonly pages: Semaphore;
-  /** Limits concurrent key counts, separately from page reads because counts keep no rows. */
+  /** Limits concurrent key counts. They hold no rows, so page reads have a separate limit. */
   readonly counts: Semaphore;
   /** Lets only one sort that doesn't fit in memory rescan its range at a time. */
   readonly sorts: Semaphore = new Semaphore(1);
@@ -262,7 +262,7 @@ export class MemoryBudget {
     const slots = Math.max(1, Math.floor(this.#pageShareBytes / this.#pageBytes));
     const slotsPerClient = Math.max(1, Math.min(slots - 1, PAGES_PER_CLIENT_MAX));
     this.pages = new Semaphore(slots, slotsPerClient);
-    // Allow at least two concurrent key counts on any node, because they need little memory.
+    // Allow at least two key-counting scans at once on any node, as they need little memory.
     this.counts = new Semaphore(Math.max(2, slots), slotsPerClient);
     const spare = { bytes: limits.memoryBudgetBytes - this.#pageShareBytes };
     const createPool = (kind: keyof typeof SHARES): Pool => {
@@ -283,7 +283,7 @@ export class MemoryBudget {
     return this.#pools.reduce((sum, pool) => sum + pool.accountCount, 0);
   }
 
-  /** Returns the usage of every kind of memory. A page counts with its largest possible size. */
+  /** Returns the usage of each kind of memory. Pages of results count at their maximum size. */
   usage(): readonly MemoryUsage[] {
     const pools = this.#pools.map(({ kind, bytes, guaranteedBytes, bytesMax }) => {
       return { kind, bytes, guaranteedBytes, bytesMax };

@@ -26,7 +26,7 @@ async function open(quota: { readonly keys?: number; readonly bytes?: number }) 
     set: (key: string, length = 1) =>
       service.keys.write(caller, { ...put(key, length), condition }),
     used: () => service.quotas.inForce[0]?.used,
-    /** Admits all writes before any is applied, and returns their outcomes. */
+    /** Races writes: all pass the quota check before any is applied. Returns their outcomes. */
     async race(...writes: readonly (() => Promise<unknown>)[]): Promise<readonly string[]> {
       const admitted = Promise.withResolvers<void>();
       const propose = memory.propose.bind(memory);
@@ -75,7 +75,7 @@ test("if two transactions need the quota that the same range delete frees, one i
   assert.equal(store.used()?.keys, 1);
 });
 
-test("an overwrite can't recreate a deleted value whose quota another write has taken", async () => {
+test("a put that was checked as an overwrite fails if a concurrent write shrinks the key and uses the freed quota", async () => {
   await using store = await open({ bytes: 1500 });
   await store.set("q/a", 1000);
   const operations = [put("q/a", 1), put("q/b", 800)];

@@ -20,7 +20,7 @@ function lone(key: string, value: string): Command {
   };
 }
 
-/** Creates quotas over a fake store with these values, whose meter reports `usage`. */
+/** Creates quotas over a fake store that holds `values` and reports the given usage. */
 function quotasOver(values: Readonly<Record<string, string>>, usage: PrefixUsage[]) {
   const meter = { countUsage: () => undefined, usage, isLive: true, refresh: async () => {} };
   const quotas = new Quotas(meter);
@@ -76,7 +76,7 @@ test("a write that frees space or needs none is allowed, even above the quota", 
   await hold(swap);
 });
 
-test("writes in flight count against a quota until the usage includes them or they fail", async () => {
+test("an unfinished write reserves quota until it fails or is included in the measured usage", async () => {
   const { quotas, hold } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
   quotas.follow([{ prefix: "", keys: 1 }]);
   const { release } = await hold(lone("a", ""));
@@ -104,7 +104,7 @@ test("a write that one quota rejects isn't charged to another quota", async () =
   await hold(lone("b", ""));
 });
 
-test("a batch whose keys alternate between shards needs one read on each", async () => {
+test("the quota check for a batch reads from each shard only once, even if the keys alternate between shards", async () => {
   const { quotas } = quotasOver({}, [{ keys: 100, bytes: 0 }]);
   quotas.follow([{ prefix: "", keys: 100 }]);
   let reads = 0;
@@ -118,7 +118,7 @@ test("a batch whose keys alternate between shards needs one read on each", async
   assert.equal(reads, 2);
 });
 
-test("writes in flight still count after the quotas are replaced", async () => {
+test("unfinished writes still count against a prefix's quota after the quota configuration is reloaded", async () => {
   const none = { keys: 0, bytes: 0 };
   const { quotas, hold } = quotasOver({}, [none, none]);
   quotas.follow([{ prefix: "a/", keys: 1 }]);
@@ -130,7 +130,7 @@ test("writes in flight still count after the quotas are replaced", async () => {
   await assert.rejects(hold(lone("a/2", "")), exceeded(/writes in flight/));
 });
 
-test("only a write close to a quota waits for what other nodes have written", async () => {
+test("a write waits for up-to-date usage figures only if it would come close to a quota", async () => {
   const { quotas, hold, meter } = quotasOver({}, [{ keys: 0, bytes: 0 }]);
   quotas.follow([{ prefix: "", bytes: 1000 }]);
   meter.refresh = async () => {
@@ -153,7 +153,7 @@ test("a write to another shard counts against the quota exactly once, before and
   await assert.rejects(hold(lone("a", "")), exceeded(/has 200 of 200 keys/));
 });
 
-test("a batch whose parts can fail separately can't use the quota that its own deletes free", async () => {
+test("the puts of a non-atomic batch can't use the quota that its deletes would free, since those may fail", async () => {
   const { quotas, hold } = quotasOver({ a: "" }, [{ keys: 1, bytes: 1 }]);
   quotas.follow([{ prefix: "", keys: 1 }]);
   await hold({ type: "batch", operations: [put("a", "new")], isSplit: true });

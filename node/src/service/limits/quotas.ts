@@ -34,11 +34,11 @@ interface Rule {
   readonly prefix: Uint8Array;
   /** The index of this quota's prefix in the usage list. */
   at: number;
-  /** Running total of quota reserved by writes, including what refreshes have since released. */
+  /** Total quota that writes have ever reserved, including reservations that were released. */
   reserved: Amount;
-  /** Running total of reservations whose writes have ended and need a usage refresh to release. */
+  /** Total quota ever reserved by writes that have ended. The next usage count releases it. */
   ended: Amount;
-  /** Running total of the reservations that a usage refresh has replaced with measured usage. */
+  /** Total bytes and keys once reserved for writes, and since included in the measured usage. */
   seen: Amount;
   /** How many writes ended with an unknown outcome, and how many of those can't commit anymore. */
   unknown: number;
@@ -50,9 +50,9 @@ interface Need extends Amount {
   readonly rule: Rule;
 }
 
-/** The quota that is reserved for one command. */
+/** A reservation of storage quota for one write in flight. */
 export interface Hold {
-  /** How much the command may add under each quota. Set if it fits only by replacing keys. */
+  /** The most the write may add per quota. Set only if it fits just by replacing existing keys. */
   readonly growthMax: readonly Growth[] | undefined;
   /** Releases the reservation. Call it once, when the proposal has ended. */
   release(outcome: "applied" | "rejected" | "unknown"): void;
@@ -61,16 +61,16 @@ export interface Hold {
 export type Proposal = Command & {
   /** The keys that a transaction is expected to delete, which frees space. */
   readonly expectedDeletes?: readonly DeleteOperation[];
-  /** Whether the batch's parts can fail separately, so none can use space that another frees. */
+  /** Whether the batch isn't atomic, so that its deletes can't free quota for its puts. */
   readonly isSplit?: boolean;
 };
 
 type Reader = Pick<ReplicaPort, "getMany">;
 type Operation = PutOperation | DeleteOperation;
 
-/** A write is admitted without refreshing the usage only if it would fit this many times. */
+/** Cached quota usage is trusted only if the free quota is this many times the write's size. */
 const STALE_MARGIN = 64;
-/** Maximum usage refreshes before a write is rejected. One may count other writes twice. */
+/** How often quota usage is reread before a write is rejected, as a read may count too much. */
 const REFRESHES_MAX = 3;
 
 const none: Amount = { keys: 0, bytes: 0 };
@@ -125,7 +125,7 @@ export class Quotas {
     this.#store = store;
   }
 
-  /** Replaces the quotas. A prefix that still has one keeps its reservations. */
+  /** Replaces the quotas. A prefix that keeps its quota keeps the space reserved for writes. */
   follow(quotas: readonly Quota[]): void {
     const before = Map.groupBy(this.#rules, ({ quota }) => quota.prefix);
     for (const rule of this.#rules) rule.at = -1;
@@ -144,7 +144,7 @@ export class Quotas {
     return this.#rules.map((rule) => ({ ...rule.quota, used: this.#usageOf(rule) }));
   }
 
-  /** Whether a command fits easily, even if all its puts take effect and replace nothing. */
+  /** Whether a write is well within all quotas, even if every put in it adds a new key. */
   fitsEasily(command: Command): boolean {
     if (this.isEmpty) return true;
     return this.#storedBy(operationsOf(command)).every((need) => this.#fits(need, STALE_MARGIN));
@@ -162,7 +162,7 @@ export class Quotas {
     for (let refreshes = 0; ; refreshes += 1) {
       const isCurrent = refreshes > 0;
       if (!stored.every((need) => this.#fits(need))) {
-        // The puts may mostly replace existing values, so compute the actual growth.
+        // The write may fit after all if it replaces existing values, so compute its net growth.
         const needs = await growthOf(reader, command, stored);
         const short = needs.find((need) => !this.#fits(need));
         if (short === undefined && (isCurrent || needs.every(isFree))) {
@@ -220,7 +220,7 @@ export class Quotas {
     const flushes = rules.some(({ unknown, flushed }) => unknown > flushed);
     const prefixes = rules.map(({ prefix }) => prefix);
     await this.#store.refresh({ prefixes, flushes, deadlineMs }).catch((error: unknown) => {
-      // Don't report the refresh's unknown outcome: the client's write was never proposed.
+      // If the usage refresh has an unknown outcome, report OVERLOADED: nothing was written.
       if (codeOf(error) !== "OUTCOME_UNKNOWN") throw error;
       throw new ApiError("OVERLOADED", "earlier writes under the same quota are still unfinished");
     });
@@ -244,7 +244,7 @@ export class Quotas {
         : [`${used[unit]} of ${max} ${unit}, and this write adds ${need[unit]}`];
     });
     const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
-    // If stored data doesn't explain the rejection, blame the reservations of writes in flight.
+    // If stored data alone fits the quota, name the writes in flight as the cause.
     const usage = described.join("; ") || "no quota left because of writes in flight";
     return new ApiError("QUOTA_EXCEEDED", `${name} has ${usage}`);
   }
@@ -278,7 +278,7 @@ async function growthOf(
   return stored.map(({ rule, ...all }) => {
     const own = changes.filter(({ key }) => hasPrefix(key, rule.prefix));
     const growth = atLeast(own.reduce(plus, none), none);
-    // If the quota doesn't limit keys (or bytes), allow the worst-case growth in that unit.
+    // For a count that this quota doesn't limit (keys or bytes), assume the worst-case growth.
     const keys = rule.quota.keys === undefined ? all.keys : growth.keys;
     return { rule, keys, bytes: rule.quota.bytes === undefined ? all.bytes : growth.bytes };
   });

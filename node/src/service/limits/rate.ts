@@ -10,7 +10,7 @@ const TIMER_MS_MAX = 1000;
 
 /** The rate-limit and queue waits that a call has pending. */
 export interface Waits {
-  /** Functions that each cancel a wait without charging for it. null until the first wait. */
+  /** Functions that each cancel one of a call's rate-limit waits. null until the first wait. */
   ends: Set<() => void> | null;
 }
 
@@ -49,8 +49,8 @@ export class Rate {
   #waiters: Set<Waiter> | null = null;
 
   /**
+   * Creates a rate limiter. @param nowMs a monotonic clock
    * @param burstMs the burst size, as the amount that the rate allows in this time
-   * @param nowMs a monotonic clock
    */
   constructor(burstMs: number, nowMs: () => number) {
     this.#burstMs = burstMs;
@@ -76,7 +76,7 @@ export class Rate {
   }
 
   /**
-   * Counts units against the rate as soon as the earlier usage is within the burst size.
+   * Consumes units of the rate limit, after waiting until earlier usage fits in the allowed burst.
    * @returns a promise to await, or undefined if no wait is needed
    */
   take(units: number, waits: Waits): Promise<void> | undefined {

@@ -8,7 +8,7 @@ import {
   TIME_SLICE_MS,
 } from "./scheduler.ts";
 
-/** A scheduler on a simulated clock. `work` takes time and returns the event loop's iteration. */
+/** Creates a scheduler on a fake clock. `work` advances it and returns the loop's turn number. */
 function setUp() {
   const clock = { nowMs: 0, iteration: 0 };
   const count = (): void => {

@@ -12,7 +12,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 /** An object that identifies one client, or null for work that serves many clients or none. */
 export type TaskOwner = object | null;
 
-/** The current task owner. Tasks are queued too deep below the API to pass it as a parameter. */
+/** The owner of the running work, so that deeply nested code can assign its tasks to it. */
 const owners = new AsyncLocalStorage<TaskOwner>();
 
 /** Runs `work`, and assigns all tasks that it queues, even asynchronously, to `owner`. */
@@ -29,12 +29,12 @@ export function currentOwner(): TaskOwner {
 export const TIME_SLICE_MS = 20;
 /** The maximum time that one queue gets in a time slice. */
 export const QUEUE_MS_MAX = 10;
-/** The time that a queue gets even if other queues have used up the time slice. */
+/** The running time that each task queue gets, even if other queues used up the time slice. */
 export const QUEUE_GUARANTEED_MS = 2;
 /** Work on a long list yields after this long, so that it delays other tasks only briefly. */
 const STEP_MS = 1;
 
-/** Whether clients compete for the node. If so, each task queue gets only its minimum time. */
+/** Whether several clients compete for the node's time, which shortens each queue's turn. */
 interface Contention {
   readonly isContended: boolean;
 }
@@ -64,7 +64,7 @@ export class TaskQueue {
     return this.#waiting.size === 0;
   }
 
-  /** Whether this queue may do more work in the current slice. */
+  /** Whether this task queue may do more work before the scheduler yields to the event loop. */
   get hasTime(): boolean {
     if (this.spentMs < QUEUE_GUARANTEED_MS) return true;
     if (this.#slice.clients.isContended) return false;
@@ -124,7 +124,7 @@ export class TaskQueue {
   charge(ms: number): void {
     this.spentMs += ms;
     this.#slice.spentMs += ms;
-    // Start a new time slice only when this one is used up, to save a callback per loop turn.
+    // Request the next time slice only once this one is used up, to avoid needless callbacks.
     if (!this.hasTime) this.#slice.requestNext();
   }
 

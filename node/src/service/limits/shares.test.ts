@@ -36,7 +36,7 @@ test("one client gets at most four fifths of the leases, however many addresses 
   for (const id of [11n, 12n]) await service.leases.grant(quiet, id, 9000);
 });
 
-test("one client's writes leave space in the replica's queue", async () => {
+test("one client's writes can't fill the Raft proposal queue, so another client's write still gets in", async () => {
   await using store = await open("--replica.proposalBytesMax=1500000");
   const { service, memory, greedy, quiet } = store;
   const gate = Promise.withResolvers<void>();
@@ -51,7 +51,7 @@ test("one client's writes leave space in the replica's queue", async () => {
   await Promise.all(writes);
 });
 
-test("one client's renewals leave space in the replica's queue", async (t) => {
+test("one client's lease renewals can't fill the replica's request queue, so another client's renewal gets through", async (t) => {
   await using store = await open();
   const { service, memory, greedy, quiet } = store;
   await service.leases.grant(greedy, 1n, 9000);
@@ -66,7 +66,7 @@ test("one client's renewals leave space in the replica's queue", async (t) => {
   await Promise.all(renewals);
 });
 
-test("a transaction doesn't wait for another client's transaction on the same value", async () => {
+test("a slow transaction that compares a key's value doesn't block another client's transaction on that key", async () => {
   await using store = await open();
   const { service, memory, greedy, quiet } = store;
   const key = Buffer.from("k");
@@ -91,7 +91,7 @@ test("one client's failed lock calls don't block the cleanup of another client's
   const removals = Promise.withResolvers<never>();
   const removers: unknown[] = [];
   const unknown = new ReplicaError("OUTCOME_UNKNOWN", "the deadline has passed");
-  // Joining the lock's queue fails, and the subsequent removal of the key hangs.
+  // Make the request for the lock fail, and the cleanup of its lock key hang.
   service.transactions.run = () => Promise.reject(unknown);
   t.mock.method(store.memory, "propose", () => removals.promise);
   const { authorize } = Object(service.gate);

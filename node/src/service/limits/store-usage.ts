@@ -5,16 +5,16 @@ import { LocalReplica } from "../replica/local-replica.ts";
 import type { TaskQueue } from "./scheduler.ts";
 
 export interface StoreUsage extends UsageMeter {
-  /** Whether `usage` includes each write through this node as soon as the write completes. */
+  /** Whether the reported quota usage includes this node's writes as soon as they complete. */
   readonly isLive: boolean;
   /**
-   * Makes `usage` include all writes that were acknowledged before the call, through any node.
-   * @throws ReplicaError as `ReplicaPort.propose`
+   * Refreshes the measured storage usage, to include all writes that any node has acknowledged.
+   * @throws ReplicaError with the same codes as a proposal
    */
   refresh(request: UsageRefresh): Promise<void>;
 }
 
-/** @param shards returns access to the shards, or null if this node doesn't route requests */
+/** Builds the store-wide usage source for quotas. `shards` returns null on an unsharded node. */
 export function storeUsageOf(
   meter: UsageMeter,
   node: NodeService,

@@ -6,14 +6,14 @@
 import { LRUCache } from "lru-cache";
 import { addWait, Rate, type Waits } from "./rate.ts";
 
-/** The time allowed for token verification per second, with a burst of 10 ms. */
+/** Verifying tokens may take 200 ms of each second, and 50 ms' worth of that (10 ms) at once. */
 const SHARE = { msPerSecond: 200, burstMs: 50 } as const;
 
 export class VerificationQueue {
   readonly #spent = new Rate(SHARE.burstMs, () => performance.now());
   /** The waiting verifications by address. The first address is served next. */
   readonly #waiting = new Map<string, Set<() => void>>();
-  /** Addresses whose last verified token was invalid, or granted nothing. */
+  /** Client addresses whose most recent token was invalid or granted no permissions. */
   readonly #failed = new LRUCache<string, true>({ max: 4096 });
   #isServing = false;
 
@@ -21,7 +21,7 @@ export class VerificationQueue {
     this.#spent.perSecond = SHARE.msPerSecond;
   }
 
-  /** Whether a new token verification has to queue, as others wait or their time is used up. */
+  /** Whether a token must queue for verification: others wait, or the CPU budget is used up. */
   get isBusy(): boolean {
     return this.#isServing || this.#spent.waitMs() > 0;
   }

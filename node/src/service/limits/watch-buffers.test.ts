@@ -43,7 +43,7 @@ test("the connections that have held memory the longest are closed when it's nee
   assert.equal(buffers.bytes, 0);
 });
 
-test("a closed connection stops waiting for memory and reserves none", async () => {
+test("a watch connection that closes while it waits for buffer memory stops waiting and reserves nothing", async () => {
   const buffers = makeBuffers(() => 0);
   const [first, second] = [makeConnection(), makeConnection()];
   buffers.tryReserve(first, client, 20 * MIB);
@@ -53,7 +53,7 @@ test("a closed connection stops waiting for memory and reserves none", async () 
   assert.equal(buffers.bytes, 20 * MIB);
 });
 
-test("a client can't free memory by closing the connection of a client that holds less", () => {
+test("when watch buffers are full, a greedy client's connection is closed, not that of a client that uses less", () => {
   let nowMs = 0;
   const buffers = makeBuffers(() => nowMs);
   const [slow, ...greedy] = Array.from({ length: 40 }, makeConnection);

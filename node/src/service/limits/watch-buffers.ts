@@ -40,9 +40,7 @@ export class WatchBuffers {
     return this.#budget.watches.bytes;
   }
 
-  /**
-   * Replaces the connection's reservation. Returns false, and holds nothing, if memory is short.
-   */
+  /** Reserves memory for a connection's watch events anew. On failure, it has no reservation. */
   tryReserve(connection: Connection, client: MemoryClient, bytes: number): boolean {
     this.release(connection);
     const nowMs = this.#monotonicMs();
@@ -66,7 +64,7 @@ export class WatchBuffers {
     return null;
   }
 
-  /** Waits until `tryReserve` succeeds or the connection is closed. */
+  /** Reserves memory for a connection's watch events. Retries until it succeeds or is closed. */
   async reserve(connection: Connection, client: MemoryClient, bytes: number): Promise<void> {
     while (!connection.destroyed && !this.tryReserve(connection, client, bytes)) {
       await pause(RETRY_MS);

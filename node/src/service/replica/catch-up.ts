@@ -17,8 +17,8 @@ export async function catchUp(
   deadlineMs: number,
 ): Promise<StateAge | null> {
   const age = stale === null ? null : await boundAge(replica, stale, deadlineMs);
-  // The state at an applied revision is the same on every node, so it needs no barrier. A
-  // revision that isn't applied was seen at another node, so even a stale read has to catch up.
+  // Wait for a read barrier unless this is a stale read of the latest state, or the requested
+  // revision is already applied here. An applied revision is the same on every node.
   const isCurrent =
     revision === null ? stale !== null : revision <= replica.status().state.revision;
   if (!isCurrent) await replica.readBarrier(deadlineMs);
@@ -56,7 +56,7 @@ export async function catchUpForBackup(
   return await catchUp(replica, { revision: null, stale }, deadlineMs);
 }
 
-/** Enforces a stale read's age limit. Concurrent reads that need newer data share a barrier. */
+/** Makes sure that a stale read's data is recent enough. Waiting reads share one read barrier. */
 async function boundAge(
   replica: Driver,
   { maxAgeMs }: StaleLimit,

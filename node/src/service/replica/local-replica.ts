@@ -117,11 +117,11 @@ export class LocalReplica implements ReplicaPort {
   }
 
   timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number> {
-    // Reject lease renewals during an import, which would overwrite them.
+    // Reject lease renewals during an import from etcd, because the import would overwrite them.
     if (request.renews && this.driver.isImporting()) {
       return Promise.reject(rejectionOf("IMPORT_IN_PROGRESS", 0));
     }
-    // After a failover, reject renewals here: the lease will expire on the new primary cluster.
+    // Reject lease renewals on a read-only former primary, since the new one won't see them.
     if (request.renews && this.driver.status().state.settings.demotedAt !== undefined) {
       return Promise.reject(rejectionOf("DEMOTED", 0));
     }

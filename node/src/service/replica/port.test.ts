@@ -18,7 +18,7 @@ function makeRemote(t: TestContext): ReadonlySet<string> {
     const local = prototype[name] as Method;
     t.mock.method(prototype, name, async function (this: unknown, ...args: unknown[]) {
       called.add(name);
-      // A scan's `defer` callback isn't copied, just as it isn't sent between shards.
+      // Drop a scan's `defer` callback before copying, as a real call between shards does.
       const copyable = name === "scan" ? [{ ...Object(args[0]), defer: undefined }] : args;
       const sent = await setImmediate(structuredClone(copyable));
       return await setImmediate(structuredClone(await local.apply(this, sent)));
@@ -27,7 +27,7 @@ function makeRemote(t: TestContext): ReadonlySet<string> {
   return called;
 }
 
-/** Uses every kind of request, and returns what a client would see. */
+/** Sends every kind of API request, and returns the responses that a client would see. */
 async function runWorkload(): Promise<readonly string[]> {
   await using api = await makeApi();
   const value = Buffer.from("one").toString("base64");
@@ -68,7 +68,7 @@ async function runWorkload(): Promise<readonly string[]> {
   return seen;
 }
 
-test("the service behaves the same when the port copies and delays every call", async (t) => {
+test("the service gives the same results when its calls to the replica are copied and delayed, as if remote", async (t) => {
   const local = await runWorkload();
   const called = makeRemote(t);
   assert.deepEqual(await runWorkload(), local);

@@ -14,13 +14,13 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** Deadlines are grouped in steps of this size, because those of gRPC clients all differ. */
+/** Reads with deadlines in the same interval of this length can share a batch. */
 const DEADLINE_STEP_MS = 100;
 
 /** With fewer gets than this in flight, no get waits to be batched with others. */
 const GATHER_FROM = 24;
 const GATHER_MS_MAX = 2;
-/** The factor by which the peak number of gets in flight decays at each read barrier. */
+/** The estimated peak of concurrent gets is multiplied by this each time a batch is sent. */
 const PEAK_DECAY = 0.9;
 
 function stepOf(deadlineMs: number): number {
@@ -49,7 +49,7 @@ export class ReadBatcher {
   readonly #tasks: TaskQueue;
   readonly #keysMax: number;
   #pending: Batch[] = [];
-  /** The number of gets in `#pending`, and the number whose read barrier is in progress. */
+  /** How many gets wait for the next ReadIndex round, and how many for a running one. */
   #gathered = 0;
   #waiting = 0;
   /** The recent peak number of gets in flight. */
@@ -57,14 +57,14 @@ export class ReadBatcher {
   #isDue = false;
   #timer: NodeJS.Timeout | undefined;
 
-  /** @param keysMax maximum keys per engine call, so that a long batch doesn't block the loop */
+  /** Creates a batcher of gets. @param keysMax the most keys to read in one engine call */
   constructor(replica: ReplicaService, tasks: TaskQueue, keysMax: number) {
     this.#replica = replica;
     this.#tasks = tasks;
     this.#keysMax = keysMax;
   }
 
-  /** @throws ReplicaError as readBarrier */
+  /** Reads a key in a batch with concurrent reads. @throws ReplicaError if the barrier fails */
   get(key: Uint8Array, deadlineMs: number): Promise<CurrentRecord> {
     return new Promise((resolve, reject) => {
       const waiter = { key, owner: currentOwner(), resolve, reject };
@@ -80,8 +80,8 @@ export class ReadBatcher {
   }
 
   /**
-   * Schedules the next barrier. A barrier costs as much as a dozen gets, so while many clients read
-   * at once, it waits briefly for half as many gets as were recently in flight.
+   * Schedules the next ReadIndex round for the waiting gets. A round costs as much as a dozen gets,
+   * so under load it waits briefly to collect half as many as were recently in flight.
    */
   #noteArrival(): void {
     this.#gathered += 1;
@@ -95,7 +95,7 @@ export class ReadBatcher {
   }
 
   #flush(): void {
-    // Lower the estimate of concurrent gets quickly, so gets after a burst don't keep waiting.
+    // Decay the estimated peak of concurrent gets, so that gets after a burst aren't held back.
     this.#peak = Math.min(this.#peak * PEAK_DECAY, 8 * this.#gathered);
     this.#gathered = 0;
     this.#isDue = false;
@@ -117,7 +117,7 @@ export class ReadBatcher {
     } finally {
       this.#waiting -= waiters.length;
     }
-    // Read each client's keys separately, so that its large values don't delay other clients.
+    // Read each client's keys in a separate call, so one's large values don't delay the others.
     const byOwner = Map.groupBy(waiters, ({ owner }) => owner);
     await Promise.all(
       Array.from(byOwner, ([owner, own]) => onBehalfOf(owner, () => this.#read(own))),
@@ -133,7 +133,7 @@ export class ReadBatcher {
       const { records, revision } = await this.#tasks.run(() => readCurrent(replica, keys));
       for (const [i, record] of records.entries()) part[i]?.resolve({ record, revision });
       from += records.length;
-      // The values are large, so let their responses be sent or rejected before reading more.
+      // If large values cut the read short, yield so that responses can free their memory first.
       if (records.length < part.length) await nextTurn();
     }
   }

@@ -13,7 +13,7 @@ import type { Sealer } from "../sealer.ts";
 
 export interface ChangePorts {
   readonly events: ReplicaPort["events"];
-  /** Reads a change's key from the retained history, at its revision or the one before. */
+  /** Reads the record of a changed key, at the change's revision or the one before it. */
   readonly read: (change: Change, revision: Revision) => Promise<GetResult>;
   /** Finds the record that a delete removed. See deleted-records.ts. */
   readonly deleted: { find(change: Change): Promise<KvRecord | undefined> };
@@ -47,7 +47,7 @@ export class Change {
   readonly sub: number;
   /** The revision of the key's previous version, or 0 if there was none. */
   readonly previousRevision: Revision;
-  /** For a run of deletes: the key up to which their previous values can be read in one scan. */
+  /** Among consecutive deletes, the last key whose previous value one scan can prefetch. */
   readAheadTo = "";
   readonly #ports: ChangePorts;
   #hasPrevious: boolean;
@@ -78,7 +78,7 @@ export class Change {
     const found = await this.#at(this.revision);
     if (found !== "compacted") return found;
     const rest = await this.#ports.events({ revision: this.revision, sub: 0 }, 0);
-    // If the member that answered still has this revision, report the next one as the oldest.
+    // Throw REVISION_COMPACTED. The oldest revision that it reports must be after this one.
     throw compacted(rest.type === "compacted" ? rest.revision : this.revision + 1);
   }
 

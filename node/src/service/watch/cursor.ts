@@ -13,10 +13,10 @@ export interface WatchRequest {
   readonly only: Change["type"] | null;
 }
 
-/** The matching changes since the previous page. */
+/** A page of a watch's changes, which continues where the previous page ended. */
 export interface WatchPage {
   readonly changes: readonly Change[];
-  /** The watch is complete up to this revision once this page and its continuations are read. */
+  /** After this page and its remaining parts, the watch has all events up to this revision. */
   readonly revision: number;
   /**
    * Reads the next page of a revision that is too large for one page, and may be called repeatedly.
@@ -31,9 +31,9 @@ export interface Match {
   readonly first: number;
   readonly firstSub: number;
   last: number;
-  /** The position of the range's last event within its first revision, if that is very large. */
+  /** If the first matching revision is very large, the position of its last matching event. */
   lastSub: number;
-  /** Whether the revision of the range's first event is too large for one history read. */
+  /** Whether the first matching event is in a revision too large to read in one call. */
   readonly isLong: boolean;
 }
 
@@ -51,23 +51,23 @@ export interface WatchHub {
   isSharded(): boolean;
   /** Returns a revision with all acknowledged writes to the watched keys, or null if unknown. */
   newest(watches: Iterable<Watch>, caller: Caller): Promise<number | null>;
-  /** Reports whether the dispatchers of these watches have reached a revision. */
+  /** Reports whether all events up to a revision were dispatched to these watches. */
   reach(watches: Iterable<Watch>, revision: number): boolean;
   /** Returns the number of open watches on this node. */
   count(): number;
-  /** @throws ApiError FORBIDDEN, STALENESS_EXCEEDED, SHUTTING_DOWN */
+  /** Rechecks an open watch. @throws ApiError FORBIDDEN, STALENESS_EXCEEDED, SHUTTING_DOWN */
   authorize(watch: Watch, caller: Caller): void;
   /**
    * Reads a page, which may be empty, of a watch that is ready.
    * @throws ApiError REVISION_COMPACTED, or as `authorize`
    */
   read(watch: Watch, caller: Caller): Promise<WatchPage>;
-  /** Calls `fail` if this node can't serve watches, until the returned function is called. */
+  /** Registers `fail` to run if this node can't serve watches. Returns a function to unregister. */
   onFailure(fail: (error: unknown) => void): () => void;
   closed(watch: Watch): void;
 }
 
-/** The methods of `Dispatcher` that a watch uses. */
+/** The source from which a watch reads its events. `Dispatcher` implements it. */
 export interface WatchSource {
   readonly applied: number;
   readonly dispatched: number;
@@ -76,7 +76,7 @@ export interface WatchSource {
 
 /** An open watch. `Watches.open` creates it, and a `WatchStream` usually drives it. */
 export class Watch {
-  /** The watch's range and dispatcher. Both change when the keys move to another shard. */
+  /** The watched range, and what delivers its events. Both change if the keys change shards. */
   range: WatchedRange<Watch>;
   dispatcher: WatchSource | null = null;
   readonly identity: Identity;
@@ -84,14 +84,14 @@ export class Watch {
   readonly start: number | null;
   /** The compact revision when the watch was opened. Older retained history is hidden from it. */
   readonly compactRevision: number;
-  /** The cursor: the watch has no unread event before this revision. */
+  /** The watch's position: it has no unread event before this revision. */
   from: number;
   state: WatchState = "synced";
-  /** Called whenever the watch's state is set. */
+  /** Called whenever the watch is marked with a state, such as "ready" or "synced". */
   listener: ((watch: Watch) => void) | null = null;
-  /** No dispatched revision after this one has an event for the watch. */
+  /** An upper bound on the revision of this watch's latest event, among those dispatched. */
   lastMatch = 0;
-  /** Where the watch's events lie within its next revision, if that revision is very large. */
+  /** If the next revision has very many events, the first and last that match this watch. */
   longMatch: Match | null = null;
   /** This watch's index in the list of watches on the same key range. */
   slot = 0;

@@ -29,7 +29,7 @@ export class DeletedRecords {
     maxSize: CACHE_BYTES_MAX,
     sizeCalculation: ({ value }, name) => RECORD_BYTES + name.length + value.length,
   });
-  /** A revision for which scans don't pay off, because other keys lie between its deletes. */
+  /** A revision whose deleted keys are too scattered to read their old values with a scan. */
   #scattered: Revision | null = null;
 
   constructor(scan: ScanPast) {

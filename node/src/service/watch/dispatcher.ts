@@ -18,9 +18,9 @@ import { CHANGE_BYTES, type History, isBefore, RECENT_MAX, type Step, startOf } 
 import { RangeIndex, WatchedRange } from "./range-index.ts";
 import { SortedChanges } from "./sorted-changes.ts";
 
-/** Watches that a loop updates in one turn of the event loop. Each may start its stream's work. */
+/** Maximum watches that are woken in one turn of the event loop, as each may start sending. */
 const WATCHES_PER_TURN = 512;
-/** For time slicing: checking this many unaffected watches costs as much as waking one. */
+/** In the work budget of a time slice, checking this many watches counts as waking one. */
 const VISITS_PER_WAKE = 16;
 /** Maximum heap size of the changes that are matched against watches in one batch. */
 const BATCH_BYTES_MAX = 2 * 2 ** 20;
@@ -37,11 +37,11 @@ type Age = "new" | "old";
 
 /** Consecutive changes that are matched against the watched ranges together. */
 interface Batch extends Pick<Step, "list" | "next"> {
-  /** The batch's changes in each revision that is too large to read in one step. */
+  /** The changes in this batch, by revision, for revisions too large to be read all at once. */
   readonly longRevisions: ReadonlyMap<number, readonly Change[]>;
 }
 
-/** The watched ranges that have events in a span of complete revisions. */
+/** The result of scanning some revisions of the history: the watched key ranges with events. */
 interface Scan {
   readonly matches: ReadonlyMap<Range, Match>;
   readonly upTo: number;
@@ -58,12 +58,12 @@ export class Dispatcher {
   readonly ranges: RangeIndex<Watch> = new RangeIndex();
   /** The latest revision that has been applied and can be read. */
   applied = 0;
-  /** No synced watch has an unread event up to this revision. */
+  /** Events up to this revision were handed to all watches that are caught up. */
   dispatched = 0;
-  /** The last revision whose matching against watches has begun. New watches catch up to it. */
+  /** The last revision that is or was matched against watches. New watches catch up to it. */
   #scanned = 0;
   readonly #ports: DispatcherPorts;
-  /** The watches that are behind, and wait for the next sweep. */
+  /** The lagging watches that wait for the next pass that reads older events for them. */
   #waiting = new Set<Watch>();
   #sweeping = new Set<Watch>();
   #isDispatching = false;
@@ -76,7 +76,7 @@ export class Dispatcher {
   }
 
   add(watch: Watch): void {
-    // Copy the key range of a watch from another dispatcher: a range is a node of one tree.
+    // Copy the key range if another dispatcher had the watch: a range can be in only one tree.
     const own =
       watch.dispatcher === null
         ? watch.range
@@ -132,7 +132,7 @@ export class Dispatcher {
           : await this.#readRevisions(range, from);
     } catch (error) {
       if (!isShardDown(error)) throw error;
-      // The shard is down. Retry in the background, so the stream's other watches can go on.
+      // The shard is down. Mark the watch as behind and return no events, so others continue.
       if (watch.range === range) this.#settle(watch, false);
       return nothing;
     }
@@ -145,7 +145,7 @@ export class Dispatcher {
 
   async #readRevisions(range: Range, from: number): Promise<WatchPage> {
     const { list, next } = await this.#ports.history.read(startOf(from));
-    // Leave a very large revision to a history sweep, which searches it once for all watches.
+    // Skip a revision too large for one read. A later scan reads it once for all watches.
     if (next.sub > 0) return { changes: [], revision: from - 1, rest: null };
     return await this.#ports.tasks.run(() => {
       const found = list.filter((change) => change.revision >= from && range.matches(change));
@@ -174,7 +174,7 @@ export class Dispatcher {
     return { changes, revision, rest: last.sub < match.lastSub ? rest : null };
   }
 
-  /** Sets a watch to synced, ready or behind. @param readsOn prefer ready: a read will pay off */
+  /** Marks a watch as synced if it has all events. If not: ready if `readsOn`, or else behind. */
   #settle(watch: Watch, readsOn: boolean): void {
     if (watch.isClosed) return;
     if (watch.from > watch.lastMatch) watch.become("synced");
@@ -217,7 +217,7 @@ export class Dispatcher {
     }
   }
 
-  /** Advances each watch to its next event or the history's end, and removes it from the set. */
+  /** Moves each lagging watch to its next event or the latest revision, emptying the set. */
   async #sweep(watches: Set<Watch>): Promise<void> {
     let from = Number.POSITIVE_INFINITY;
     for (const watch of watches) from = Math.min(from, watch.from);
@@ -234,7 +234,7 @@ export class Dispatcher {
     }
   }
 
-  /** Matches one batch against the range index, and continues if it ends within a revision. */
+  /** Matches a batch of events to the watched ranges, and reads on to the end of a revision. */
   async #scan(from: number, age: Age): Promise<Scan> {
     const matches = new Map<Range, Match>();
     let at = startOf(from);
@@ -261,8 +261,8 @@ export class Dispatcher {
   }
 
   /**
-   * Reads at least one step. Matching costs time for each range that has an event, so with many
-   * such ranges it reads more. Otherwise overlapping watches could make the loop fall behind.
+   * Reads a batch of events to match against the watches: about as many as the watched ranges that
+   * were last matched, so that overlapping watches can't make the dispatcher fall behind.
    */
   async #readBatch(from: EventPosition, age: Age): Promise<Batch> {
     const { history } = this.#ports;
@@ -277,7 +277,7 @@ export class Dispatcher {
         longRevisions.set(next.revision, (longRevisions.get(next.revision) ?? []).concat(changes));
       for (const { order } of changes) bytes += CHANGE_BYTES + order.length;
       [list, next] = [list.concat(changes), step.next];
-      // If the batch starts in the middle of a revision, read only to the end of that revision.
+      // Pick the last revision to read. A batch that starts mid-revision ends with that revision.
       const end = from.sub > 0 ? from.revision : age === "new" ? this.applied : this.#scanned;
       const isEnough = list.length >= this.#matchedRanges || bytes >= BATCH_BYTES_MAX;
       if (revision > end || isEnough || changes.length === 0) return { list, longRevisions, next };

@@ -34,7 +34,7 @@ export class Freshness {
     return this.#node.replica()?.status().raft.leader === null;
   }
 
-  /** False until this node has caught up with its cluster once since it started. */
+  /** Whether the age of this node's data is known. False until it first catches up after start. */
   get isKnown(): boolean {
     return (this.#node.replica()?.stalenessMs() ?? null) !== null;
   }
@@ -54,7 +54,7 @@ export class Freshness {
     return status.state.appliedIndex < status.raft.commitIndex;
   }
 
-  /** Calls `onStale` repeatedly while there is a problem, until the returned function is called. */
+  /** Calls `onStale` at each check that finds this node stale. Returns a function to stop. */
   monitor(onStale: (problem: ApiError) => void): () => void {
     const timer = setInterval(() => {
       const problem = this.problem();

@@ -9,9 +9,9 @@ import { Change, type ChangePorts, compacted } from "./changes.ts";
 const STEP_BYTES = 64 * 1024;
 /** The number of recent changes that are kept in memory. */
 export const RECENT_MAX = 1024;
-/** Recent read steps are merged until they have this many changes. */
+/** Cached groups of recent changes are merged until they hold this many changes. */
 const JOINED_MAX = 64;
-/** Maximum number of older read steps in the cache. Each read searches all of them. */
+/** Maximum number of cached batches of older changes. Each read searches all of them. */
 const OLDER_STEPS_MAX = 256;
 /** The heap size of a change, excluding its key. */
 export const CHANGE_BYTES = 128;
@@ -27,11 +27,11 @@ export interface Step {
 /** Reads and caches events. Reads throw ApiError REVISION_COMPACTED for compacted events. */
 export class History {
   readonly #ports: ChangePorts;
-  /** The cached steps of the latest complete revisions, without gaps. */
+  /** Cached batches of the latest changes. They hold consecutive, complete revisions. */
   #recent: Step[] = [];
   #recentChanges = 0;
   readonly #older: LRUCache<Step, Step>;
-  /** Allows one history read at a time, because its result often serves the next reads too. */
+  /** Serializes reads of the event history, because one's cached result often serves the next. */
   readonly #reads = new Semaphore(1);
 
   constructor(ports: ChangePorts, cacheBytes: number) {
@@ -44,7 +44,7 @@ export class History {
     });
   }
 
-  /** Reads the next step of new revisions. It doesn't wait for the reads of slow watches. */
+  /** Reads the next batch of new changes, without queuing behind the reads of lagging watches. */
   async readNew(from: EventPosition): Promise<Step> {
     const step = await this.#load(from);
     if (from.sub > 0 || step.next.sub > 0) return step;
@@ -62,7 +62,7 @@ export class History {
     return step;
   }
 
-  /** Returns a run of changes that contains a position. The run may begin before it. */
+  /** Returns consecutive changes from the history that include the given event position. */
   async read(at: EventPosition): Promise<Step> {
     const load = async (): Promise<Step> => {
       const step = this.#findOlder(at) ?? (await this.#load(at));

@@ -178,7 +178,7 @@ test("an idle watch from a future revision never reports an earlier revision as 
   assert.equal(revision, from - 1);
 });
 
-test("compacting undispatched events fails only the watches that needed those events", async () => {
+test("a compaction that removes events not yet sent to watches cancels only the watches that needed them", async () => {
   await using store = await open();
   const now = await store.put("a", "1");
   const [missed, later] = [await store.open(), await store.open({ from: now + 3 })];
@@ -207,7 +207,7 @@ test("reading an event's compacted value fails with the oldest remaining revisio
   });
 });
 
-test("a compaction cancels no open watch while its history is retained", async () => {
+test("an open watch still receives compacted events if the store hasn't deleted them from disk yet", async () => {
   await using store = await open();
   const from = await store.put("a", "1");
   const watch = await store.open({ from: from + 1 });
@@ -274,7 +274,7 @@ test("a watch ends when its caller loses the right to read, or the node shuts do
 });
 
 for (const flag of ["--limits.watchesMax=100", "--limits.memoryBudgetBytes=4194304"]) {
-  test(`one identity can't take all watches with ${flag}`, async () => {
+  test(`one client can't use up all of the node's watch capacity when that is limited by ${flag}`, async () => {
     await using store = await open(flag);
     const { watches, memory, gate } = store.service;
     const opened: Watch[] = [];

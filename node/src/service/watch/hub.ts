@@ -30,7 +30,7 @@ import { groupWatches } from "./watch-groups.ts";
 
 /** The heap size of a streamed watch, excluding its keys. many-watches.test.ts measures it. */
 export const WATCH_BYTES = 704;
-/** Watches allowed per client for each free watch slot. A lone client gets four fifths. */
+/** A client may hold this many watches per unused watch slot, so at most 80% of all slots. */
 const WATCHES_PER_FREE_WATCH = 4;
 /** The size of the history's cache, relative to the memory budget. */
 const CACHE_SHARE = 1 / 32;
@@ -58,10 +58,10 @@ interface WatchPorts {
 export class Watches {
   readonly #ports: WatchPorts;
   readonly #dispatcher: Dispatcher;
-  /** The event sources for watches in a sharded store. null if this node doesn't route. */
+  /** The per-shard event feeds for watches. Null if this node doesn't route requests to shards. */
   #feeds: ShardFeeds | null = null;
   readonly #failureListeners = new Set<(error: unknown) => void>();
-  /** The read barriers that begin in the next turn of the event loop, by their deadline. */
+  /** The ReadIndex requests that new watches will share in the next loop turn, by deadline. */
   readonly #barriers = new Map<number, Promise<unknown>>();
   #open = 0;
   #changesSent = 0;
@@ -151,8 +151,8 @@ export class Watches {
     this.#feeds ??= this.#createFeeds();
     this.#admit(identity, range);
     try {
-      // A watch without a start revision must begin after all acknowledged writes. And a node that
-      // has just started must first check that it can reach its cluster.
+      // Pass a read barrier if the watch has no start revision, so it begins after all acknowledged
+      // writes, or if this node has just started and may be cut off.
       if (request.from === null || !freshness.isKnown) await this.#barrier(replica, caller);
       if (request.from !== null && this.#feeds) await this.#feeds.prepare(range, request.from - 1);
       const { revision, compactRevision } = await replica.summary();
@@ -202,7 +202,7 @@ export class Watches {
         const why = `limits.watchesMax is ${limits.watchesMax}, and the rest is for others`;
         throw new ApiError("OVERLOADED", `this client has ${own} of ${this.#open} watches; ${why}`);
       }
-      // Reserve as a large request, so watches can't take the memory for the client's small calls.
+      // Charge a watch as a large request, so it can't use the memory kept for small requests.
       memory.streams.reserve(identity, bytesOf(range), SMALL_REQUEST_BYTES);
     } catch (error) {
       clients.closeWatch(identity);
@@ -221,9 +221,9 @@ export class Watches {
     this.#stopMonitor = null;
   }
 
-  /** Watches that are opened together share a barrier, so they can't fill the queue of reads. */
+  /** Waits for a read barrier. Watches opened together share one, to spare the read queue. */
   #barrier(replica: ReplicaPort, { deadlineMs }: Caller): Promise<unknown> {
-    // In a sharded store, the router already shares read barriers for each shard.
+    // In a sharded store, don't batch read barriers here, because the router already does.
     if (this.#feeds !== null) return replica.readBarrier(deadlineMs);
     const barrier =
       this.#barriers.get(deadlineMs) ??
@@ -254,8 +254,8 @@ export class Watches {
   }
 
   /**
-   * Counts a page's changes, and hides the values that were compacted before the watch began.
-   * @param position the last event that was counted, because a page's `rest` can be read twice
+   * Counts a page's events for metrics, and hides values compacted before the watch began.
+   * @param position the last event counted, so that a part that is read twice counts only once
    */
   #prepare(page: WatchPage, watch: Watch, position: { counted: number }): WatchPage {
     const { changes, revision, rest } = page;

@@ -47,7 +47,7 @@ test("a key is compared with only a few of 20,000 unrelated watched prefixes", (
   assert.ok(mock.callCount() <= 20, `${mock.callCount()} comparisons`);
 });
 
-test("each overlapping range is compared with only one key, however many it contains", (t) => {
+test("finding the watched ranges that contain any of many changed keys takes only one comparison per range", (t) => {
   const index = new RangeIndex();
   for (let n = 0; n < 500; n += 1)
     index.intern(new WatchedRange({ start: Buffer.from("a"), end: Buffer.from(`z${n}`) }, null));

@@ -15,7 +15,7 @@ const RESULT_BYTES = 512;
 
 export class ValueReadAhead {
   readonly #reads: Shards["reads"];
-  /** For each change, the page in which a watch most recently received it. */
+  /** Maps each change to the page of watch events that most recently included it. */
   readonly #pages = new WeakMap<Change, WeakRef<readonly Change[]>>();
   readonly #loading = new Map<string, Promise<GetResult>>();
   readonly #results = new LRUCache<string, GetResult>({

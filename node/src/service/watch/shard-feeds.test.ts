@@ -14,7 +14,7 @@ function makeShard() {
   return { followers, follow, position: { revision: 1 } };
 }
 
-test("a watch follows a shard's replacement, even if this node missed the shard's removal", () => {
+test("a watch switches to a new shard that reuses a removed shard's number, even if this node missed the removal", () => {
   const [removed, successor] = [makeShard(), makeShard()];
   const topology = {
     shards: [makeShard(), removed],

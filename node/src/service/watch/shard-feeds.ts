@@ -19,7 +19,7 @@ import { History } from "./history.ts";
 import type { WatchedRange } from "./range-index.ts";
 import { ValueReadAhead } from "./read-ahead.ts";
 
-/** Maximum event feeds. Beyond it, multi-shard watches share the feed of all shards. */
+/** Maximum event streams for distinct sets of shards. Further watches read from all shards. */
 const FEEDS_MAX = 48;
 const NARROW_MS = 100;
 
@@ -27,7 +27,7 @@ interface FeedPorts {
   readonly shards: Shards;
   readonly tasks: TaskQueue;
   readonly sealer: Sealer;
-  /** The size of each feed's history cache. */
+  /** The size in bytes of the cache of recent changes that each shard event feed keeps. */
   readonly cacheBytes: number;
   readonly fail: (error: unknown) => void;
 }
@@ -37,7 +37,7 @@ export class ShardFeeds {
   readonly #ports: FeedPorts;
   readonly #deleted: DeletedRecords;
   readonly #open = new Map<ShardSet, { readonly dispatcher: Dispatcher; readonly feed: Feed }>();
-  /** Watches whose feed has a shard that no longer owns any of their keys. */
+  /** Watches that still follow a shard which no longer owns any of their keys. */
   readonly #tooWide = new Set<Watch>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -88,8 +88,8 @@ export class ShardFeeds {
   }
 
   /**
-   * Advances a range's shards to a revision that a client may have received from another shard.
-   * Otherwise, their next writes could fall before the watch's start. Skips shards that are down.
+   * Before a watch starts at a revision, raises the shards of its range to that revision, skipping
+   * any that are down. Otherwise they could write below it, and the watch would miss that.
    */
   async prepare(range: WatchedRange<Watch>, revision: number): Promise<void> {
     const { topology, reads } = this.#ports.shards;
@@ -98,7 +98,7 @@ export class ShardFeeds {
     if (!this.isSharded || holders.every(({ position }) => position.revision >= revision)) return;
     if (!(await reads.exists(revision).catch(tolerate))) return;
     await Promise.all(holders.map((shard) => shard.advanceTo(revision).catch(tolerate)));
-    // The shards' responses may have revealed that the range has moved, so check again.
+    // Start over if the shards' responses showed that the key range has moved to other shards.
     if (topology.holders(intervalOf(range)) !== set) await this.prepare(range, revision);
   }
 
@@ -110,7 +110,7 @@ export class ShardFeeds {
     return reads.snapshot(shards, topology.deadline(deadlineMs)).catch(tolerate);
   }
 
-  /** Reports whether the watches' feeds have dispatched a revision. If not, advances them. */
+  /** Whether these watches' events were dispatched up to a revision. Advances lagging shards. */
   reach(watches: Iterable<Watch>, revision: number): boolean {
     const late = this.#feedsOf(watches).filter(([, one]) => one.dispatcher.dispatched < revision);
     const set = late.reduce((all, [one]) => all | one, 0);
@@ -155,8 +155,8 @@ export class ShardFeeds {
 
   #onMoved(moved: readonly Interval[]): void {
     if (moved.length === 0) return;
-    // A new cluster may reuse a removed shard's number, so store outdated feeds under a negative
-    // key. No watch asks for such a key, so the code below moves all watches off those feeds.
+    // Move each outdated shard event feed to a negative map key, as a new shard may reuse its
+    // number. No watch looks up such a key, so the code below moves all watches off those feeds.
     for (const [set, open] of [...this.#open].filter(([, { feed }]) => feed.isOutdated)) {
       this.#open.delete(set);
       this.#open.set(-set, open);

@@ -107,7 +107,7 @@ for (const [name, revisions, expected, isDestroyed] of [
   ["after a part of its revision destroys the connection", ["abx"], ["ab…"], true],
   ["after the end of a split revision still sends that end", ["abc", "x"], ["ab…", "c"], false],
 ] as const) {
-  test(`an unreadable change ${name}`, async () => {
+  test(`on a watch stream, an event that can't be read from storage ${name}`, async () => {
     await using api = await makeApi();
     await write(api, ...revisions);
     const { stream, connection, sent, control, deliver } = makeStream(api);

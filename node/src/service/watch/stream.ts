@@ -17,14 +17,14 @@ import { pagesFrom, type Watch, type WatchHub, type WatchPage } from "./cursor.t
 
 /** How often an idle watch reports its progress and has its client's credentials checked. */
 export const PROGRESS_INTERVAL_MS = 5_000;
-/** On a node with many watches, streams with more watches than this are checked less often. */
+/** On a node with many watches, a stream with more than this many reports progress less often. */
 const FEW_WATCHES = 16;
 const INTERVAL_MS_PER_WATCH = 0.3;
 const INTERVAL_MS_MAX = 30_000;
 /** How long a progress request waits for the stream's watches to catch up. */
 const CATCH_UP_MS = 1_000;
 
-/** A promise to await if the client is slow. It also resolves if the client disconnects. */
+/** A write's result: if the client is slow, a promise that resolves when it drains or leaves. */
 type Written = Promise<void> | undefined;
 
 /** The receiving end of a stream. */
@@ -54,9 +54,9 @@ export interface EventBatch<Event> {
   readonly isPartial: boolean;
 }
 
-/** A source of events that are too large to hold in memory all at once. */
+/** Watch events that are too large to hold in memory at once, so they're read in batches. */
 export interface EventSource<Event> {
-  /** Reads the events again, and passes them to `visit` one batch at a time. */
+  /** Rereads a large revision's events, and passes them to `visit` one batch at a time. */
   read(purpose: "measure" | "send", visit: (events: Event[]) => Written): Promise<void>;
 }
 
@@ -64,7 +64,7 @@ export interface EventSource<Event> {
 export interface WatchEncoder<Event> {
   /** A batch ends once it has this many bytes. */
   readonly batchBytes: number;
-  /** A larger batch counts against the memory budget until the client has read it. */
+  /** An event batch above this size counts against the memory budget until the client reads it. */
   readonly unreservedBytesMax: number;
   /**
    * Sends a revision that doesn't fit in a batch as one message. Without this method, the stream
@@ -102,17 +102,17 @@ export class WatchStream {
   /** The stream's watches by state. Ready ones are served round-robin, a page at a time. */
   readonly #ready = new Set<Watch>();
   readonly #behind = new Set<Watch>();
-  /** Watches that may start at a future revision. */
+  /** The watches whose start revision the store may not have reached yet. */
   readonly #future = new Set<Watch>();
-  /** The watch that is being delivered. Its cursor may be ahead of what was sent. */
+  /** The watch whose events are being sent. It may have read more than it has sent. */
   #current: Watch | null = null;
   readonly #ended = Promise.withResolvers<void>();
   readonly #unsubscribe: () => void = ignore;
   #timer: NodeJS.Timeout | undefined;
-  /** The identity with which the current page was authorized. */
+  /** The client identity that was authorized to receive the current page of watch events. */
   #authorized: Caller["identity"] = null;
   #isClosed = false;
-  /** Whether a revision is partly sent. Any other message now would make clients lose events. */
+  /** Whether a revision's events are only partly sent, so that no other message may be sent. */
   #isInRevision = false;
   /** The promise of the last task passed to `inOrder`. It never rejects. */
   #sending: Promise<void> = Promise.resolve();
@@ -145,7 +145,7 @@ export class WatchStream {
     return this.inOrder(() => {
       if (this.#isClosed) watch.close();
       if (watch.isClosed) return undefined;
-      // A client that reconnects before the first event resumes after the reported revision.
+      // A watch without a start revision begins after the revision that its stream has reported.
       if (watch.start === null) watch.from = Math.max(watch.from, this.#sharedRevision + 1);
       else if (watch.start > (watch.dispatcher?.dispatched ?? 0) + 1) this.#future.add(watch);
       this.#watches.set(watch, encoder);
@@ -164,8 +164,8 @@ export class WatchStream {
   }
 
   /**
-   * Runs a sending task after all earlier ones. So no message falls between the parts of a
-   * revision, and only one watch has events in memory while the client doesn't read.
+   * Runs a task that sends to the client after all earlier ones have finished. So nothing
+   * interrupts a split revision, and only one watch buffers events for a slow client.
    */
   inOrder(task: () => Written): Promise<void> {
     const done = this.#sending.then(task);
@@ -183,7 +183,7 @@ export class WatchStream {
     return Math.max(revision, this.#sharedRevision);
   }
 
-  /** The minimum revision for new watches and progress. 0 with shards, to not skip events. */
+  /** The highest revision sent on this stream, or 0 if sharded, as shards advance separately. */
   get #sharedRevision(): number {
     return this.#ports.hub.isSharded() ? 0 : this.#reportedRevision;
   }
@@ -211,7 +211,7 @@ export class WatchStream {
     while (performance.now() < endsAtMs && this.#isOpen) {
       const wanted = Math.max(revision, this.#reportedRevision);
       for (const watch of this.#future) {
-        // Report no progress if a watch starts in the future: a reconnect would start it early.
+        // Send no progress while a watch starts at a future revision: it would resume too early.
         if ((watch.start ?? 0) > wanted + 1) return;
         this.#future.delete(watch);
       }
@@ -337,7 +337,7 @@ export class WatchStream {
         page = this.#isInRevision ? await page.rest?.() : undefined;
       }
     } finally {
-      // Disconnect, so that the client discards the partial revision and resumes at its start.
+      // If a revision was only partly sent, disconnect, so that the client rereads it in full.
       if (this.#isInRevision) connection.destroy();
       this.#ports.buffers.release(connection);
     }
@@ -353,7 +353,7 @@ export class WatchStream {
       try {
         bytes = await this.#fill(events, encoder, { changes, first });
       } catch (error) {
-        // The client still gets the complete revisions before the change that can't be read.
+        // If a change can't be read, send the complete revisions before it, and then fail.
         while (events.length > 0 && toBatch().isPartial) events.pop();
         if (events.length > 0) await this.#send(watch, encoder, toBatch());
         throw error;
@@ -396,7 +396,7 @@ export class WatchStream {
       bytes += await encoder.addEvent(events, change);
       at += 1;
       if (bytes > unreservedBytesMax && !buffers.tryReserve(connection, owner, bytes)) {
-        // Hundreds of clients may be waiting for memory, so drop the events and reread them later.
+        // Free the encoded events while waiting for memory, as hundreds of clients may wait.
         events.length = 0;
         await buffers.reserve(connection, owner, bytes);
         for (const one of changes.slice(first, at)) await encoder.addEvent(events, one);
@@ -414,7 +414,7 @@ export class WatchStream {
       this.#reauthorize(watch);
       const written = encoder.sendEvents(batch);
       this.#isInRevision = batch.isPartial;
-      // Drop the events: the reservation covers only one copy, which the connection now holds.
+      // Free the events now that they're sent: memory is reserved for only one copy of them.
       batch.events.length = 0;
       return written;
     });

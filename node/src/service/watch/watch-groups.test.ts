@@ -20,7 +20,7 @@ function behind(revision: number) {
   return ({ progress }: { readonly progress: number }): number => revision - progress;
 }
 
-test("a client's watches on the same keys form one group with the slowest watch's lag", () => {
+test("the watch report groups a client's watches on the same keys, and shows the lag of each group's slowest watch", () => {
   const one: KeyRange = { start: bytes("flags/"), end: null };
   const rest: KeyRange = { start: bytes("b"), end: bytes("") };
   const watches = [watch(flags, 11, 4), watch(one, 11), watch(rest, 10)];
@@ -31,7 +31,7 @@ test("a client's watches on the same keys form one group with the slowest watch'
   ]);
 });
 
-test("a watch from a future revision has no lag, and a truncated list keeps the slowest", () => {
+test("the watch report shows no lag for a watch on a future revision, and keeps the slowest watches when truncated", () => {
   const many = Array.from({ length: WATCH_GROUPS_MAX + 1 }, (_, at) =>
     watch({ start: bytes(`${at}`), end: null }, at + 2),
   );

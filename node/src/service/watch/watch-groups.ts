@@ -56,12 +56,12 @@ function slowest<T extends { readonly behind: number }>(items: T[]): T[] {
   return items.sort((a, b) => b.behind - a.behind).slice(0, WATCH_GROUPS_MAX);
 }
 
-/** @param lagOf returns the number of writes that a watch is behind */
+/** Groups watches for a status report. @param lagOf how many writes a watch is behind */
 export function groupWatches<M extends Member>(
   ranges: readonly Watched<M>[],
   lagOf: (member: M) => number,
 ): readonly WatchGroup[] {
-  // Find the ranges with the most lag first, and group only their watches, which is cheaper.
+  // To save work, pick the key ranges whose watches lag most, and group only those watches.
   const lags = ranges.map((range) => ({
     range,
     behind: range.members.reduce((most, member) => Math.max(most, lagOf(member)), 0),

@@ -134,7 +134,7 @@ test("the balancer skips small stores, ranges in cooldown, and targets with a fu
   assert.equal(rebalance(full.facts), null);
 });
 
-test("a partition that no move can balance is reported as a hotspot", () => {
+test("a partition that is too large or too busy to be balanced by moving it is reported as a hotspot", () => {
   const world = new World(3, [...uniform(5, 1, 1), [900, 1], [1, 9000]]);
   world.settle(rebalance);
   const found = findHotspots(world.facts).map(
@@ -143,7 +143,7 @@ test("a partition that no move can balance is reported as a hotspot", () => {
   assert.deepEqual(found.sort(), ["hot 100006/", "large 100005/"]);
 });
 
-test("new shards each get an equal share in one range, and a draining shard keeps nothing", () => {
+test("the balancer gives each new shard an equal share of the data as one key range, and empties a draining shard", () => {
   const world = new World(3, uniform(30, 1, 0));
   world.fillAll();
   assert.deepEqual(world.mebibytes, [10, 10, 10]);
@@ -162,7 +162,7 @@ test("an empty store is split among its shards alphabetically", () => {
   );
 });
 
-test("a shard's size measurement groups many partitions into few chunks, but keeps a large one separate", () => {
+test("a shard reports the sizes of many small partitions in a few groups, but reports a large partition separately", () => {
   const { chunks } = new World(1, [
     ...uniform(9000, 0.01, 0),
     [50, 0],
@@ -184,7 +184,7 @@ test("doubling the shards of an empty store leaves none without a range", () => 
   );
 });
 
-test("removing a prefix doesn't move a nested prefix's partitions back to shard 0", () => {
+test("when a partition prefix is removed, the keys under a longer prefix that remains don't move back to shard 0", () => {
   const leftAfter = (prefixes: readonly string[], wantedPrefixes: readonly string[]) => {
     const world = new World(2, []);
     world.fillAll();

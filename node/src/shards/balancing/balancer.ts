@@ -124,7 +124,7 @@ export function drain(facts: BalanceFacts): Proposal | null {
   return null;
 }
 
-/** Returns the next move that fills a new shard, or null if it already has its share. */
+/** Returns the next move of keys into a new shard, or null if it has its share of the data. */
 export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
   const isShort = measure("bytes", target) < FILLED * meanOf(facts, "bytes");
   for (const source of isShort ? ranked(facts, "bytes").toReversed() : []) {
@@ -132,13 +132,13 @@ export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
     const range = chooseRange(facts, offer, target);
     if (range !== null) return propose(source, range, { to: target.shard, reason: "fill" });
   }
-  // Give a range to any shard that has none, even an old one that lost its own to new shards.
+  // Give a key range to a shard that owns none, even if it lost its ranges to newer shards.
   const older = facts.surveys.filter(({ shard }) => facts.map.shards[shard]?.phase === "active");
   const empty = [target, ...older].find(({ owned }) => owned.length === 0);
   return empty === undefined ? null : presplit(facts, empty);
 }
 
-/** Assigns a new shard its share of the names from a to z, when there's no data to measure. */
+/** Gives a new shard of an empty store an equal part of the key names from "a" to "z". */
 function presplit({ map, surveys }: BalanceFacts, target: Survey): Proposal | null {
   const [prefix] = map.prefixes;
   const letter = (shard: number): string =>
@@ -232,7 +232,7 @@ function chooseRange(facts: BalanceFacts, offer: Offer, target: Survey): Interva
   );
 }
 
-/** For each partition, returns the longest run of neighbors ending there that fits `weightMax`. */
+/** For each partition, finds the longest adjacent series that ends at it and fits `weightMax`. */
 function runsOf(items: readonly Run[], weightMax: number): readonly Run[] {
   const runs: Run[] = [];
   const window: Run[] = [];
@@ -252,7 +252,7 @@ function runsOf(items: readonly Run[], weightMax: number): readonly Run[] {
   return runs;
 }
 
-/** A partition that keeps its shard out of balance, because no move can help. */
+/** A partition that overloads its shard in a way that moving key ranges can't fix. */
 export interface Hotspot {
   readonly shard: number;
   readonly partition: Partition;

@@ -19,7 +19,7 @@ import type { Census, Chunk } from "../rpc/calls.ts";
 export const BOUND_LENGTH_MAX = 512;
 
 const KEYS_PER_STEP = 512;
-/** Target number of chunks in a census. At twice this number, small neighbors are merged. */
+/** Target number of key ranges that a size scan measures. At twice that, small ones merge. */
 const CHUNKS = 512;
 /** Pause lengths as multiples of work time: between scan steps, and between complete scans. */
 const REST_FACTOR = { step: 3, walk: 50 };
@@ -93,7 +93,7 @@ function regionsOf({ owned, map }: ShardState): readonly Interval[] {
     .sort(byStart);
 }
 
-/** Groups sorted keys into a bounded number of chunks. A large partition gets its own chunk. */
+/** Splits sorted keys into a bounded number of size buckets. A large partition gets its own. */
 export class Chunks {
   list: { -readonly [Name in keyof Chunk]: Chunk[Name] }[] = [];
   readonly #prefixes: readonly string[];
@@ -105,7 +105,7 @@ export class Chunks {
     this.#prefixes = prefixes;
   }
 
-  /** Starts a new region of keys. No chunk crosses the bounds of a region. */
+  /** Starts counting a new key range. Its keys never share a chunk with those of another range. */
   begin({ start, end }: Interval): void {
     this.#regionStarts.add(start);
     this.list.push({ start, end, keys: 0, bytes: 0, onlyIn: null });
@@ -132,7 +132,7 @@ export class Chunks {
     last.bytes += bytes;
   }
 
-  /** Merges adjacent chunks while they fit in the size limit. The last chunk is left unchanged. */
+  /** Merges adjacent key ranges, except the last, while their total size fits the limit. */
   #join(): void {
     const bytesMax = (2 * this.#bytes) / CHUNKS;
     const all = this.list;

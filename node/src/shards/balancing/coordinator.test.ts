@@ -25,7 +25,7 @@ async function goalAfter(cancelReason: string, goal: ShardMap["goal"]): Promise<
   return shard.state.map.goal;
 }
 
-test("ending a canceled move removes its own request from the map, but not a later request", async () => {
+test("cleaning up a failed range move removes the request for that move from the shard map, but keeps a newer request", async () => {
   const other = { ...prefixInterval("x/"), to: 1 };
   assert.equal(await goalAfter("the disk is full", GOAL), null);
   assert.deepEqual(await goalAfter("the disk is full", other), other);

@@ -61,7 +61,7 @@ function areSameMembers(one: readonly ShardMember[], other: readonly ShardMember
   return one.length === other.length && one.every(isSame);
 }
 
-/** Returns the move request to keep after a cancellation, dropping that of the canceled move. */
+/** Returns the requested range move that stays pending after `move` is canceled, or null. */
 function laterGoal({ goal, cancelReason }: ShardMap, move: Move): ShardMap["goal"] {
   const isSame = goal?.to === move.to && encloses(goal, move);
   return isSame && cancelReason !== CANCELED_BY_ADMIN ? null : goal;
@@ -82,10 +82,10 @@ export class Coordinator {
     this.#topology = topology;
   }
 
-  /** Takes one coordination step, and reports whether it changed the shard map. */
+  /** Updates the shard map's members, or plans or ends a range move. True if the map changed. */
   async step(): Promise<boolean> {
     const { map, home, shards } = this.#topology;
-    // After a recovery of shard 0, the other shards don't know its address, so send them the map.
+    // Send the shard map to any shard that still has shard 0's address from before its recovery.
     const stray = shards.find((one) => one.leader !== null && hasFormerHome(one, home));
     await stray?.step({ type: "configure", shard: stray.number, map });
     const change =
@@ -121,12 +121,12 @@ export class Coordinator {
     return null;
   }
 
-  /** Ends a move. A canceled move doesn't wait for its target, which may be down. */
+  /** Ends a move of keys between shards. If canceled, it doesn't wait for the receiving shard. */
   #finish(map: ShardMap, move: Move): Change {
     const source = this.#topology.shards[move.from];
     if (source === undefined) throw new Error(`move ${move.id} has no source`);
     const { decided, garbage } = stateOf(source);
-    // The source purges its copy only after the target adopts the range, so wait for the purge.
+    // The move isn't finished until the source shard has decided it and deleted its copy.
     if (decided.move !== move.id || garbage.some((one) => one.move === move.id)) return null;
     const ended = { move: null, cancelReason: "" };
     this.#movedAtMs = this.#setup.runtime.monotonicMs();
@@ -207,7 +207,7 @@ export class Coordinator {
     return move && { move: { ...move, id: version + 1, startedAtMs } };
   }
 
-  /** Removes a drained shard. Its history is lost, so all shards first compact to its last move. */
+  /** Removes an emptied shard. That loses its old revisions, so all shards compact first. */
   async #removeDrained(map: ShardMap): Promise<Change> {
     const { shards } = this.#topology;
     const states = shards.map(stateOf);

@@ -19,7 +19,7 @@ export class LoadMeter {
     this.#startedMs = runtime.monotonicMs();
   }
 
-  /** @param keyOf called only if the request is sampled */
+  /** Counts a request, and calls `keyOf` for its key if the request is picked as a sample. */
   record(keyOf: () => Uint8Array | undefined): void {
     this.#count += 1;
     const at =

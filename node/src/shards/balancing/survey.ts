@@ -68,7 +68,7 @@ export async function survey(topology: Topology, shard: ShardClient): Promise<Su
 /** Cached totals: the balancer measures thousands of ranges per shard pair on the event loop. */
 const runningTotals = new WeakMap<Survey["chunks"], readonly (Interval & Size)[]>();
 
-/** Returns each chunk's key interval, with the cumulative size up to and including that chunk. */
+/** Returns the key interval of each chunk of a shard's data, with running totals of their sizes. */
 function totalsOf(chunks: Survey["chunks"]): readonly (Interval & Size)[] {
   let [keys, bytes] = [0, 0];
   const totals =

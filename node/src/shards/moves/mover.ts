@@ -11,28 +11,28 @@ import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
 const FREEZE_MS_MAX = 500;
 /** How often a move's write freeze limit may double, so that slow shards can finish the move. */
 const FREEZE_DOUBLINGS_MAX = 3;
-/** A move waits this multiple of its time limit for blocking writes before it blocks them again. */
+/** After blocking writes, a range move waits this multiple of the blocking limit to try again. */
 const THAWED_FACTOR = 4;
 /** How often an idle shard advances its revision to match the other shards. */
 const CLOCK_MS = 1000;
-/** How long compacted history is remembered. It's longer than any read can retain it. */
+/** How long after a compaction a shard remembers the ranges it once owned, for running reads. */
 const FORGET_MS = 120_000;
 
-/** Returns how long a move or a backup may keep writes waiting. */
+/** Returns how long a move of keys between shards, or a backup, may block writes, in ms. */
 export function freezeMsOf({ electionTimeoutMs }: ShardsSetup): number {
   return Math.max(FREEZE_MS_MAX, electionTimeoutMs / 2);
 }
 
-/** Each method takes one step, and reports whether it has changed anything. */
+/** Moves key ranges between shards. Each method takes one step, and reports if it did anything. */
 export class Mover {
   readonly #setup: ShardsSetup;
   readonly #topology: Topology;
   readonly #freezeMs: number;
   /** On a move's source: the current write freeze, and when this node first saw it. */
   #frozen = { revision: 0, seenMs: 0 };
-  /** On a move's target: the last write freeze that this node requested. */
+  /** On the shard that receives a range: when this node last asked the source to pause writes. */
   #lastFreeze = { move: 0, atMs: 0 };
-  /** How many write freezes of the running move this node has seen, and the latest's revision. */
+  /** How often the current range move has blocked writes, and the revision at which it last did. */
   #freezes = { move: 0, count: 0, revision: 0 };
   #compaction = { revision: 0, seenMs: 0, forgotten: 0 };
 
@@ -71,7 +71,7 @@ export class Mover {
       ...facts,
       isFreezeOverdue: nowMs - this.#frozen.seenMs > this.#freezeLimitMs(facts),
       forgottenRevision: this.#compaction.forgotten,
-      // Subtract a minute, so that the state machine agrees even if this clock is set back.
+      // Plan a minute behind, so that a time limit found expired here has expired on apply too.
       nowMs: runtime.wallMs() - 60_000,
     });
     if (step === null) return false;
@@ -80,7 +80,7 @@ export class Mover {
     return hasSucceeded(result);
   }
 
-  /** Catches up with other shards' revisions and compactions. An idle store writes nothing. */
+  /** Raises this shard's revision and compaction point to the other shards', if it's behind. */
   async followClock(): Promise<boolean> {
     const topology = this.#topology;
     const { own, shards } = topology;
@@ -96,7 +96,7 @@ export class Mover {
     return false;
   }
 
-  /** Counts the running move's write freezes, and returns how long the latest one may last. */
+  /** Returns how long a range move may block writes, given how often it has already done so. */
   #freezeLimitMs({ map: { move }, states }: Facts): number {
     if (move === null) return this.#freezeMs;
     if (move.id !== this.#freezes.move) this.#freezes = { move: move.id, count: 0, revision: 0 };

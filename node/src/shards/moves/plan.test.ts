@@ -34,13 +34,13 @@ function nextStep(own: ShardState, source: ShardState): string | undefined {
   return action?.type === "propose" ? action.step.type : action?.type;
 }
 
-test("a target shard begins a move only once its own shard map includes the source", () => {
+test("a shard starts receiving a key range only once its own copy of the shard map includes the source shard", () => {
   const source = firstShardState(2, map);
   assert.equal(nextStep(firstShardState(1, oldMap), source), undefined);
   assert.equal(nextStep(firstShardState(1, map), source), "begin");
 });
 
-test("a source shard is frozen only once its own shard map includes the move", () => {
+test("a range move stops writes on the source shard only once that shard's copy of the shard map includes the move", () => {
   const cursor = { key: move.end, revision: 2, sub: 0, record: 0, isCaughtUp: true };
   const own = { ...firstShardState(1, map), incoming: { move, steps: 1, cursor, ...size } };
   assert.equal(nextStep(own, firstShardState(2, oldMap)), "copy");

@@ -12,7 +12,7 @@ import {
   tenuresFrom,
 } from "../../kv/index.ts";
 
-/** With more formerly owned ranges than this, a shard compacts the older half of them. */
+/** If a shard remembers more key ranges that it used to own, it forgets the older half. */
 const PAST_TENURES_MAX = 256;
 
 export interface Facts {
@@ -25,7 +25,7 @@ export interface Facts {
 export interface TargetFacts extends Facts {
   /** The target shard's revision at the time when its sharding state was read. */
   readonly revision: number;
-  /** Whether the move may block writes now. False for a while after it last did so. */
+  /** Whether the move of a key range may block writes now. False for a while after it did. */
   readonly mayFreeze: boolean;
 }
 
@@ -34,15 +34,15 @@ export type TargetAction =
   | { readonly type: "copy"; readonly incoming: Incoming };
 
 /**
- * Reports whether a shard has stored the map with this move, which it must do to take part. A
- * restarted node has no other map, and treats a shard that is missing there as removed: it would
- * discard its copy of a released range.
+ * Reports whether a shard has stored the shard map that contains this move. It must do so before
+ * taking part: after a restart, it would treat a shard that its stored map lacks as removed, and
+ * discard the key range that it was handing over to that shard.
  */
 function hasStored({ map }: ShardState, move: Move): boolean {
   return map.version >= move.id;
 }
 
-/** Returns the target shard's next move step: begin, copy, freeze, copy, release, adopt. */
+/** Returns what the shard that receives a key range must do next, or null if nothing. */
 export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   const { map, own, states } = facts;
   const at = (shard: number, step: ShardStep): TargetAction => ({ type: "propose", shard, step });
@@ -83,12 +83,12 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
 export interface OwnFacts extends Facts {
   /** Whether the current write freeze has lasted too long. */
   readonly isFreezeOverdue: boolean;
-  /** A compact revision whose grace period is over. */
+  /** A revision that was compacted so long ago that no read still uses the history before it. */
   readonly forgottenRevision: number;
   readonly nowMs: number;
 }
 
-/** Returns a leader's next step for its own shard. No such step waits for another shard. */
+/** Returns the next sharding command that a leader should propose for its own shard, or null. */
 export function nextOwnStep(facts: OwnFacts): ShardStep | null {
   const { map, own, states } = facts;
   if (own.frozen !== null && facts.isFreezeOverdue)

@@ -11,13 +11,13 @@ import { highestRevision, type ShardSet, type Topology } from "./topology.ts";
 export class Feed {
   readonly #topology: Topology;
   readonly #shards: readonly ShardClient[];
-  /** The revision before which events could be on a removed shard, when the feed was opened. */
+  /** Events before this revision may be on a shard that was removed before the feed opened. */
   readonly #floor: number;
   readonly #stops: readonly (() => void)[];
   readonly #advancing = new Set<ShardClient>();
   #isClosed = false;
 
-  /** @param onRevision called later with each new `revision`, until the feed is closed */
+  /** Merges the events of a set of shards. Calls `onRevision` as they advance, until closed. */
   constructor(topology: Topology, set: ShardSet, onRevision: (revision: number) => void) {
     this.#topology = topology;
     this.#shards = topology.membersOf(set);
@@ -41,7 +41,7 @@ export class Feed {
     return floor > this.#floor || this.#shards.some((shard) => !shards.includes(shard));
   }
 
-  /** Reads events like `ReplicaPort.events`. @param from a position at or before `revision` */
+  /** Reads watch events from the shards and merges them. @param from must not be in the future */
   async events(from: EventPosition, bytesMax: number): Promise<EventsResult> {
     if (from.revision < this.#floor)
       return { type: "compacted", revision: toRevision(this.#floor) };
@@ -80,7 +80,7 @@ function byPosition(one: EventPosition, other: EventPosition): number {
   return one.revision - other.revision || one.sub - other.sub;
 }
 
-/** Merges shards' events. Like each input, the result is whole revisions or part of one. */
+/** Merges several shards' events in revision order, as whole revisions or one partial revision. */
 export function mergeEvents(results: readonly EventsResult[]): EventsResult {
   const compacted = results.filter((one) => one.type === "compacted");
   if (compacted.length > 0) return compacted.reduce((a, b) => (a.revision > b.revision ? a : b));

@@ -1,7 +1,7 @@
 /**
- * Leases in a sharded store. A lease lives on shard 0, and its keys may be anywhere. Before a key
- * is attached, shard 0 records the key's partition in the lease's span. So a lease depends only on
- * the shards that own its span, wherever that has moved.
+ * Leases in a sharded store. A lease is stored on shard 0, and its keys may be on any shard. Before
+ * a key is attached, shard 0 widens the lease's recorded key range to cover the key's partition. So
+ * a lease depends only on the shards that currently own that range.
  */
 import {
   ALL_KEYS,
@@ -72,7 +72,7 @@ export class ShardedLeases {
     const deadline = this.#topology.deadline(BACKGROUND_MS);
     const remainingMs = await home.call("timeToLive", { lease, renews: false }, deadline);
     if (remainingMs > 0) return remainingMs;
-    // Until the expiry is committed, a new leader could still renew the lease.
+    // Report the lease as expired only once that is committed, as a new leader could renew it.
     await home.readBarrier(deadline);
     const [row] = await this.get([lease]);
     return row === undefined ? 0 : 1;
@@ -85,7 +85,7 @@ export class ShardedLeases {
     const deadline = this.#topology.deadline(BACKGROUND_MS);
     return await this.#reads.atOwners(span, deadline, async (pieces) => {
       const parts = pieces.map(async ({ shard, start, end }) => {
-        // The caller has already passed a read barrier on shard 0.
+        // Pass a read barrier on each shard except shard 0, where the caller has passed one.
         if (shard.number > 0) await shard.readBarrier(deadline);
         const keys = await shard.call("leasedKeys", { id, from: fromBound(start), max }, deadline);
         return keys.filter((key) => toBound(key) < end);
@@ -94,7 +94,7 @@ export class ShardedLeases {
     });
   }
 
-  /** Extends the key range that shard 0 records for each lease to the keys about to be attached. */
+  /** Before keys are attached to leases, widens each lease's key range on shard 0 to cover them. */
   async prepare(puts: ReturnType<typeof leasedPuts>, deadline: Deadline): Promise<void> {
     const { home, map } = this.#topology;
     const wanted = new Map<bigint, Interval>();
@@ -154,7 +154,7 @@ export class ShardedLeases {
     await this.#endGuests(shards, { lease, deletions: [] }, deadline).catch(tolerate);
   }
 
-  /** Deletes an ended lease's keys on these shards. @returns whether some are still left */
+  /** Deletes an ended lease's keys on the given shards. @returns whether any keys remain */
   async #endGuests(
     shards: readonly ShardClient[],
     { lease, deletions }: { readonly lease: bigint; readonly deletions: Deleted[] },
@@ -163,7 +163,7 @@ export class ShardedLeases {
     const left = shards.map(async (shard) => {
       await shard.readBarrier(deadline);
       const [guest] = await shard.call("getLeases", [lease], deadline);
-      // Read the shard's lease row before checking expiry, so a reused ID's new keys survive.
+      // Read the lease's row before checking expiry, so a new lease with its ID isn't ended.
       if (guest === undefined || !isGuest(guest) || (await this.remainingMs(lease)) > 0)
         return false;
       const result = await shard.step(

@@ -62,8 +62,8 @@ export class Reads {
   }
 
   /**
-   * Returns a revision that has all acknowledged writes of these shards, and that all of them have
-   * reached. It's a snapshot: none will write at or below it.
+   * Returns a revision for a consistent read across these shards. It includes all their
+   * acknowledged writes, and none of them will write at or below it any more.
    */
   async snapshot(shards: readonly ShardClient[], deadline: Deadline): Promise<number> {
     await Promise.all(shards.map((shard) => shard.readBarrier(deadline)));
@@ -101,7 +101,7 @@ export class Reads {
     });
   }
 
-  /** Reads several keys of the retained history with one call. It may leave out any of them. */
+  /** Reads keys at past revisions from one shard in one call. The result may omit any key. */
   async getSome(wanted: readonly PastKey[]): Promise<ReadonlyMap<PastKey, GetResult>> {
     const shards = wanted.map(({ key, revision }) => {
       const pieces = this.#topology.route(keyInterval(toBound(key)), revision);
@@ -139,7 +139,7 @@ export class Reads {
     });
   }
 
-  /** Reads at a past revision. Shards check ownership themselves, so only failures are rerouted. */
+  /** Reads at a past revision. Retries a failed read if key ownership has changed meanwhile. */
   async #inPast<T extends GetResult | ScanResult>(
     interval: Interval,
     revision: number,
@@ -164,11 +164,11 @@ export class Reads {
   }
 }
 
-/** Returns the request that continues a page in the next shard's range, or null if needless. */
+/** Returns the scan request for the rest of a page on the next shard, or null if there's none. */
 function continuation(request: ScanRequest, page: Page, piece: Piece): ScanRequest | null {
   const { rows, groups, more, revision } = page;
   const countMax = request.countMax - page.count;
-  // A group of keys with a common prefix can span several shards.
+  // Continue after the last common prefix that was listed, as its keys may span several shards.
   const group = groups.at(-1);
   const afterGroup = group === undefined ? "" : prefixInterval(toBound(group)).end;
   const [rest] = clip([piece], { start: afterGroup, end: LAST });

@@ -10,7 +10,7 @@ function shardAt(revision: number) {
   return { position: { revision, compactRevision: 0 }, readBarrier: done, advanceTo: done };
 }
 
-/** Creates a request for a key on a shard at revision 500. `move` moves it to a shard at 401. */
+/** Creates a request for a key whose shard is at revision 500. It can move to a shard at 401. */
 function makeRequest() {
   const shards = [shardAt(500), shardAt(401)] as const;
   const topology = {
@@ -31,7 +31,7 @@ function makeRequest() {
   return { replica: new RoutedReplica(router as unknown as Router, request), move };
 }
 
-test("a new watch doesn't start at a revision that only its key's former shard has reached", async () => {
+test("after a key moves to another shard, a new watch starts at the new shard's revision, not the old shard's", async () => {
   const { replica, move } = makeRequest();
   const barrier = replica.readBarrier(1000);
   move();
@@ -39,7 +39,7 @@ test("a new watch doesn't start at a revision that only its key's former shard h
   assert.equal((await replica.summary()).revision, 401);
 });
 
-test("a move after the read barrier doesn't lower the revision a historical read reports", async () => {
+test("a read of a past revision reports an up-to-date store revision even if its key range just changed shards", async () => {
   const { replica, move } = makeRequest();
   await replica.catchUp({ revision: 7, stale: null }, 1000);
   move();

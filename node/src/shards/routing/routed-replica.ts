@@ -65,9 +65,9 @@ export interface Router {
 }
 
 export interface RoutedRequest {
-  /** The request's keys. If empty, it concerns leases or the whole store, and goes to shard 0. */
+  /** The request's key ranges. Empty for lease or store-wide requests, which go to shard 0. */
   readonly ranges: readonly KeySpan[];
-  /** The request's kind. Only "read" and "splitWrite" may span partitions; reads can't propose. */
+  /** The request's kind. Only "read" and "splitWrite" may cover keys in several partitions. */
   readonly access: "read" | "atomicRead" | "write" | "splitWrite";
   /** The client whose disk allowance the request's proposals count against. */
   readonly writer: ClientIdentity | null;
@@ -92,12 +92,12 @@ export class RoutedReplica implements ReplicaPort {
   #map: ShardMap | null = null;
   /** A revision that includes all writes that this request has waited for. */
   #floor = 0;
-  /** Whether reads must use one fixed revision that all of the request's shards have reached. */
+  /** Whether the request's reads all use one revision, which each of its shards has reached. */
   #isPinned = false;
-  /** The shard that applied the last proposal. */
+  /** The shard that applied this request's most recent write. */
   #applier: ShardClient;
 
-  /** @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
+  /** Binds a request to its shards. @throws ReplicaError CROSS_PARTITION, NOT_BOOTSTRAPPED */
   constructor(router: Router, request: RoutedRequest) {
     this.#router = router;
     this.#topology = router.topology;
@@ -146,14 +146,14 @@ export class RoutedReplica implements ReplicaPort {
     const deadline = this.#topology.deadline(deadlineMs);
     let floor = 0;
     const catchUp = async (shards: readonly ShardClient[]): Promise<StateAge | null> => {
-      // Forget the last attempt's revision: if the keys moved, their new shard may be behind it.
+      // Reset the read revision on each retry: the keys may have moved to a shard that's behind.
       floor = 0;
       if (stale !== null && shards.length === 1) {
         return (await first(shards).call("boundAge", stale, deadline)) ?? "unknown";
       }
       if (revision === null) floor = await reads.snapshot(shards, deadline);
       else {
-        // The revision is given, so run read barriers only to learn whether it was compacted.
+        // The read names its revision. Run read barriers only to learn if that was compacted.
         await Promise.all(shards.map((one) => one.readBarrier(deadline)));
         floor = Math.min(...shards.map(({ position }) => position.revision));
       }
@@ -192,7 +192,7 @@ export class RoutedReplica implements ReplicaPort {
     revision: Revision | null,
     window: HistoryWindow,
   ): Promise<GetResult> {
-    // A read of the empty key only checks a revision, so send it to the request's own shard.
+    // A read of the empty key only validates a revision, so use a shard that the request needs.
     const start = this.#scope?.start ?? "";
     if (key.length === 0 && start !== "") {
       const result = await this.getAt(fromBound(start), revision, window);
@@ -220,7 +220,7 @@ export class RoutedReplica implements ReplicaPort {
     return Promise.reject(new Error("in a sharded store, events are read from a feed"));
   }
 
-  /** Returns a summary at a revision that all the keys' shards reached, where a watch can start. */
+  /** Returns the store's summary, at a revision that all shards of the requested keys reached. */
   async summary(): Promise<ReplicaSummary> {
     const topology = this.#topology;
     const shards = topology.membersOf(this.#scope === null ? 1 : topology.holders(this.#scope));
@@ -259,11 +259,11 @@ export class RoutedReplica implements ReplicaPort {
       number,
       this.#topology.deadline(READ_MS),
     );
-    // The request was already executed, so ignore errors, which would imply it had no effect.
+    // Ignore a failed read: the write was executed, and an error would suggest that it wasn't.
     return (await reading.catch(tolerate)) ?? undefined;
   }
 
-  /** Checks the request against the declared prefixes, which can change while it runs. */
+  /** Checks that the request's keys fit the partitions, again whenever the shard map changes. */
   #checkScope(): void {
     const { map, isSharded } = this.#topology;
     const [head] = this.#intervals;
@@ -280,7 +280,7 @@ export class RoutedReplica implements ReplicaPort {
       if (client != null) this.#router.dryRun.note(map.prefixes, client, names);
     }
     const [one = keyInterval(head.start)] = intervals;
-    // An atomic request on keys outside all prefixes is routed by its first range alone.
+    // Route an atomic request on keys outside all partition prefixes by its first key range.
     const isScattered = isSharded && isAtomic && partitionOf(map.prefixes, one.start).isDefault;
     this.#scope = isKey || isScattered ? one : intervals.reduce(hull, one);
     this.#map = map;
@@ -307,7 +307,7 @@ export class RoutedReplica implements ReplicaPort {
           : floor || highestRevision(shards),
       );
       const result = typeof read === "number" ? await atRevision(toRevision(read)) : read;
-      // Retry if a compaction has passed the common revision in the meantime.
+      // Retry if the revision chosen for reading all shards was compacted in the meantime.
       if (result.type !== "failed" || floor === this.#topology.revision) return result;
     }
   }
@@ -325,7 +325,7 @@ export class RoutedReplica implements ReplicaPort {
     return new SplitWrite(whole, { topology: this.#topology, deadline, propose }).run();
   }
 
-  /** Reads the keys up to the first one that belongs to another shard. */
+  /** Reads the leading keys of the list that are on the same shard as its first key. */
   #getLeading(keys: readonly Uint8Array[], deadline: Deadline): Promise<CurrentRecords> {
     const intervalOf = (key: Uint8Array): Interval => keyInterval(toBound(key));
     return this.#router.reads.atOwners(intervalOf(first(keys)), deadline, (pieces) => {
@@ -344,7 +344,7 @@ export class RoutedReplica implements ReplicaPort {
     return acceptsWrites(stateOf(shard), this.#scope) ? shard : null;
   }
 
-  /** Reports whether to retry an error. Shards don't switch encryption keys simultaneously. */
+  /** Whether to retry a write that went to the wrong shard or used another encryption key. */
   #isRetried(code: string, before: ShardClient["report"]): boolean {
     if (code !== "SEALING_KEY_REPLACED") return code === "WRONG_SHARD";
     const { sealingKey } = this.#router.setup.driver().status().state.settings;

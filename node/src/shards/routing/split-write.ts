@@ -48,7 +48,7 @@ export class SplitWrite {
   }
 
   /**
-   * Executes all parts, and returns a result with the highest of their revisions.
+   * Executes each shard's part of a write, and returns a result with their highest revision.
    * @throws ReplicaError OUTCOME_UNKNOWN for any failure after a part has changed something
    */
   async run(): Promise<CommandResult> {
@@ -83,7 +83,7 @@ export class SplitWrite {
     }
   }
 
-  /** Applies one part. Never throws, so that all parts finish. @returns the items to reroute */
+  /** Writes one shard's part, and records any error. Returns the items for other shards. */
   async #apply(shard: ShardClient, part: readonly Item[]): Promise<readonly Item[]> {
     try {
       const result = await this.#ports.propose(shard, commandFor(this.#command, part));
@@ -118,7 +118,7 @@ export class SplitWrite {
       const done = `the request was partly applied (changed keys: at least ${changes})`;
       throw new ReplicaError("OUTCOME_UNKNOWN", `${done}; another part failed with ${why}`);
     }
-    // Drop the failed part's eventual outcome, which would be mistaken for the whole request's.
+    // Don't report one shard's late outcome, which would be mistaken for the whole write's.
     if (error instanceof ReplicaError) error.late = null;
     if (error !== undefined || this.#failed === null) throw error;
     return this.#failed;
@@ -155,7 +155,7 @@ function commandFor(whole: Splittable, part: readonly Item[]): Command {
   if (whole.type === "batch") {
     return { ...whole, operations: part.flatMap(({ operation }) => operation ?? []) };
   }
-  // A shard may own several pieces of the range, so delete them all in one transaction.
+  // Delete all of one shard's pieces of the range in a single transaction.
   const success = part.map(({ start, end }) => {
     const range = { start: fromBound(start), end: fromBound(end) };
     return { type: "delete", range, returnsPrevious: false } as const;

@@ -11,15 +11,15 @@ function stateWith(version: number, clusters: string, floor: number): ShardState
   return { ...firstShardState(0, { ...NO_MAP, version, shards }), floor };
 }
 
-test("a replica that missed a shard's removal can't serve the events before the removal", () => {
+test("a replica that missed a shard's removal serves watch events only from the revision of that removal on", () => {
   assert.equal(removalFloor([stateWith(1, "abc", 0), stateWith(2, "ab", 80)]), 80);
 });
 
-test("a replica that missed a shard's removal is detected even if the number was reused", () => {
+test("a replica that missed a shard's removal is detected, even if a new shard has reused that shard's number", () => {
   const states = [stateWith(1, "abc", 0), stateWith(3, "abd", 80), stateWith(4, "abd", 0)];
   assert.equal(removalFloor(states), 80);
 });
 
-test("a replica that only missed the addition of a shard still serves its history", () => {
+test("a replica that missed only the addition of a shard can still serve past revisions", () => {
   assert.equal(removalFloor([stateWith(1, "ab", 0), stateWith(2, "abc", 80)]), 0);
 });

@@ -22,7 +22,7 @@ import type { ShardsSetup } from "../ports.ts";
 import { ShardClient } from "../rpc/shard-client.ts";
 import { Signal, TICK_MS } from "../tasks.ts";
 
-/** The part of a key interval that lies within one range that a shard owns or owned. */
+/** The part of a key interval that a single shard owns or owned, and since which revision. */
 export interface Piece extends Interval {
   readonly shard: ShardClient;
   readonly since: number;
@@ -63,8 +63,8 @@ export class Topology {
   /** A counter that increases whenever a shard gains or loses a range. */
   layout = 0;
   /**
-   * Events before this revision may have been on a removed shard, so they can't be served. Shards
-   * check that too, but a lagging replica may not know of the removal yet.
+   * The oldest revision that watches can start at. Earlier events may have been on a removed shard.
+   * Each shard also checks this, but a lagging replica may not know of the removal yet.
    */
   floor = 0;
   /** Notified when any shard's state changes, and at each tick. */
@@ -168,7 +168,7 @@ export class Topology {
     return pieces;
   }
 
-  /** Reports whether a key's history at a revision with no known owner has been discarded. */
+  /** For a revision at which no shard is known to own a key: whether that history was discarded. */
   isForgotten(key: string, revision: number): boolean {
     const later = this.#tenuresOf(key).find(({ since }) => since > revision);
     if (later === undefined) return false;
@@ -192,7 +192,7 @@ export class Topology {
     await this.changed.wait();
   }
 
-  /** Like `awaitOwner`, but for a past revision whose history still exists. */
+  /** Waits for news of which shard has a key's history at a past revision. Throws if it's down. */
   async awaitHistory(key: string, revision: number, deadline: Deadline): Promise<void> {
     const later = this.#tenuresOf(key).find(({ since }) => since > revision);
     const source = later && this.shards[later.source];
@@ -229,7 +229,7 @@ export class Topology {
     return this.shards.filter(({ number }) => set & (1 << number));
   }
 
-  /** Finds an interval's first piece. If two shards claim it, the earlier claim is outdated. */
+  /** Finds the shard that owns the start of a key interval. If two claim it, the later one wins. */
   #pieceAt({ start, end }: Interval, revision: number): Piece | null {
     let found: Piece | null = null;
     for (const shard of this.shards) {
@@ -246,7 +246,7 @@ export class Topology {
     return found;
   }
 
-  /** Returns the periods in which shards owned a key, each with its owner or its recipient. */
+  /** Returns a key's ownership periods, each with the shard that has it or received it next. */
   #tenuresOf(key: string): readonly (Tenure & { readonly holder: number })[] {
     const tenures = this.shards.flatMap((shard) => {
       const { owned, past } = stateOf(shard);
@@ -275,7 +275,7 @@ export class Topology {
       this.map = now.map;
       this.connect();
     }
-    // Recheck all keys' owners if this node may have missed a move that the shard has forgotten.
+    // Recompute the shard of every key if this node may have missed a move of a key range.
     if (
       before === null ||
       this.floor > floor ||
@@ -294,7 +294,7 @@ export class Topology {
   }
 }
 
-/** Returns the oldest revision with complete events if a shard missed a shard's removal, or 0. */
+/** If a shard doesn't know of another's removal, returns the oldest watchable revision, or 0. */
 export function removalFloor(states: readonly ShardState[]): number {
   const { shards } = states.reduce((a, b) => (b.map.version > a.map.version ? b : a)).map;
   const isLagging = ({ map }: ShardState): boolean =>

@@ -80,14 +80,14 @@ export interface Report {
   readonly freeBytes: number;
   /** The shard's quota usage. Only the leader reports it. */
   readonly usage: readonly QuotaUsage[];
-  /** The latest move that the shard had committed or canceled when it measured `usage`. */
+  /** The ID of the last range move that the shard had finished when it measured quota usage. */
   readonly decidedMove: number;
   /** The shards whose leaders the member is connected to. */
   readonly reaches: readonly number[];
 }
 
 export interface Trailer {
-  /** The shard's position. Its `state` is null if this connection has already carried it. */
+  /** The shard's progress. Its `state` is null if it was already sent on this connection. */
   readonly position: ShardPosition;
   readonly report: Report | null;
   /** The member's monotonic clock. */
@@ -96,21 +96,21 @@ export interface Trailer {
 
 /** A run of adjacent partitions on one shard, with their total size. */
 export interface Chunk extends Interval, Size {
-  /** The chunk's first key if all of its keys are in one partition, or else null. */
+  /** If all keys of this chunk of data are in one partition, its first key. Otherwise null. */
   readonly onlyIn: string | null;
 }
 
 export interface Census {
   /** The chunks in key order. They cover the shard's ranges without gaps or overlaps. */
   readonly chunks: readonly Chunk[];
-  /** False if the shard's ranges or the prefixes have changed since the measurement. */
+  /** False if the shard's key ranges or partition prefixes changed after it was measured. */
   readonly isCurrent: boolean;
 }
 
-/** The recent requests that one member has served. */
+/** A member's recent request load: the rate, and a sample of the requested keys. */
 export interface Load {
   readonly perSecond: number;
-  /** A uniform sample of the requests' keys. */
+  /** A uniform random sample of the data keys that recent requests have accessed. */
   readonly keys: readonly string[];
 }
 
@@ -123,18 +123,18 @@ export interface KeyAt {
 interface Methods {
   propose: [{ readonly command: Command; readonly writer: ClientIdentity | null }, CommandResult];
   readBarrier: [null, null];
-  /** Bounds a stale read's age. Responds with the state's age in ms, if it's known. */
+  /** Enforces a stale read's age limit. Responds with the age of the data in ms, if known. */
   boundAge: [StaleLimit, number | null];
   get: [Uint8Array, CurrentRecord];
   getMany: [readonly Uint8Array[], CurrentRecords];
-  /** Reads keys at past revisions. The response covers the leading reads, at least one. */
+  /** Reads keys at past revisions. The response may cover only the first reads, at least one. */
   getAt: [
     { readonly reads: readonly KeyAt[]; readonly window: HistoryWindow },
     readonly GetResult[],
   ];
   scan: [Omit<ScanRequest, "defer">, ScanResult];
   events: [{ readonly from: EventPosition; readonly bytesMax: number }, EventsResult];
-  /** Advances the shard to a revision, which some shard must already have reached. */
+  /** Raises this shard's revision to the given one, which another shard must have reached. */
   advance: [number, null];
   /** Responds once the shard has passed the given revision, or after a short timeout. */
   awaitRevision: [number, null];
@@ -147,13 +147,13 @@ interface Methods {
   ];
   timeToLive: [LeaseQuery, number];
   idempotencyRecord: [number, IdempotencyRecord | undefined];
-  /** Reads a move's batch. null if the cursor is compacted or the range is no longer owned. */
+  /** Reads the next batch of a moving key range. Null if compacted or no longer owned. */
   readBatch: [{ readonly range: Interval; readonly cursor: CopyCursor }, CopiedBatch | null];
   census: [null, Census];
   load: [null, Load];
   /** Responds with the shard's current quota usage and its latest committed or canceled move. */
   usage: [null, Pick<Report, "usage" | "decidedMove">];
-  /** Opens a backup snapshot on one member, identified by the revision at which writes paused. */
+  /** Opens a snapshot for a backup. Its ID is the revision at which writes were paused. */
   openSnapshot: [number, Readonly<Record<"revision" | "index" | "term", number>>];
   readSnapshot: [{ readonly pause: number; readonly sequence: number }, Uint8Array | null];
   closeSnapshot: [number, null];
@@ -194,7 +194,7 @@ const lease = struct<LeaseRow>({
   span: or(intervalFormat, undefined),
   weight: or(u64, undefined),
 });
-/** Every routed write has this format, so it isn't built with `struct`, which is slower. */
+/** The wire format of a write sent to another shard. It's written by hand for speed. */
 const proposal: Format<RequestOf<"propose">> = {
   write: (to, { command, writer }) => {
     commandFormat.write(to, command);

@@ -30,7 +30,7 @@ async function pauseAfter(attemptMs: number, random: number): Promise<number> {
   return pauseMs;
 }
 
-test("handshakes that time out together are retried at different times", async () => {
+test("the pause before retrying a handshake with another shard is random, so that nodes don't all retry at once", async () => {
   assert.equal(await pauseAfter(700, 0), 250);
   assert.equal(await pauseAfter(700, 0.5), 1650);
   assert.equal(await pauseAfter(60_000, 1), 5250);
@@ -69,7 +69,7 @@ function connectTo(propose: Handlers["propose"], clock: { readonly nowMs: number
   return new Link({ name: "a", peerAddress: "a:1", clusterId: "" }, setup, listener);
 }
 
-test("a router learns the outcome of a proposal after either side has timed out", async () => {
+test("a node that sent a proposal to another shard still learns its outcome after either side has timed out", async () => {
   const result: CommandResult = { type: "put", revision: toRevision(7), created: true };
   const clock = { nowMs: 0 };
   const slow = async (): Promise<CommandResult> => {

@@ -27,7 +27,7 @@ const RECONNECT_MS = 250;
  */
 const BACKOFF_FACTOR = 4;
 const BACKOFF_MS_MAX = 5000;
-/** Extra time for the member to report a missed deadline itself, with a more precise error. */
+/** Extra wait after a deadline, so that the remote node can send its more precise error. */
 const DEADLINE_GRACE_MS = 250;
 /** Maximum proposals that ended with OUTCOME_UNKNOWN and can still get a late response. */
 const LATE_OUTCOMES_MAX = 16_384;
@@ -43,7 +43,7 @@ const NOT_APPLIED: ReadonlySet<string> = new Set([
 export class CallError extends Error {
   override readonly name = "CallError";
   readonly code: string;
-  /** The proposal's eventual outcome, if it becomes known. See `ReplicaError`. */
+  /** For a proposal whose outcome is unknown: a way to learn that outcome later, or null. */
   late: LateOutcome | null = null;
 
   constructor({ code, message }: Failure) {
@@ -67,7 +67,7 @@ function isProposalResult(
 }
 
 export interface LinkListener {
-  /** Called with a frame's shard position, before the frame's responses are delivered. */
+  /** Called with the shard's revision and state from a frame, before its responses are used. */
   onPosition(position: ShardPosition): void;
   /** Called when the link's `report` or `problem` has changed. */
   onStatus(): void;
@@ -89,7 +89,7 @@ export class Link {
   #state: ShardPosition["state"] = null;
   #frame: ByteWriter | null = null;
   #lastId = 0;
-  /** A lower bound on how far the member's clock is ahead of this node's (see `LeaderClock`). */
+  /** A lower bound, in ms, on how far the remote member's clock is ahead of this node's. */
   #aheadMs = 0;
   /** How long the member has been silent. Counted in ticks, to exclude pauses of this process. */
   #silentMs = 0;
@@ -104,7 +104,7 @@ export class Link {
     void this.#connect();
   }
 
-  /** @throws CallError; its code is OUTCOME_UNKNOWN if a proposal got no response */
+  /** Calls the remote shard. @throws CallError, with OUTCOME_UNKNOWN for an unanswered write */
   call<M extends Method>(
     method: M,
     request: RequestOf<M>,

@@ -46,7 +46,7 @@ interface Call<M extends Method> {
   readonly request: RequestOf<M>;
 }
 
-/** Encodes the end of a response frame: the ID 0 and the trailer. */
+/** Encodes the last part of a response frame: the ID 0 as an end marker, then the trailer. */
 function encodeTrailer(trailer: Trailer): Uint8Array {
   const writer = new ByteWriter(512, "pooled").u64(0);
   trailerFormat.write(writer, trailer);
@@ -79,7 +79,7 @@ export class ShardServer {
     };
   }
 
-  /** Sends a report, and the shard's position, to all routers. */
+  /** Sends this shard's status report and log position to all nodes that route requests to it. */
   publish(report: Report): void {
     this.#report = report;
     this.#flush([...this.#sessions], report);
@@ -148,7 +148,7 @@ export class ShardServer {
     });
   }
 
-  /** Reports whether to reject a router's reads. A router with no backlog is always served. */
+  /** Reports whether to reject another node's reads, because too many responses are unsent. */
   #isCongested({ channel }: Session): boolean {
     const isShort = this.#backlogBytes > BACKLOG_BYTES_MAX.server;
     return channel.backlogBytes() > (isShort ? 0 : BACKLOG_BYTES_MAX.session);

@@ -5,7 +5,7 @@ import type { ShardsSetup } from "../ports.ts";
 import type { Handlers } from "./calls.ts";
 import { ShardClient } from "./shard-client.ts";
 
-test("failing to read the shard's position fails a read, but not an applied write", async () => {
+test("if a shard's current revision can't be read from disk, a read fails but an applied write still succeeds", async () => {
   const position = (): never => {
     throw new ReplicaError("CORRUPT", "a damaged row");
   };

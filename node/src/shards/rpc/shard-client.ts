@@ -27,7 +27,7 @@ import {
 } from "./calls.ts";
 import { CallError, Link } from "./link.ts";
 
-/** A shard is down after this many election timeouts without a leader. */
+/** A shard counts as down after it has had no leader for this many election timeouts. */
 const DOWN_TIMEOUTS = 4;
 const RETRY_MS = 10;
 /** The errors after which a call had no effect, and may succeed on another member. */
@@ -53,7 +53,7 @@ export interface ShardClientOptions {
   readonly clusterId: string;
   /** The local replica's handlers. Set only for this node's own shard. */
   readonly local: Handlers | null;
-  /** Called when `position.state` has changed, before anything else sees the new revision. */
+  /** Called when the shard's sharding state has changed, before readers see the new revision. */
   onState(before: ShardPosition["state"]): void;
 }
 
@@ -156,8 +156,8 @@ export class ShardClient {
   }
 
   /**
-   * Makes a call, and repeats it while that is safe and the shard isn't down.
-   * @throws ReplicaError SHARD_UNAVAILABLE, or as the method of `ReplicaPort`
+   * Calls a method on the shard, and retries while that is safe and the shard isn't down.
+   * @throws ReplicaError SHARD_UNAVAILABLE, or the errors of the same method of `ReplicaPort`
    */
   call<M extends Method>(
     method: M,
@@ -197,7 +197,7 @@ export class ShardClient {
     return this.call("propose", { command: { type: "shard", step }, writer: null }, deadline);
   }
 
-  /** Waits until `position` has all acknowledged writes. Calls in one turn share a barrier. */
+  /** Waits until the shard's known position covers all acknowledged writes. Calls are batched. */
   readBarrier(deadline: Deadline): Promise<unknown> {
     const similar = Math.ceil(deadline.leftMs / 100);
     const barrier =
@@ -210,7 +210,7 @@ export class ShardClient {
     return barrier;
   }
 
-  /** Updates the quota usage in `report`, so that it's at least as recent as `position`. */
+  /** Fetches the shard's current quota usage, and stores it in the cached status report. */
   async refreshUsage(deadline: Deadline): Promise<void> {
     const current = await this.call("usage", null, deadline);
     // Update the connection's cached report too, or it would later overwrite the new usage.
@@ -218,7 +218,7 @@ export class ShardClient {
     this.report &&= { ...this.report, ...current };
   }
 
-  /** Raises the shard's revision. @param revision one that a shard has reached, not a client's */
+  /** Raises the shard's revision. @param revision must come from a shard, not from a client */
   async advanceTo(revision: number): Promise<void> {
     this.#wantedRevision = Math.max(this.#wantedRevision, revision);
     while (this.position.revision < revision) {
@@ -231,7 +231,7 @@ export class ShardClient {
     }
   }
 
-  /** Keeps `position` current and calls `listener` regularly. Returns a function that stops it. */
+  /** Polls the shard's revision and calls `listener`, until the returned function is called. */
   follow(listener: () => void): () => void {
     this.#followers.add(listener);
     if (!this.#isPolling) void this.#poll();
@@ -264,12 +264,12 @@ export class ShardClient {
     } catch (error) {
       throw codeOf(error) === "NO_LEADER" ? this.unavailable() : error;
     }
-    // Calls that finish together share one read of the position, made after all of them.
+    // Reread the shard's log position after the call. Calls that end together share one read.
     this.#observing ??= Promise.resolve().then(() => {
       this.#observing = null;
       this.refresh();
     });
-    // Ignore errors for a write: it has been applied, and an error would imply that it hasn't.
+    // After a write, ignore errors of this wait: they would suggest that the write had failed.
     const isWrite = handler === this.#options.local?.propose;
     await (isWrite ? this.#observing.catch(tolerate) : this.#observing);
     return response;

@@ -54,7 +54,7 @@ function makeStore() {
   return { world, home, backups: new Backups(setup, topology as unknown as Topology) };
 }
 
-test("a shard's backup pause times out, and the backup discards its snapshots and restarts", async () => {
+test("if pausing a shard's writes for a backup takes too long, the backup discards its snapshots and starts over", async () => {
   const { world, home, backups } = makeStore();
   world.beforeOpen = async () => {
     if (world.opened > 1) return;
@@ -66,7 +66,7 @@ test("a shard's backup pause times out, and the backup discards its snapshots an
   assert.deepEqual([world.opened, world.closed, home.position.state.pausedAt], [4, 2, 0]);
 });
 
-test("a member resends a lost chunk, limits open snapshots, and closes abandoned ones", async () => {
+test("during a backup, a member can resend a snapshot chunk, limits its open snapshots, and closes idle ones", async () => {
   const { world, home } = makeStore();
   const { snapshots } = home;
   for (let pause = 0; pause < OPEN_SNAPSHOTS_MAX; pause += 1) await snapshots.open(pause);
@@ -80,7 +80,7 @@ test("a member resends a lost chunk, limits open snapshots, and closes abandoned
   assert.equal(world.closed, OPEN_SNAPSHOTS_MAX - 1);
 });
 
-test("backup pauses get longer until slow shards finish a backup, and later shrink again", async () => {
+test("a sharded backup that times out is retried with a longer write pause, and later backups start short again", async () => {
   const { world, backups } = makeStore();
   world.beforeOpen = async () => {
     if (world.opened % 2 === 0) return;

@@ -13,12 +13,12 @@ import type { ShardClient } from "../rpc/shard-client.ts";
 import { TICK_MS } from "../tasks.ts";
 import { RemoteSnapshot } from "./remote-snapshot.ts";
 
-/** How often the backup pause limit may double after timeouts, so slow shards get a backup. */
+/** How many times the time limit for pausing writes during a backup may double after timeouts. */
 const PAUSE_DOUBLINGS_MAX = 3;
-/** The backup pause limit is reset after this long without a pause that timed out. */
+/** Timeouts raise how long a backup may pause writes. That resets after this long without one. */
 const DOUBLED_MS = 60_000;
 
-/** The open snapshots of all shards. The caller must close each part. */
+/** A snapshot of the whole store, with one open part per shard. The caller must close each. */
 export interface StoreSnapshot {
   /** The cluster ID of shard 0. The log position is also that of shard 0. */
   readonly clusterId: string;
@@ -31,7 +31,7 @@ export interface StoreSnapshot {
   readonly parts: readonly Pick<RemoteSnapshot, "next" | "close">[];
 }
 
-/** The pauses and snapshots that one backup attempt must undo. */
+/** One backup attempt's paused shards and open snapshots, which it must resume and close. */
 interface Attempt {
   readonly pauses: Map<ShardClient, number>;
   readonly parts: RemoteSnapshot[];
@@ -43,7 +43,7 @@ export class Backups {
   readonly #topology: Topology;
   /** This shard's current backup pause, and when this node first saw it. */
   #paused = { revision: 0, seenMs: 0 };
-  /** How many overdue backup pauses this node has recently ended, and when it last did. */
+  /** How often this node recently timed out a backup's pause of writes, and when it last did. */
   #overdue = { count: 0, atMs: 0 };
 
   constructor(setup: ShardsSetup, topology: Topology) {
@@ -59,7 +59,7 @@ export class Backups {
   }
 
   /**
-   * @returns null if the local replica has the whole store
+   * Opens a snapshot of all shards. Returns null if the local replica has the whole store.
    * @throws ReplicaError SHARD_UNAVAILABLE, NOT_BOOTSTRAPPED, OVERLOADED
    */
   async open(deadlineMs: number): Promise<StoreSnapshot | null> {
@@ -77,7 +77,7 @@ export class Backups {
         return await this.#attempt(deadline);
       } catch (error) {
         tolerate(error);
-        // Wait as long as the attempt took, so that writes are paused at most half of the time.
+        // Rest as long as the failed attempt took, so writes are paused at most half the time.
         const restMs = Math.max(TICK_MS, runtime.monotonicMs() - startedMs);
         if (deadline.leftMs < 2 * restMs) throw error;
         await sleep(runtime, restMs);
@@ -116,7 +116,7 @@ export class Backups {
 
   async #pauseAndOpen(attempt: Attempt): Promise<StoreSnapshot> {
     const { home } = this.#topology;
-    // Pause shard 0 first: that excludes other backups and keeps the set of shards fixed.
+    // Pause writes on shard 0 first, which blocks other backups and changes to the shard list.
     await this.#pause(home, attempt);
     const { shards } = this.#topology;
     const pausing = shards.slice(1).map((shard) => this.#pause(shard, attempt));
@@ -133,7 +133,7 @@ export class Backups {
 
   async #pause(shard: ShardClient, { pauses, deadline }: Attempt): Promise<void> {
     const result = await shard.step({ type: "pause" }, deadline).catch((error: unknown) => {
-      // A pause times out by itself, so don't report an unknown outcome to the client.
+      // Report a pause with an unknown outcome as an unavailable shard. It expires by itself.
       throw codeOf(error) === "OUTCOME_UNKNOWN" ? shard.unavailable("it didn't pause") : error;
     });
     if (result.type === "failed") throw busy();
@@ -145,7 +145,7 @@ function busy(): ReplicaError {
   return new ReplicaError("OVERLOADED", "another backup is starting");
 }
 
-/** Resumes a shard. @returns whether its pause is known to have lasted until now */
+/** Ends a shard's write pause for a backup. @returns whether the pause was surely still active */
 async function resume(shard: ShardClient, revision: number): Promise<boolean> {
   const result = await shard.step({ type: "resume", revision }).catch(tolerate);
   return result?.type === "settings";

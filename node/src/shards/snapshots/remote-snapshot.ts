@@ -14,7 +14,7 @@ export class RemoteSnapshot {
   readonly #minIndex: number;
   #sequence = 0;
 
-  /** @param pause the revision at which the shard has paused */
+  /** Picks a member of a shard to back up. @param pause the revision at which writes paused */
   constructor(runtime: Runtime, shard: ShardClient, pause: number) {
     this.#runtime = runtime;
     this.#shard = shard;

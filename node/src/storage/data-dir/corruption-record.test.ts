@@ -49,7 +49,7 @@ function beforeVerdict(seed: number): {
   return { disk, store };
 }
 
-test("after any crash, a divergence is either on record or detected again from the log", () => {
+test("after any crash, a replica's state hash mismatch is either recorded on disk or detected again by log replay", () => {
   const found = new Set<string>();
   for (let seed = 0; seed < 40; seed += 1) {
     const { disk, store } = beforeVerdict(seed);
@@ -70,7 +70,7 @@ test("after any crash, a divergence is either on record or detected again from t
   assert.deepEqual([...found].sort(), ["convicted", "open"]);
 });
 
-test("a diverged state is never sent as a snapshot, and installing one doesn't clear it", () => {
+test("a replica whose state hash diverged sends no snapshot, and stays marked as corrupt after installing one", () => {
   const { disk, store } = beforeVerdict(1);
   const healthy = exportFrom(store);
   const sources: SnapshotSource[] = [];
@@ -98,7 +98,7 @@ function reportAt(store: TestStorage, index: number): HashReport | null {
   return reports[0] ?? null;
 }
 
-test("a replica reports its hash at a checkpoint that it has applied", () => {
+test("a replica reports its state hash only for a checkpoint index that it has already applied", () => {
   const { store } = beforeVerdict(1);
   const reports = [CHECKPOINT, CHECKPOINT - 1, 2 * CHECKPOINT].map((at) => reportAt(store, at));
   assert.deepEqual(reports, [{ hash: actual, isCopy: false }, null, null]);

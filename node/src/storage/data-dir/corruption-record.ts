@@ -18,10 +18,10 @@ export class CorruptionRecord {
   readonly #files: Files;
   readonly #member: string;
   #divergence: Divergence | null;
-  /** The index of the snapshot that the state came from, or null once a hash check confirms it. */
+  /** The log index of the installed snapshot, or null once a hash check has verified its data. */
   #copiedIndex: LogIndex | null;
 
-  /** @throws StorageError CORRUPT or UNSUPPORTED_FORMAT */
+  /** Loads a member's corruption record. @throws StorageError CORRUPT or UNSUPPORTED_FORMAT */
   constructor(files: Files, member: string) {
     this.#files = files;
     this.#member = member;
@@ -33,12 +33,12 @@ export class CorruptionRecord {
     return this.#divergence;
   }
 
-  /** Whether the state is an unconfirmed snapshot, which would share any errors of its sender. */
+  /** Whether the state came from a peer's snapshot, and no hash check has confirmed it yet. */
   get isCopy(): boolean {
     return this.#copiedIndex !== null;
   }
 
-  /** Records that a snapshot is about to replace the state. */
+  /** Records that a peer's snapshot is about to replace this node's state. */
   copied(index: LogIndex): void {
     writeCopiedIndex(this.#files, this.#member, index);
     this.#copiedIndex = index;

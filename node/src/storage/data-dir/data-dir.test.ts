@@ -63,7 +63,7 @@ function bootstrapped(path: string): void {
   directory.close();
 }
 
-describe("data directory", () => {
+describe("creating and reopening a node's data directory", () => {
   it("a data directory is blank at first, and belongs to a node after bootstrap", async () => {
     await withPath((path) => {
       const blank = open(path);
@@ -94,7 +94,7 @@ describe("data directory", () => {
     });
   });
 
-  it("a node joins only with the random instance ID that the cluster admitted, and a restart changes that ID", async () => {
+  it("a node can't join if it has restarted since it was added, because each start picks a new random instance ID", async () => {
     await withPath((path) => {
       const clusterId = toClusterId("ab".repeat(16));
       const directory = open(path);
@@ -124,7 +124,7 @@ describe("data directory", () => {
   });
 });
 
-describe("unusable data directories", () => {
+describe("data directories that a node refuses to open", () => {
   it("a directory with unrelated files is rejected, with their names, and left unchanged", async () => {
     await withPath((path) => {
       mkdirSync(path);
@@ -186,7 +186,7 @@ describe("unusable data directories", () => {
   });
 });
 
-describe("a data directory after a crash", () => {
+describe("opening a data directory after a crash", () => {
   it("an interrupted bootstrap is discarded with a notice", async () => {
     await withPath((path) => {
       open(path).close();

@@ -62,7 +62,7 @@ export interface BootstrapAddresses {
 /** The member that a restore has built. */
 interface RestoredMember {
   readonly identity: Identity;
-  /** The last log entry that its state includes. */
+  /** The index and term of the last log entry that the restored state includes. */
   readonly base: { readonly index: LogIndex; readonly term: Term };
 }
 
@@ -124,7 +124,7 @@ export class DataDir {
         provisional: { members: [] },
         hardState: { currentTerm: base.term, votedFor: null },
         entries: [],
-        // The log begins after the snapshot, so members that join receive the state.
+        // Start the log after the restored snapshot, so that joining members must get a snapshot.
         base,
         log: this.#logOptions(),
       });

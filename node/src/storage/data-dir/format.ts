@@ -60,7 +60,7 @@ export function hasMember(path: string): boolean {
     assertOurs(path);
     return false;
   }
-  // Ignore unrelated files next to a member: they're no reason to abandon its data.
+  // The directory has a member's data, so check only its format and ignore unrelated files.
   if (names.includes(FORMAT_FILE)) assertSupported(path);
   checkFormat(path, names.includes(FORMAT_FILE), true);
   return true;

@@ -103,7 +103,7 @@ export function finishMember(files: Files, root: string, made: NewMember): void 
   files.syncDirectory(root);
 }
 
-/** @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */
+/** Reads identity.json. @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */
 export function readMember(files: Files, member: string): MemberRecord {
   return readJson(files, `${member}/identity.json`, (fields) => {
     checkGroup(`${member}/identity.json`, count(fields, "group"));
@@ -119,7 +119,7 @@ export function readMember(files: Files, member: string): MemberRecord {
   });
 }
 
-/** @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */
+/** Reads the CURRENT file. @throws StorageError CORRUPT, UNSUPPORTED_FORMAT or NEWER_VERSION */
 export function readCurrent(files: Files, member: string): CurrentState {
   return readJson(files, `${member}/CURRENT`, (fields) => {
     const state = text(fields, "state");
@@ -158,7 +158,7 @@ export function writeDivergence(files: Files, member: string, divergence: Diverg
   writeJson(files, `${member}/DIVERGED`, { format: FORMAT, ...divergence });
 }
 
-/** @throws StorageError CORRUPT or UNSUPPORTED_FORMAT */
+/** Reads the index of an unverified snapshot. @throws StorageError CORRUPT, UNSUPPORTED_FORMAT */
 export function readCopiedIndex(files: Files, member: string): LogIndex | null {
   const path = `${member}/COPIED`;
   if (!files.exists(path)) return null;
@@ -169,7 +169,7 @@ export function writeCopiedIndex(files: Files, member: string, index: LogIndex):
   writeJson(files, `${member}/COPIED`, { format: FORMAT, index });
 }
 
-/** Removes the COPIED file without a sync. If a crash restores it, the next check removes it. */
+/** Deletes a member's COPIED file without a sync. If it reappears, it's deleted again later. */
 export function removeCopiedIndex(files: Files, member: string): void {
   files.unlink(`${member}/COPIED`);
 }

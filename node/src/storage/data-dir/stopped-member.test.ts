@@ -122,13 +122,13 @@ test("recovering a stopped member's data reports damage instead of silently retu
   }
 });
 
-test("a state that fails a hash check in the log is rejected", async (t) => {
+test("recovery rejects a stopped member's data if it doesn't match a state hash that is recorded in its log", async (t) => {
   const check = commandEntry(1025, { type: "verifyHash", index: 1024, hash: 1 });
   const path = await makeMember(t, [...putEntries(2, 1024), check]);
   await assert.rejects(salvage(t, path), { code: "CORRUPT", message: /diverged .* entry 1024/ });
 });
 
-test("recovering a stopped member's data uses an installed snapshot as soon as the CURRENT file names it", async (t) => {
+test("recovery from a stopped member's disk uses a received snapshot only once the CURRENT file points to it", async (t) => {
   const path = await makeMember(t, PUTS);
   const engine = await RocksEngine.open(join(path, "member/state-2"), ROCKS_DEFAULTS);
   const state = StateMachine.open(engine);
@@ -156,7 +156,7 @@ test("data can't be recovered from a running member, and no node can start on a 
   openDataDir(path, { name: "node-1" }).close();
 });
 
-test("a directory without a member is blank, unless it has foreign files", (t) => {
+test("inspecting a data directory without member data reports it as blank, but fails if it has unrelated files", (t) => {
   const path = temporary(t);
   assert.deepEqual(inspectDataDirectory(path), { state: "blank" });
   assert.throws(() => inspectDataDirectory(join(path, "typo")), { code: "IO" });
@@ -169,7 +169,7 @@ test("a directory without a member is blank, unless it has foreign files", (t) =
   assert.throws(() => inspectDataDirectory(path), { message: /: use .*\/data$/ });
 });
 
-test("a restore from a stopped member checks every value, or leaves the node blank", async (t) => {
+test("restoring from a stopped member's data leaves the new node empty if any value fails its check", async (t) => {
   const member = StoppedMember.open(await makeMember(t, PUTS));
   assert.ok(member !== null);
   const path = temporary(t);

@@ -56,18 +56,18 @@ export interface SalvagedState extends MemberSummary {
   readonly unconfirmedEntries: number;
 }
 
-/** The data that a recovered cluster starts with. Member fields are absent if none survived. */
+/** Describes the data that a recovery starts from. Member fields are absent if none survived. */
 export interface Salvaged extends Partial<SalvagedState> {
   /** Whether the data came from the stopped member or the backup archive, whichever was newer. */
   readonly source?: "member" | "archive";
   readonly reason?: string;
   /** The new cluster begins at this revision or later. */
   readonly firstRevision?: number;
-  /** Whether the new cluster starts read-only, although the recovered data isn't marked so. */
+  /** Forces the new cluster to start read-only, even if the recovered data is writable. */
   readonly isReadOnly?: boolean;
 }
 
-/** Builds the salvaged state in the new directory `target`. Closes the engine after `use`. */
+/** Rebuilds a stopped member's state in the new directory `target`, and passes it to `use`. */
 export interface SalvageSource {
   salvage<T>(target: string, use: (engine: Engine, found: Salvaged) => Promise<T>): Promise<T>;
 }

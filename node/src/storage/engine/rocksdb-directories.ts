@@ -13,7 +13,7 @@ export class RocksDirectories implements StateDirectories {
   readonly #options: RocksOptions;
   readonly #onError: (error: unknown) => void;
 
-  /** @param onError called if an engine fails to open or close, which is fatal */
+  /** Manages a member's RocksDB directories. `onError` gets fatal errors of opening or closing. */
   constructor(member: string, options: RocksOptions, onError: (error: unknown) => void) {
     this.#member = member;
     this.#options = options;

@@ -23,7 +23,7 @@ export interface RocksReads {
   iterate(range: EngineRange): RawIterator;
 }
 
-/** @param native the add-on, or null for the binding, which allocates per key and value */
+/** Creates RocksDB's read functions. @param native our C++ add-on, or null for the npm binding */
 export function createReads(context: DatabaseContext, native: StorageAddon | null): RocksReads {
   if (native === null) {
     return {
@@ -88,7 +88,7 @@ function iteratePacked(native: StorageAddon, handle: bigint, range: EngineRange)
   try {
     native.seekScan(scan, start);
   } catch (error) {
-    // Close the scan here: the engine doesn't track it yet, and it must not outlive the database.
+    // Close the iterator if the seek fails: nothing else would, before the database closes.
     native.closeScan(scan);
     throw error;
   }

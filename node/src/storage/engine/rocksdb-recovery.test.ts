@@ -51,7 +51,7 @@ function flipInTheMiddle(directory: string): void {
   writeFileSync(log.path, log.bytes);
 }
 
-describe("RocksDB's write-ahead log, as the binding opens it", () => {
+describe("how RocksDB recovers from a damaged write-ahead log with the options that the binding uses", () => {
   it("RocksDB silently loses all later synced writes after one flipped bit in its log", async () => {
     const parent = await mkdtemp(join(tmpdir(), "kv-wal-"));
     try {

@@ -20,12 +20,12 @@ function toNumber({ log, bytes }: LogEnd): number {
   return log * 1_000_000 + bytes;
 }
 
-test("if no durable position was recorded yet, the write-ahead log counts as durable only up to its start", () => {
+test("if no synced position of RocksDB's write-ahead log was recorded yet, the position reads as zero", () => {
   const files = filesOf(1);
   assert.deepEqual(WalEndFile.open(files, PATH).read(), { log: 0, bytes: 0 });
 });
 
-test("the furthest recorded log position is used, whether or not its record was synced", () => {
+test("of the recorded end positions of RocksDB's write-ahead log, the furthest is returned, synced or not", () => {
   const file = WalEndFile.open(filesOf(1), PATH);
   file.promise({ log: 4, bytes: 900 });
   file.note({ log: 9, bytes: 10 });

@@ -124,7 +124,7 @@ test("a power cut that loses the end of an older write-ahead log leaves no gap i
     assert.equal(await appliedIn(after), 100, "and stays so");
   }));
 
-test("a state with a gap in its writes is rejected, whatever caused the gap", (context) =>
+test("opening the state machine fails as corrupt if RocksDB has lost some write batches but kept later ones", (context) =>
   withWriter(context, async (writer, member) => {
     const after = cutPower(member, writer.reachSecondLog());
     // Open the engine directly, skipping the log truncation that RocksDirectories does first.
@@ -159,7 +159,7 @@ test("a state that was never synced is empty after a crash", (context) =>
     assert.equal(await appliedIn(kill(member)), 0);
   }));
 
-test("a background sync that finishes after the database was closed records nothing", async (context) => {
+test("a background sync that finishes after the database was closed doesn't mark any write as durable", async (context) => {
   const member = tempDirectory(context);
   const engine = await open(member);
   const writer = new Writer(member, engine);

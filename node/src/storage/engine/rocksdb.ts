@@ -110,15 +110,15 @@ function closeDatabase(context: DatabaseContext): Promise<void> {
 }
 
 /**
- * Sets the options that only the native add-on can. RocksDB forgets them when it closes.
- * @returns how many bytes are written between two merges. Each file holds half the memtables.
+ * Sets the RocksDB options that only the native add-on can set. They last until it closes.
+ * @returns how many bytes are written between two of RocksDB's level 0 compactions
  */
 function tune(context: DatabaseContext, options: RocksOptions): number {
   const { memtableBytes, compaction, hasLargeMerges } = options;
   if (addon.storage === null || compaction !== "level") return memtableBytes;
   const scale = hasLargeMerges ? 2 : 1;
   const settings = [
-    // The binding compresses the lower levels even with `compression: false`.
+    // Turn compression off at every level, which the binding's `compression: false` doesn't do.
     "compression_per_level=kNoCompression",
     `level0_file_num_compaction_trigger=${2 * scale}`,
     // Keep the base level small: new files overlap all of it, so each compaction rewrites it.
@@ -215,7 +215,7 @@ export class RocksEngine implements Engine {
     if (keys.length === 0) return [];
     try {
       const rows = this.#reads.getMany(keys, msMax);
-      // If time ran out before any row, read one without a limit, so slow disks make progress.
+      // If the time limit passed before any key was read, read one without it to make progress.
       return rows.length > 0 ? rows : this.getMany(keys.slice(0, 1));
     } catch (cause) {
       throw toStorageError(this.path, `read ${keys.length} keys`, cause);
@@ -280,8 +280,8 @@ export class RocksEngine implements Engine {
   }
 
   /**
-   * Forces a flush, which the binding can't do directly. It fills the write buffers until RocksDB
-   * merges files, using a row that the same batch deletes again.
+   * Forces a RocksDB flush, which the binding has no call for. It fills the write buffers by
+   * repeatedly putting and deleting a dummy row.
    */
   flush(): void {
     const batch = this.createBatch();
@@ -391,7 +391,7 @@ class RocksIterator implements EngineIterator {
   }
 }
 
-/** @param flat alternating keys and values */
+/** Converts a list of alternating keys and values to rows. */
 function toRows(flat: readonly (Uint8Array | undefined)[]): readonly EngineRow[] {
   const rows: EngineRow[] = [];
   for (let at = 0; at < flat.length; at += 2) {

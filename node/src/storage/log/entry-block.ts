@@ -77,7 +77,7 @@ export interface VisitedEntry {
   /** The entry type's numeric code on disk. */
   readonly type: number;
   readonly term: number;
-  /** `start` and `end` bound the whole entry in the block's bytes. */
+  /** The offset at which the entry begins in the block's bytes. It ends at `end`. */
   readonly start: number;
   readonly end: number;
 }

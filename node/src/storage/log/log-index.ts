@@ -46,7 +46,7 @@ class FrameTable {
     this.#end += 1;
   }
 
-  /** Drops the frames that start at or after `index`. A frame that spans it stays unchanged. */
+  /** Drops the log frames that start at or after `index`, and keeps one that straddles it. */
   cutFrom(index: number): void {
     while (this.#end > this.#start && (this.#firstIndex[this.#end - 1] ?? 0) >= index) {
       this.#end -= 1;
@@ -94,7 +94,7 @@ class FrameTable {
     return low < this.#end ? (this.#firstIndex[low] ?? null) : null;
   }
 
-  /** Moves the rows to the front, into arrays twice as large when more than half is in use. */
+  /** Compacts the index's arrays, and doubles their size if more than half of them is in use. */
   #grow(): void {
     const rows = this.size * 2 > this.#firstIndex.length ? this.#firstIndex.length * 2 : undefined;
     this.#firstIndex = this.#moved(this.#firstIndex, new Float64Array(rows ?? this.#end));
@@ -177,7 +177,7 @@ class LogFacts {
   }
 }
 
-/** A frame with at least one entry, just written or just read. */
+/** A log frame (one on-disk record) with entries, and its location, to be added to the index. */
 export interface NotedFrame {
   readonly segment: number;
   readonly position: number;

@@ -151,7 +151,7 @@ function recover(run: Run, step: Step): void {
   run.model = found;
 }
 
-describe("segmented log against its model", () => {
+describe("the on-disk Raft log compared with an in-memory reference model", () => {
   it("the log matches its model after thousands of crashes at random operations", () => {
     let crashes = 0;
     for (let seed = 1; seed <= (isLong ? 150 : 30); seed += 1) {

@@ -22,7 +22,7 @@ function indexes(list: readonly { index: number }[]): number[] {
   return list.map(({ index }) => index);
 }
 
-describe("segmented log", () => {
+describe("appending to and reading from the Raft log's segment files", () => {
   it("the log returns the appended entries, before and after a restart", () => {
     const test = newLog(1);
     put(test.log, entries(1, 3, 1), 1);
@@ -71,7 +71,7 @@ describe("segmented log", () => {
   });
 });
 
-describe("segmented log: reading and rolling", () => {
+describe("segmented log: reading entries and starting new segment files", () => {
   it("a range read respects its byte limit, but returns at least one entry", () => {
     const { log } = newLog(1);
     put(log, entries(1, 5, 1, 100), 1);
@@ -97,7 +97,7 @@ describe("segmented log: reading and rolling", () => {
   });
 });
 
-describe("segmented log: trimming and resetting", () => {
+describe("trimming and resetting the Raft log's segment files", () => {
   it("a log with too many frames counts as full, because each frame's position takes memory", () => {
     const { log } = newLog(1, { segmentBytes: 2048 });
     for (let index = 1; index <= 40; index += 1) put(log, [entry(index, 1, 300)], 1);
@@ -129,7 +129,7 @@ describe("segmented log: trimming and resetting", () => {
     }
   });
 
-  it("a trim keeps later entries even if a replaced suffix spans segments", () => {
+  it("trimming the log keeps the later entries, even if they overwrote entries that spanned several segment files", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     for (let index = 1; index <= 20; index += 1) put(test.log, [entry(index, 1, 300)], 1);
     put(test.log, entries(8, 9, 2), 2);
@@ -158,7 +158,7 @@ describe("segmented log: trimming and resetting", () => {
   });
 });
 
-describe("segmented log: rejections", () => {
+describe("operations and files that the Raft log rejects", () => {
   it("the log rejects gaps, appends before its start and a lower term without writing", () => {
     for (const act of [
       (test: TestLog) => put(test.log, [entry(5, 2)]),
@@ -275,7 +275,7 @@ describe("segmented log: damage detection", () => {
   });
 });
 
-describe("torn writes", () => {
+describe("log recovery after a partly completed write", () => {
   it("a torn last frame is truncated with a notice, and the log stays usable", () => {
     const outcomes = new Set<number>();
     for (let seed = 0; seed < 200; seed += 1) {
@@ -296,7 +296,7 @@ describe("torn writes", () => {
     assert.deepEqual([...outcomes].sort(), [2, 4]);
   });
 
-  it("a lost vote at the end of an earlier segment is detected", () => {
+  it("opening the log fails as corrupt if a vote record at the end of an older segment file was zeroed", () => {
     const test = newLog(1, { segmentBytes: 2048 });
     put(test.log, entries(1, 2, 1, 600), 1);
     const path = lastSegment(test.files);

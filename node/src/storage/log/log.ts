@@ -184,8 +184,8 @@ export class SegmentedLog {
   }
 
   /**
-   * Writes one group commit, which is durable when this returns. The blocks must be contiguous. If
-   * they start at or before the last index, they replace the log's suffix.
+   * Appends log entries and the hard state in one write, and syncs it. The blocks must be
+   * contiguous. If they start at or before the last index, they replace the log's suffix.
    */
   append(hardState: HardState | null, blocks: readonly EntryBlock[]): void {
     this.#changing(() => {
@@ -396,7 +396,7 @@ export class SegmentedLog {
     return 0;
   }
 
-  /** Returns the base index that the log would have without its first `n` segments. */
+  /** Returns the index just before the log's first entry, if its first `n` files were deleted. */
   #baseOf(n: number): number {
     const rest = this.#segments.slice(n);
     return Math.min(...rest.map(({ header }) => header.firstIndex)) - 1;

@@ -20,7 +20,7 @@ import {
 import { scanSegment } from "./segment-scan.ts";
 
 export interface LogOptions extends SegmentOptions {
-  /** Size of the cache of unapplied entries, from which `take` reads. */
+  /** Maximum bytes of not yet applied log entries that recovery keeps in memory. */
   readonly tailBytesMax: number;
   /** Returns random numbers in [0, 1), for the segments' checksum salts. */
   readonly random: () => number;
@@ -37,7 +37,7 @@ export interface LogContents {
   readonly tornBytes: number;
 }
 
-/** @throws StorageError CORRUPT with file and offset */
+/** Reads and verifies the log's segments. @throws StorageError CORRUPT with file and offset */
 export function scanSegments(
   files: Files,
   found: readonly FoundSegment[],
@@ -90,7 +90,7 @@ class LogScan implements LogContents {
     return this.#buffer.subarray(0, file.read(this.#buffer.subarray(0, size), 0));
   }
 
-  /** Checks that a segment continues the ones before. */
+  /** Checks that a log segment starts where the previous one ends. */
   #enter(path: string, header: SegmentHeader): void {
     const previous = this.segments.at(-1);
     if (previous !== undefined && header.previousEnd !== previous.end) {
@@ -143,7 +143,7 @@ export interface FoundSegments {
   readonly leftovers: readonly string[];
 }
 
-/** @throws StorageError CORRUPT, WRONG_IDENTITY, FOREIGN_DIRECTORY */
+/** Lists the log's segments. @throws StorageError CORRUPT, WRONG_IDENTITY, FOREIGN_DIRECTORY */
 export function findSegments(files: Files, directory: string, clusterId: ClusterId): FoundSegments {
   const leftovers: string[] = [];
   const named: { path: string; sequence: number; firstIndex: number }[] = [];

@@ -23,7 +23,7 @@ export interface SegmentScan {
   /** The offset at which the next frame will be written. */
   readonly end: number;
   readonly frames: number;
-  /** The size of a torn write at `end`, or 0 if the segment ends cleanly. */
+  /** The bytes of a partly written frame at the segment's end, or 0 if it ends cleanly. */
   readonly tornBytes: number;
 }
 
@@ -33,7 +33,7 @@ export interface SegmentToScan {
   readonly salt: number;
 }
 
-/** @throws StorageError CORRUPT with path and offset */
+/** Passes each frame of a log file to `onFrame`. @throws StorageError CORRUPT with path, offset */
 export function scanSegment(
   segment: SegmentToScan,
   onFrame: (header: FrameHeader, payload: Uint8Array) => void,

@@ -43,7 +43,7 @@ export class Segment {
   #frames: number;
   #allocated: number;
 
-  /** @param found where the segment's frames end, according to the startup scan */
+  /** Wraps an open log segment file. `found` says where the startup scan saw its frames end. */
   constructor(
     file: OpenFile,
     header: SegmentHeader,
@@ -126,7 +126,7 @@ export class Segment {
     this.#file.sync();
   }
 
-  /** @param done called once, with the error if there was one */
+  /** Syncs the file in the background, and calls `done` once, with the error if any. */
   syncLater(done: (error: unknown) => void): void {
     this.#file.syncLater(done);
   }

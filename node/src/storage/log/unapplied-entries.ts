@@ -28,8 +28,8 @@ export class UnappliedEntries {
   }
 
   /**
-   * Removes and returns the entries from `from` to `to`, up to `bytesMax`, and drops earlier ones.
-   * Returns none if `from` isn't in the cache.
+   * Removes and returns the cached log entries with indexes in [from, to], up to `bytesMax`, and
+   * drops earlier ones. Returns nothing if the first one isn't cached.
    */
   take(from: number, to: number, bytesMax: number): readonly EntryBlock[] {
     const blocks: EntryBlock[] = [];

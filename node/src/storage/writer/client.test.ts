@@ -42,7 +42,7 @@ function readerWith(page: Promise<ScanResult>): StateReader {
   };
 }
 
-test("a snapshot install waits while a list still reads the previously replaced state", async () => {
+test("installing a snapshot waits while a list request still reads the data that the previous snapshot replaced", async () => {
   const sent: WriterRequest["type"][] = [];
   const scheduled: (() => void)[] = [];
   const sentSoFar = (): readonly string[] => {

@@ -41,7 +41,7 @@ export type StorageTiming =
   | { readonly type: "apply"; readonly ms: number; readonly entries: number };
 
 export interface StorageListeners {
-  /** Must crash the process after a failed write or sync, or damage. No callback follows. */
+  /** Called after a failed write or sync, or on corruption. It must crash the process. */
   readonly onFatal: (error: StorageError) => void;
   readonly onTiming: (timing: StorageTiming) => void;
   /** Called for each repair after a crash, with a message for the log. */
@@ -54,7 +54,7 @@ export interface ClientPorts extends StorageListeners {
   schedule(task: () => void): void;
   /** Opens a reader of the state that the writer thread writes. */
   openReader(access: StateAccess, done: (reader: StateReader) => void): void;
-  /** Closes the reader of a replaced state, which is no longer used. */
+  /** Closes a database reader after a snapshot has replaced the database that it reads. */
   closeReader(reader: StateReader): void;
   /** Called when a read finds damage. The read fails with the same error. */
   onDamage(error: StorageError): void;
@@ -77,11 +77,11 @@ export class WriterClient implements Storage, UsageMeter {
   };
   #usage: readonly PrefixUsage[] = [];
   #prefixes: readonly Uint8Array[] = [];
-  /** Pending `countUsage` requests. Until they finish, the reported usage is for other prefixes. */
+  /** Pending changes of the prefixes counted for quotas. Until they end, usage is outdated. */
   #usageChanges = 0;
   #snapshots = 0;
   #installations = 0;
-  /** Installs that wait for reads of a replaced state to end, or null if it has no readers. */
+  /** Snapshot installs that wait until reads of the previous state end. Null if none is open. */
   #waitingInstalls: (() => void)[] | null = null;
   #isStopped = false;
 
@@ -95,7 +95,7 @@ export class WriterClient implements Storage, UsageMeter {
     return this.#reader;
   }
 
-  /** @param reader a reader of the state that the writer thread has opened */
+  /** Starts serving reads. @param reader reads the state that the writer thread has opened */
   open(reader: StateReader): void {
     this.#reader.switchTo(reader, () => undefined);
   }
@@ -150,7 +150,7 @@ export class WriterClient implements Storage, UsageMeter {
     });
   }
 
-  /** Starts an install once no list reads the last replaced state, as only one is kept. */
+  /** Starts a snapshot install, once no list still reads the state that the last one replaced. */
   beginInstall(metadata: SnapshotMetadata, done: (sink: SnapshotSink) => void): void {
     this.#installations += 1;
     const number = this.#installations;
@@ -184,7 +184,7 @@ export class WriterClient implements Storage, UsageMeter {
   }
 
   countUsage(prefixes: readonly Uint8Array[]): void {
-    // Keep the known usage, so quotas hold while the writer thread switches to the new prefixes.
+    // Keep each prefix's known usage, so quotas apply until the writer thread reports again.
     const known = (prefix: Uint8Array): PrefixUsage | undefined =>
       this.#usage[this.#prefixes.findIndex((one) => Buffer.compare(one, prefix) === 0)];
     this.#usage = prefixes.map((prefix) => known(prefix) ?? { keys: 0, bytes: 0 });
@@ -258,7 +258,7 @@ export class WriterClient implements Storage, UsageMeter {
     for (let n = 0; n < requests; n += 1) take(this.#appends)();
   }
 
-  /** Calls back apply requests that ran as one batch. The first one gets all command results. */
+  /** Runs the callbacks of apply requests that ran as a batch. The first gets all results. */
   #applied(response: ResponseOf<"applied">): void {
     const { requests, entries, summary, ms, leases, divergence } = response;
     this.#ports.onTiming({ type: "apply", ms, entries });

@@ -73,7 +73,7 @@ export type SingleRequest = Exclude<WriterRequest, { readonly type: "append" | "
 /** The information that the main thread needs to read the writer thread's state. */
 export interface StateAccess {
   readonly path: string;
-  /** The handle for `RocksEngine.attach`, or null if there's only one thread. */
+  /** The handle with which another thread opens the same RocksDB. Null with only one thread. */
   readonly handle: bigint | null;
 }
 

@@ -18,7 +18,7 @@ test("requests to the writer thread are unchanged by encoding and decoding", () 
   assert.deepEqual(structuredClone(requests.map(encodeRequest)).map(decodeRequest), requests);
 });
 
-test("every field of a writer response survives encoding, and ordinary writes use an array", () => {
+test("the writer thread's responses survive encoding, and those for ordinary writes are packed into arrays", () => {
   const [sender, receiver] = [new ResponseCodec(), new ResponseCodec()];
   const isPacked = (response: WriterResponse): boolean => {
     const wire = structuredClone(sender.encode(response));

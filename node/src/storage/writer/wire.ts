@@ -1,6 +1,6 @@
 /**
- * The form in which messages cross between the threads. A structured clone spends most of its time
- * on property names, so the four messages of every write cross as arrays.
+ * Encodes the messages between the main thread and the storage writer thread. A structured clone
+ * spends most of its time on property names, so the four messages of every write are arrays.
  */
 import type { LogIndex } from "../../raft/index.ts";
 import type { StateSummary } from "../../replica/index.ts";
@@ -30,7 +30,7 @@ export function decodeRequest(wire: WireRequest): WriterRequest {
   return { type: "append", hardState, block: { firstIndex, count, bytes } };
 }
 
-/** The fields of a summary that an ordinary write changes. */
+/** The fields of the state machine's summary that every ordinary write changes. */
 const VOLATILE = ["appliedIndex", "revision", "keys", "hash"] as const;
 
 export type WireResponse =
@@ -50,7 +50,7 @@ function differsOnlyInVolatile(one: StateSummary, other: StateSummary): boolean 
 
 /** Encodes or decodes responses. Each thread has one, which must see all responses in order. */
 export class ResponseCodec {
-  /** The last state summary that was sent in full. */
+  /** The last state machine summary that was sent in full between the threads. */
   #summary: StateSummary | null = null;
 
   encode(response: WriterResponse): WireResponse {

@@ -44,7 +44,7 @@ function started(): { readonly test: TestStorage; readonly history: readonly Ent
   return { test, history };
 }
 
-describe("the order of storage requests", () => {
+describe("the order in which the storage writer appends and applies log entries", () => {
   it("durable entries are applied while the next group commit is being synced", () => {
     const { test } = started();
     const order = orderOf(test, [
@@ -68,7 +68,7 @@ describe("the order of storage requests", () => {
     assert.deepEqual(order, ["applied 6", "durable 12", "durable 14", "applied 14", "applied 14"]);
   });
 
-  it("an entry that an earlier queued append replaces is never applied", () => {
+  it("a log entry that a queued append is about to overwrite is never applied", () => {
     const { test, history } = started();
     const fresh = putEntries(8, 9, { term: 2, valueBytes: 5 });
     const order = orderOf(test, [{ append: fresh }, { apply: 7 }, { apply: 9 }]);
@@ -77,7 +77,7 @@ describe("the order of storage requests", () => {
     assert.equal(apply(test, 9)?.summary.hash, expected);
   });
 
-  it("an append that replaces queued entries gets its own log frame", () => {
+  it("an append that overwrites entries that are still queued for writing is recovered correctly after a crash", () => {
     const disk = newDisk(2);
     const test = openOn(disk);
     const fresh = putEntries(3, 4, { term: 2 });

@@ -23,7 +23,7 @@ export interface WriterPorts {
   monotonicMs(): number;
   /** Runs a task later, after the requests that have arrived meanwhile. */
   defer(task: () => void): void;
-  /** Called before the error is reported, so that the simulator can recognize its own crashes. */
+  /** Receives a writer error before it's reported, so the simulator can spot injected crashes. */
   onError(error: unknown): void;
 }
 
@@ -83,7 +83,7 @@ export class Writer {
     this.#isRunning = true;
     this.#guarded(() => {
       while (!this.#isBusy && !this.#isStopped && this.#stage()) {
-        // The loop's condition does the work, one piece at a time, until none is left.
+        // The body is empty because each call in the loop's condition handles some queued work.
       }
     });
     this.#isRunning = false;
@@ -265,7 +265,7 @@ export class Writer {
     return { type: "installed", outcome: { summary, access } };
   }
 
-  /** Holds back other requests while an engine opens or closes. */
+  /** Runs a task that opens or closes a database, and queues other requests until it's done. */
   #whileBusy(begin: (done: () => void) => void): void {
     this.#isBusy = true;
     begin(() => {
@@ -370,8 +370,8 @@ function takeAppends(queue: WriterRequest[], bytesMax: number): readonly Append[
 }
 
 /**
- * Takes the queued applies that need only durable entries. Entries aren't durable if they're being
- * synced (from `unsyncedFrom` on), or are queued before the apply.
+ * Removes and returns the queued apply requests whose log entries are already durable. That
+ * excludes entries being synced (from `unsyncedFrom` on) or still queued for appending.
  */
 function takeApplies(queue: WriterRequest[], unsyncedFrom: number): readonly Apply[] {
   const taken: Apply[] = [];

@@ -57,7 +57,7 @@ test("a truncated peer message, or one with an extra byte, is rejected", () => {
   }
 });
 
-test("fields that a newer version adds to its announcement are ignored", () => {
+test("unknown trailing fields in a peer's announcement of its version and encryption keys are ignored", () => {
   const announcement = { featureVersion: 9, activeKey: null, olderKeys: ["k1"] };
   const bytes = encode({ type: "announcement", announcement });
   const added = Buffer.concat([bytes.subarray(0, -4), Buffer.of(0, 0, 0, 2, 7, 7)]);

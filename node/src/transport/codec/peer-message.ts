@@ -62,8 +62,8 @@ const outcome = union<AdminOutcome>({
 });
 
 /**
- * Nodes exchange announcements before they know each other's version, so these fields never change.
- * A newer version adds to the bytes of `additions`, which older ones skip.
+ * The format in which a node announces its version and encryption keys. Its fields never change, as
+ * any version must read it. Newer versions extend `additions`, which older ones skip.
  */
 const announcement: Format<Announcement> = struct<Announcement & { additions?: undefined }>({
   featureVersion: u32,

@@ -56,7 +56,7 @@ export function writeRaftMessage(out: SegmentWriter, message: Message): void {
   }
 }
 
-/** @throws DecodeError and nothing else, whatever the bytes are. */
+/** Decodes a Raft message. @throws DecodeError and nothing else, whatever the bytes are */
 export function readRaftMessage(reader: ByteReader, from: NodeId, to: NodeId): Message {
   const message = { from, to, ...bodyFormat.read(reader), term: term.read(reader) };
   if (message.type !== "appendEntries") return message;

@@ -202,8 +202,8 @@ export class Connection {
   }
 
   /**
-   * Pings a peer that may be gone, and closes the connection unless data arrives soon. The response
-   * may wait behind large frames, so data on the second connection counts too.
+   * Pings a peer that may be gone, and closes the connection unless data arrives soon. The reply
+   * may wait behind large frames, so data on the peer's other connection, `second`, counts too.
    */
   probe(second: Connection | null): void {
     if (this.#closing || this.#cancelProbe !== null) return;

@@ -97,7 +97,7 @@ export function encodeFrame(
 export interface FrameReaderOptions {
   /** Maximum frame size. A larger frame is rejected as soon as its length is read. */
   readonly frameBytesMax: number;
-  /** The only addresses that frames of this connection may carry. */
+  /** The sender and recipient that every frame on this connection must name. */
   readonly expected: Route;
   /** Handles a frame. `body` views the receive buffer. May throw DecodeError or call `stop`. */
   readonly onFrame: (type: FrameType, body: Uint8Array) => void;

@@ -259,7 +259,7 @@ const openings = [
 ];
 
 for (const { what, open, bytes, reason } of openings) {
-  test(`${what} is rejected without a response`, async (t) => {
+  test(`a peer connection that begins with ${what} is closed without a response`, async (t) => {
     const a = await startPeer(t, 1);
     const socket = await open(a);
     socket.write(bytes);
@@ -270,7 +270,7 @@ for (const { what, open, bytes, reason } of openings) {
 }
 
 for (const step of ["TLS handshake", "proof"]) {
-  test(`a connection whose ${step} is too slow is closed at its deadline`, async (t) => {
+  test(`a peer connection is closed at the handshake deadline if the peer hasn't finished its ${step}`, async (t) => {
     const a = await startPeer(t, 1);
     const socket = step === "proof" ? await connectTls(a) : await connectPlain(a);
     const closed = untilClosed(t, socket);
@@ -335,7 +335,7 @@ test("at the connection limit, pending handshakes are dropped first, then new co
   await Promise.all(idlers);
 });
 
-test("no peer connection is accepted before the replica's driver has started", async (t) => {
+test("a node rejects peer connections as not ready until its Raft replica has started", async (t) => {
   const runtime = new ManualRuntime();
   const certificate = await certificateOf(1);
   const early = new TcpTransport({

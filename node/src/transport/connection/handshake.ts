@@ -71,7 +71,7 @@ export type RejectionReason =
   | "notMember"
   /** The connection is for urgent messages, but the peer has no main connection. */
   | "unaccompanied"
-  /** The replica's driver hasn't started yet. */
+  /** This node's replica hasn't started yet. */
   | "notReady";
 
 export interface HandshakeOptions {
@@ -82,7 +82,7 @@ export interface HandshakeOptions {
   readonly secrets: readonly Uint8Array[];
   /** Returns the TLS connection's keying material. Called once the other side has responded. */
   readonly binding: () => Uint8Array;
-  /** Generates nonces. Only tests set it. */
+  /** Overrides the generator of the handshake's random nonces. Only tests set it. */
   readonly nonce?: () => Uint8Array;
 }
 
@@ -239,7 +239,7 @@ export class AcceptHandshake implements Handshake {
   push(chunk: Uint8Array): HandshakeStep {
     const message = this.#awaited.push(chunk);
     if (message === null) return WAIT;
-    // The dialler must wait for a response to each message, so further bytes are an error.
+    // Reject extra bytes, because the connecting peer must await the reply to each message.
     if (message.rest.length > 0) return rejected("unexpectedBytes");
     return this.#claim === null
       ? this.#challengeHello(message.whole)

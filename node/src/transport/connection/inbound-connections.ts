@@ -91,7 +91,7 @@ export class InboundConnections {
     return inbound !== undefined;
   }
 
-  /** Closes connections of a peer whose certificates name another member. */
+  /** Closes a peer's inbound connections if their certificates don't have its member name. */
   expect(peer: NodeId, name: string): void {
     const inbound = this.#byPeer.get(peer);
     inbound?.connection.expect(name);

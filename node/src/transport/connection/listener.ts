@@ -20,7 +20,7 @@ export interface PeerListenerOptions {
   readonly handshake: () => Credentials;
   readonly limits: TransportLimits;
   readonly runtime: Pick<TransportRuntime, "after">;
-  /** Returns why to reject an authenticated peer, or null. Called before this node's proof. */
+  /** Returns why to reject an authenticated peer, or null. Runs before the handshake ends. */
   admit(proved: ProvedSocket): RejectionReason | null;
   /** Returns the number of accepted connections that are authenticated and open. */
   proved(): number;

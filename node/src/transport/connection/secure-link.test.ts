@@ -43,7 +43,7 @@ test("a peer link opens a second connection, which carries heartbeats", async (t
   await until(() => b.received.length === 1, "a heartbeat arrives");
 });
 
-test("a new certificate is in use before the old one expires; no message is lost", async (t) => {
+test("peers reconnect with a renewed TLS certificate before the old one expires, and lose no message", async (t) => {
   const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
   await connectAll(a, b);
   const isRenewed = ({ logs }: TestPeer): boolean => /replacing the conn/.test(logs.join("\n"));
@@ -115,7 +115,7 @@ async function lie(t: TestContext, to: TestPeer, purpose: Purpose): Promise<Sock
   return outcome.socket;
 }
 
-test("an impostor's urgent and snapshot connections close once the members are known", async (t) => {
+test("a peer that poses as another member loses its heartbeat and snapshot connections once the member list is known", async (t) => {
   const [a, c] = [await startPeer(t, 1), await startPeer(t, 3)];
   c.transport.setPeers([a.member()]);
   await until(() => isConnected(c, 1), "a node without members lets it in");
@@ -157,9 +157,9 @@ const sequels: Readonly<Record<string, (far: Socket, last: Buffer) => void>> = {
 };
 
 for (const [what, finish] of Object.entries(sequels)) {
-  test(`a client without a certificate can't crash a node with ${what}`, async (t) => {
+  test(`a TLS client without a certificate can't crash a node by following its handshake with ${what}`, async (t) => {
     const [a, b] = [await startPeer(t, 1), await startPeer(t, 2)];
-    // The first record is the client's hello, and the last ones come together.
+    // Relay the TLS ClientHello unchanged, and inject the fault with the client's final bytes.
     const port = await startRelay(t, a, (far, bytes) => {
       if (bytes[0] === 0x16) far.write(bytes);
       else finish(far, bytes);
@@ -200,7 +200,7 @@ test("a connection that is cut in the middle of a TLS record is reestablished", 
     }
     far.on("data", (bytes) => near.write(bytes));
     near.on("data", (bytes: Buffer) => {
-      // Cut only this direction. The other one stays open, but never gets a response.
+      // Close the connection mid-message in one direction, and leave the reverse direction open.
       if (isCut) far.end(bytes.subarray(0, Math.ceil(bytes.length / 2)));
       else far.write(bytes);
     });

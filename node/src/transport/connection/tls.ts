@@ -151,7 +151,7 @@ export class SecureSockets {
       }
       const address = addressOf(raw);
       const leave = (): void => {
-        // Remove only our own entry: a newer connection from this address may have replaced it.
+        // Keep the address's entry if it now belongs to a newer connection from that address.
         if (this.#entering.get(address) === entered) this.#entering.delete(address);
       };
       const entered: Entered = (outcome) => {

@@ -22,7 +22,7 @@ export function writeSnapshotBegin(out: SegmentWriter, begin: SnapshotBegin): vo
   beginFormat.write(out.fields, begin);
 }
 
-/** @throws DecodeError */
+/** Decodes the frame that begins a snapshot transfer. @throws DecodeError */
 export function readSnapshotBegin(body: Uint8Array): SnapshotBegin {
   return decode(beginFormat, body);
 }
@@ -32,7 +32,7 @@ export function writeCount(out: SegmentWriter, chunks: number): void {
   out.fields.u32(chunks);
 }
 
-/** @throws DecodeError */
+/** Decodes a frame whose body is a 32-bit count. @throws DecodeError */
 export function readCount(body: Uint8Array): number {
   return decode(u32, body);
 }
@@ -41,7 +41,7 @@ export function writeResult(out: SegmentWriter, accepted: boolean): void {
   flag.write(out.fields, accepted);
 }
 
-/** @throws DecodeError */
+/** Decodes the frame with a snapshot transfer's boolean result. @throws DecodeError */
 export function readResult(body: Uint8Array): boolean {
   return decode(flag, body);
 }

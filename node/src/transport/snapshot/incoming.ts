@@ -27,7 +27,7 @@ interface Reading {
   readonly onFailed: () => void;
 }
 
-/** `open`: receiving. `ended`: the driver got every chunk. `over`: result sent, or failed. */
+/** A transfer's phase: "open" (receiving), "ended" (all chunks delivered) or "over" (finished). */
 type Phase = "open" | "ended" | "over";
 
 function nothing(): void {}

@@ -124,7 +124,7 @@ const responses: readonly [string, Parameters<Write>][] = [
 ];
 
 for (const [what, frame] of responses) {
-  test(`a snapshot receiver is disconnected if it ${what}`, async (t) => {
+  test(`a node that sends a snapshot aborts the transfer if the receiver ${what}`, async (t) => {
     const peer = await startPeer(t, 1);
     const rogue = await rogueReceiver(t, peer.id, (write) => write(...frame));
     peer.transport.setPeers([rogue]);

@@ -163,7 +163,7 @@ test("during a 50 MB snapshot, heartbeats wait for only a few windows of chunks"
   assert.ok(roundTrips >= 20, `${roundTrips} round trips during the snapshot`);
 });
 
-test("a snapshot sender stops at its window if the receiver requests no more chunks", async (t) => {
+test("a snapshot sender pauses once the maximum number of chunks is unacknowledged by the receiver", async (t) => {
   const a = await startPeer(t, 1, { limits: { snapshotWindowChunks: 3 } });
   const b = await startPeer(t, 2, { limits: { snapshotWindowChunks: 3 } });
   await connectAll(a, b);

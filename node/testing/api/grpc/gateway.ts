@@ -19,7 +19,7 @@ export class GatewayClient implements Disposable {
   readonly #pieces: AsyncIterator<Buffer>;
   #pending: Buffer = Buffer.alloc(0);
 
-  /** @param to `host:port`, or an open socket @param headers headers to send with every request */
+  /** Connects to the JSON gateway. @param to `host:port`, or an open socket */
   constructor(to: string | Socket, headers: Headers = {}) {
     this.socket = typeof to === "string" ? connect(Number(to.split(":").at(-1)), "127.0.0.1") : to;
     // Socket errors are thrown to the code that reads the response.

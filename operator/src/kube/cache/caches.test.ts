@@ -180,7 +180,7 @@ test("a child whose cluster label changes enqueues both the old and the new clus
   assert.deepEqual([...seen].sort(), ["shop/other", "shop/store"]);
 });
 
-test("a shard's status change enqueues its parent, and a parent's spec change enqueues both", async (t) => {
+test("a shard's status change triggers a reconcile of its store, and the store's spec change reconciles both", async (t) => {
   const bench = await start(t);
   const named = (name: string, version: string, generation = 1): object => {
     const wire = Object(wireCluster(version));

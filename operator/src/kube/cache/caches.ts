@@ -78,7 +78,7 @@ export class Caches {
       },
       ...(hooks === undefined ? {} : { hooks }),
     });
-    // Status changes count too: the next step of a recovery depends on them.
+    // Watch KVRestores, including status changes, which decide the next step of a recovery.
     this.#restores = new ResourceCache({
       ...{ connection, clock, random, namespaces: watchNamespaces },
       resource: resources.kvRestore,

@@ -13,7 +13,7 @@ import { Caches } from "./caches.ts";
 
 const key = { namespace: "shop", name: "store" };
 
-test("a webhook's changes to an object are remembered until the cluster is deleted", async (t) => {
+test("the operator remembers how an admission webhook changed an object until the KVCluster is deleted", async (t) => {
   const server = await ScriptedApiServer.start(t);
   const clock = new ManualClock();
   const parts = { connection: server.connect(clock), clock, random: () => 0.5 };

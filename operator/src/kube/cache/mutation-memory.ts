@@ -5,7 +5,7 @@
 import { childKey, type KubeObject, type Mutation, mutationOf } from "../../model/index.ts";
 import type { ObjectKey } from "../client/objects.ts";
 
-/** How webhooks changed the objects that this process applied, by cluster. */
+/** Remembers, for each KVCluster, how admission webhooks changed the objects applied for it. */
 export class MutationMemory {
   /** The mutations by cluster, then by `KIND/NAME`. At most one entry per child object. */
   readonly #byCluster = new Map<string, ReadonlyMap<string, Mutation>>();
@@ -14,7 +14,7 @@ export class MutationMemory {
     return this.#byCluster.get(keyOf(cluster)) ?? new Map();
   }
 
-  /** @param response the object as the API server returned it */
+  /** Records how webhooks changed an applied object. @param response the API server's version */
   note(cluster: ObjectKey, applied: KubeObject, response: KubeObject): void {
     const mutations = new Map(this.of(cluster));
     const mutation = mutationOf(applied, response);

@@ -20,7 +20,7 @@ export class OwnWrites {
     return this.#written.size;
   }
 
-  /** @param from the resourceVersion that was the write's precondition */
+  /** Remembers an object that the operator wrote. @param from its previous resourceVersion */
   note(object: LiveObject, from: string): void {
     const { uid, resourceVersion } = object.metadata;
     if (resourceVersion === from) return;

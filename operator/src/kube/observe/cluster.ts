@@ -53,7 +53,7 @@ export interface ObserveParts {
   readonly absences: AbsenceMemory;
 }
 
-/** The live objects of a cluster. They're cached, but read afresh before an irreversible step. */
+/** A KVCluster's Kubernetes objects, from a cache or, before an irreversible step, read afresh. */
 interface Raw {
   readonly statefulSet: LiveObject | null;
   readonly pods: readonly LiveObject[];
@@ -258,7 +258,7 @@ async function findUnmanagedClaims(
   return (
     found
       .filter((claim) => claim !== null)
-      // Skip claims with our label: the StatefulSet created them after the list was read.
+      // Claims with this cluster's label aren't foreign: they're just newer than the claim list.
       .filter((claim) => labelOf(claim, INSTANCE_LABEL) !== name)
       .map(({ kind, metadata }) => `${kind}/${metadata.name}`)
   );

@@ -68,7 +68,7 @@ test("a running pod is observed with every field that the planner reads", () => 
   });
 });
 
-test("a pod that only the node controller marks as not ready is observed as having a silent kubelet", () => {
+test("a pod that isn't Ready although its containers are is observed as having an unresponsive kubelet", () => {
   const conditions = (ready: string, containers: string): object => ({
     ...runningStatus,
     conditions: [
@@ -98,7 +98,7 @@ test("a crashing sidecar is named, and distinguished from a crashing node", () =
   ]);
 });
 
-test("a claim shows a resize error, and whether it can hold data before it is bound", () => {
+test("the operator reads a volume claim's resize error, and treats an unbound claim as empty unless it has a source", () => {
   const claimWith = (fields: Record<string, object>) =>
     observeClaim(clusterWith(), live(resources.claim, "data-store-0", fields));
   const conditions = [{ type: "ControllerResizeError", status: "True", message: "no capacity" }];
@@ -189,7 +189,7 @@ test("pods and claims that have the cluster's labels but not its names are ignor
   }
 });
 
-test("a claim is observed with its sizes and its owner", () => {
+test("the operator records a volume claim's requested size, its capacity and whether the KVCluster owns it", () => {
   const spec = { resources: { requests: { storage: "2Gi" } } };
   const status = { phase: "Bound", capacity: { storage: "1Gi" } };
   const owner = { apiVersion: "a/v1", kind: "KVCluster", name: "store", uid: CLUSTER_UID };
@@ -220,7 +220,7 @@ test("a claim is observed with its sizes and its owner", () => {
   assert.equal(claim({ deletionTimestamp: "2026-01-01T01:00:00Z" })?.isDeleting, true);
 });
 
-test("a claim's name shows its volume generation, and its annotations show if its recovery was committed", () => {
+test("a volume claim's generation is parsed from its name, and its recovery state from its annotations", () => {
   const claim = (name: string, annotations = {}): ReturnType<typeof observeClaim> =>
     observeClaim(clusterWith(), live(resources.claim, name, { metadata: { annotations } }));
   assert.deepEqual(
@@ -237,7 +237,7 @@ test("a claim's name shows its volume generation, and its annotations show if it
   assert.deepEqual(committed?.salvage?.recovered, { from: "a", to: "b" });
 });
 
-test("a StatefulSet's revision counts only once its controller has seen the spec", () => {
+test("a StatefulSet's updateRevision is ignored until its observedGeneration matches its generation", () => {
   const set = (observedGeneration: number): ReturnType<typeof observeStatefulSet> =>
     observeStatefulSet(
       live(resources.statefulSet, "store", {

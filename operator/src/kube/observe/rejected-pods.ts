@@ -82,7 +82,7 @@ function rejectionOf(pod: string, events: readonly LiveObject[]): RejectedPod | 
   };
 }
 
-/** Returns an Event's first and last time in epoch ms. Controllers still use deprecated fields. */
+/** Returns when a Kubernetes Event first and last occurred, in ms. Reads deprecated fields too. */
 function timesOf(event: LiveObject): { readonly first: number; readonly last: number } {
   const created = timeOf(event.metadata.creationTimestamp) ?? 0;
   const first = timeOf(event["deprecatedFirstTimestamp"]) ?? timeOf(event["eventTime"]) ?? created;

@@ -36,7 +36,7 @@ test("the restore tool's result is read from its termination message", () => {
   assert.equal(outcomeOf({ phase: "Succeeded", ...ended("{") })?.type, "failed");
 });
 
-test("a failed restore has the tool's reason, or the kubelet's if the kubelet ended the pod", () => {
+test("a failed restore reports the container's error message, or the kubelet's reason if the kubelet ended the pod", () => {
   const cutOff = "the file is truncated after 5 bytes\n";
   assert.deepEqual(outcomeOf({ phase: "Failed", ...ended(cutOff) }), {
     ...{ type: "failed", why: "the file is truncated after 5 bytes" },
@@ -58,7 +58,7 @@ test("the restore tool's result counts even if an injected sidecar keeps the pod
   assert.deepEqual(outcomeOf({ ...failed, conditions }), { type: "disrupted" });
 });
 
-test("a waiting restore pod reports its problem, and the result of an earlier KVCluster's pod is ignored", () => {
+test("a pending restore pod's problem is reported, and a pod left by a deleted KVCluster never counts as finished", () => {
   const waiting = { reason: "ImagePullBackOff" };
   const status = { phase: "Pending", containerStatuses: [{ state: { waiting } }] };
   assert.deepEqual(outcomeOf(status), { type: "running", problem: "ImagePullBackOff" });
@@ -89,7 +89,7 @@ test("a recovery's pod reports what is on a volume, and an incomplete report is 
   assert.deepEqual(inspect({ ...member, lastIndex: undefined }), [failed]);
 });
 
-test("the pod that plans a restore reports its last error while it's restarting, and its plan once it succeeds", () => {
+test("the operator reads the last error from a restarting restore-planning pod, and the plan from a finished one", () => {
   const planned = (status: object): unknown => {
     const parts = { metadata: { ownerReferences: [owner] }, spec: { restartPolicy: "OnFailure" } };
     const pod = live(resources.pod, "store-plan", { ...parts, status });

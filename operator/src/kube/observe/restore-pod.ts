@@ -62,7 +62,7 @@ export function observeRecoveryPods(
   });
 }
 
-/** @param decode turns the termination message of a pod that succeeded into its outcome */
+/** Reads a restore pod's status. @param decode parses a successful pod's termination message */
 function observe<Result>(
   cluster: KVCluster,
   { metadata, spec, status }: LiveObject,
@@ -130,7 +130,7 @@ function outcomeOf<Result>(
   return { type: "failed", why: errorIn(why) };
 }
 
-/** @param message the document that `backup-tool restore-snapshot` writes */
+/** Parses a restore's outcome from the JSON that `backup-tool restore-snapshot` writes. */
 function restoredFrom(message: string): RestoreOutcome {
   const result = parse(message);
   if (at(result, "isUnused") === true)
@@ -144,7 +144,7 @@ function restoredFrom(message: string): RestoreOutcome {
   return { type: "restored", clusterId, keys, revision, ...newest };
 }
 
-/** @param plan the document that `backup-tool plan` writes */
+/** Parses the restore plan that `backup-tool plan` has written. */
 function plannedFrom(plan: string): PlanOutcome {
   const parsed = parse(plan);
   if (at(parsed, "isEmpty") === true) return { type: "planned", result: {} };
@@ -167,7 +167,7 @@ function recoveredFrom(message: string): RecoveryOutcome {
   return contents === null ? restoredFrom(message) : { type: "inspected", contents };
 }
 
-/** @param result the document that `backup-tool salvage --dry-run` writes */
+/** Parses the output of `backup-tool salvage --dry-run`, which describes a volume's data. */
 function contentsOf(result: unknown): VolumeContents | null {
   const state = at(result, "state");
   if (state === "blank") return { state };

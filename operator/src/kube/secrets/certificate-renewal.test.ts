@@ -126,7 +126,7 @@ test("a member keeps its private key when its certificate is renewed, unless the
   }
 });
 
-test("if the peer key Secret was recreated, the operator works out when pods with the old keys were created", async (t) => {
+test("if the Secret with the members' TLS keys was recreated, the operator computes when the old one existed", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const madeAt = (name: string, seconds: number): void => {
@@ -155,7 +155,7 @@ test("a certificate is renewed only when it's due, and its CA is left unchanged"
   assert.equal(after?.issuer, first.caCerts[0]?.id);
 });
 
-test("a lost CA gets a successor, and clients still trust the existing certificates", async (t) => {
+test("if the CA's private key is lost, a new CA is created, and the old CA stays in the trusted bundle", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const { caCertsText, certificates } = await secrets.observe();
@@ -214,7 +214,7 @@ test("the CA and the certificates have an owner only if whenDeleted is Delete", 
   }
 });
 
-test("a Secret that a deleted KVCluster still owns is recognized", async (t) => {
+test("a certificate Secret whose owner is a deleted KVCluster of the same name is flagged as having a deleted owner", async (t) => {
   const secrets = await Secrets.start(t);
   await renewCertificates(secrets.connection, cluster, Date.now());
   const { metadata } = secrets.all.get("store-certificate") ?? assert.fail("there is one");

@@ -34,7 +34,7 @@ import { observeOwnership } from "../observe/ownership.ts";
 export interface OwnSecrets {
   readonly ca: LiveObject | null;
   readonly certificate: LiveObject | null;
-  /** Certificates of the members. */
+  /** The Secret with the members' peer certificates, or null if it doesn't exist. */
   readonly peers: LiveObject | null;
 }
 
@@ -162,7 +162,7 @@ function observe(
 /** Tolerated clock skew between API servers. The first pods are created right after the Secrets. */
 const SKEW_MS_MAX = 10_000;
 
-/** Returns the creation times of pods whose peer keys were lost when the Secret was deleted. */
+/** Returns the period in which pods got their TLS keys from a Secret that was since deleted. */
 function formerKeysOf({ ca, peers }: OwnSecrets): Pick<ObservedCertificates, "formerKeys"> {
   const [from, until] = [ca, peers].map((one) => timeOf(one?.metadata.creationTimestamp));
   if (from == null || until == null) return {};
@@ -219,7 +219,7 @@ export async function readCertificates(
   return { certificates: { ...own, caCertsText, certificates }, unmanaged };
 }
 
-/** Reads the operator's certificate Secret if it's unused, as its owner is still managed. */
+/** Reads the operator's client port certificate Secret, if the spec no longer uses it. */
 async function readUnusedCertificate(
   connection: KubeConnection,
   cluster: KVCluster,

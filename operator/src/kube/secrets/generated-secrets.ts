@@ -94,7 +94,7 @@ function findError(secret: LiveObject, key: string): string | null {
   if (bytes === null) return `it has no key ${key}`;
   if (key === secretKeys.keyRing) return validateKeyRing(new TextDecoder().decode(bytes));
   if (key === secretKeys.peerSecret) return validatePeerSecret(bytes, key);
-  // Don't validate the Secret with a backup download's HTTP header: any value is allowed.
+  // Other Secrets, such as the HTTP header for a backup download, may have any value.
   if (key !== secretKeys.jwtSecret) return null;
   return findShort([bytes], key);
 }

@@ -94,7 +94,7 @@ test("a new signing key is added at once, and an old one is removed after two re
   assert.deepEqual(kids(bench), ["b"]);
 });
 
-test("API servers with different issuers cause one change, not one per read", async (t) => {
+test("if API servers alternate between two token issuers, both are kept instead of switching on every read", async (t) => {
   const bench = await start(t);
   const issuers = (): unknown => Object(bench.issuer.view).issuers;
   const keys = [{ kid: "a" }];

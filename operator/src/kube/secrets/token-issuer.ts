@@ -19,9 +19,9 @@ export interface TokenIssuerOptions {
 }
 
 const REFRESH_MS = 300_000;
-/** The retry interval until the issuer has been read for the first time. */
+/** How often to retry until the service account token issuer has been read once. */
 const RETRY_MS = 15_000;
-/** How long an unseen issuer is kept. Adding or removing an issuer restarts every node. */
+/** How long a vanished token issuer stays trusted, as each change restarts every node. */
 const ISSUER_KEPT_MS = 86_400_000;
 /** Maximum number of issuers. The most recently seen ones are kept. */
 const ISSUERS_MAX = 4;
@@ -29,7 +29,7 @@ const ISSUERS_MAX = 4;
 interface Seen {
   /** The issuer's keys in the latest read. */
   readonly last: readonly string[];
-  /** The issuer's keys in the latest two reads. */
+  /** The token issuer's signing keys that appeared in either of the last two polls. */
   readonly keys: readonly string[];
   readonly at: number;
 }

@@ -128,7 +128,7 @@ export const backupSchema = Type.Object(
     recoveryKeys: list(
       matching("An age recipient: X25519, or post-quantum.", {
         max: 1959,
-        // The long key is matched in two halves, because RE2 allows at most 1,000 repetitions.
+        // Match a post-quantum key in two halves, since RE2 allows at most 1,000 repetitions.
         pattern: `age1(${BECH32}{58}|pq1${BECH32}{976}${BECH32}{976})`,
         message: "must be a public key that begins with age1, as `kv backup keygen` prints it",
       }),

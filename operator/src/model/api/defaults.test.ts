@@ -49,7 +49,7 @@ test("null counts as absent only for a field that has a default", () => {
   assert.deepEqual(filled, { size: "1Gi", plain: null, nested: { on: true, n: 1 } });
 });
 
-test("fields that the schema does not know are kept", () => {
+test("filling in defaults keeps fields that aren't in the schema", () => {
   const given = { constructor: { a: 1 }, other: [1], size: "2Gi", nested: { on: true, n: 1 } };
   assert.deepEqual(fillDefaults(schema, given), given);
 });

@@ -132,7 +132,7 @@ export function opaque(description: string): TUnsafe<Readonly<Record<string, unk
   });
 }
 
-/** An embedded Kubernetes type in a list keyed by name: `EnvVar`, `Volume` or `Container`. */
+/** A named Kubernetes value that the CRD embeds: an `EnvVar`, `Volume` or `Container`. */
 type NamedPiece = { readonly name: string } & Readonly<Record<string, unknown>>;
 
 /** Returns the schema of an embedded Kubernetes type with a name. Rules see only the name. */

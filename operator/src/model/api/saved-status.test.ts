@@ -5,7 +5,7 @@ import { observeSavedStatus, patchedMetadata } from "../desired/metadata.ts";
 import { SAVED_STATUS_ANNOTATION } from "../names.ts";
 import { readSavedStatus, saveStatus } from "./saved-status.ts";
 
-test("only status fields that can't be observed again are saved, and only once there is a cluster ID", () => {
+test("the status annotation saves only fields that can't be rediscovered, and only once there is a cluster ID", () => {
   const saved = { clusterId: "c1", image: "kv:1" };
   const annotations = saveStatus(clusterWith({}, { ...saved, leader: "store-0" }));
   assert.deepEqual(readSavedStatus(annotations), saved);
@@ -20,7 +20,7 @@ test("an invalid saved-status annotation is ignored, and so is an unknown field 
   assert.deepEqual(read('{"clusterId":"c","newer":1}'), { clusterId: "c" });
 });
 
-test("another cluster's saved status stays on a claim until a member uses the claim", () => {
+test("a volume claim keeps the status annotation of an earlier cluster until a current member uses the claim", () => {
   const annotations = saveStatus(clusterWith({}, { clusterId: "earlier" }));
   const metadata = { name: "data-store-3", namespace: "test", annotations };
   const claim = { apiVersion: "v1", kind: "PersistentVolumeClaim", metadata };

@@ -27,7 +27,7 @@ export type SavedStatus = Pick<KVClusterStatus, (typeof savedFields)[number]> & 
 
 type Annotations = Readonly<Record<string, string>>;
 
-/** A dummy `status.sharding`, which makes a recreated KVCluster ask nodes for the shard map. */
+/** A placeholder for `status.sharding`, so that a recreated KVCluster queries the shard map. */
 const SHARDED: KVClusterStatus["sharding"] = { ready: "", mapVersion: 1, shards: [] };
 
 function savedPartOf(status: object): object {
@@ -48,7 +48,7 @@ export function saveStatus({ status }: KVCluster): Annotations {
     : { [SAVED_STATUS_ANNOTATION]: canonicalJson(savedPartOf(status)) };
 }
 
-/** Whether a claim's saved cluster ID is neither the current nor the pre-recovery one. */
+/** Whether a volume claim's saved cluster ID is neither this cluster's nor its pre-recovery ID. */
 export function isFromOtherCluster(saved: SavedStatus, { status }: KVCluster): boolean {
   return ![status?.clusterId, status?.recoveredFrom].includes(saved.clusterId);
 }

@@ -51,7 +51,7 @@ export const shardingSchema = Type.Object(
     description:
       "Spreads the keys over several Raft groups behind the same Service. Adding this field " +
       "rolls the pods. Removing it moves all data to shard 0 first.",
-    // Check the list from its parent object: a rule on the list would reject its empty default.
+    // Validate `prefixes` on its parent object, as a rule on the list would reject its default.
     ...checked([
       {
         rule: "size(self.prefixes) > 0",

@@ -54,7 +54,7 @@ test("children of two clusters in one namespace never get the same name by accid
   assert.ok(names.every((name) => name === "store" || name.startsWith("store-")));
 });
 
-test("children depend only on their inputs, not on the time or the operator's version", () => {
+test("the desired Kubernetes objects don't depend on the operator's default image or the KVCluster's generation", () => {
   for (const spec of [{}, fullSpec]) {
     const before = inputsWith(spec);
     const after = inputsWith(spec, {
@@ -85,7 +85,7 @@ test("children that the spec disables aren't created", () => {
   assert.ok(!keys({ networkPolicy: { enabled: false } }).includes("NetworkPolicy/store"));
 });
 
-test("monitors need both the spec and their CRDs, but the dashboard needs only the spec", () => {
+test("a ServiceMonitor or PrometheusRule is created only if its CRD is installed, but the dashboard needs no CRD", () => {
   const monitors = (spec: object, serviceMonitor: boolean, prometheusRule: boolean): unknown =>
     desiredChildren(inputsWith(spec, { capabilities: { serviceMonitor, prometheusRule } }))
       .map(childKey)

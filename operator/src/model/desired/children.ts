@@ -56,7 +56,7 @@ function monitoringChildren(inputs: DesiredInputs): readonly KubeObject[] {
   ];
 }
 
-/** Reports whether a node's pod needs this child to start or to find its peers. */
+/** Reports whether a pod needs this Kubernetes object to start or to find its peers. */
 export function isNeededByPods(cluster: string, child: KubeObject): boolean {
   const names = childNames(cluster);
   return [

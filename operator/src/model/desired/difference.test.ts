@@ -99,7 +99,7 @@ test("lists with merge keys are compared by key, in any order, and may have extr
   );
 });
 
-test("other lists are compared as a whole: an added, missing or moved item is a difference", () => {
+test("lists without merge keys are compared as a whole, so an added, missing or moved item is a difference", () => {
   const peers = [{ podSelector: {} }, { ipBlock: { cidr: "10.0.0.0/8" } }];
   assert.equal(compare({ from: peers }, { from: structuredClone(peers) }), null);
   assert.equal(
@@ -110,7 +110,7 @@ test("other lists are compared as a whole: an added, missing or moved item is a 
   assert.notEqual(compare({ command: ["a", "b"] }, { command: ["b", "a"] }), null);
 });
 
-test("a rule that someone widened or narrowed inside an atomic list is a difference", () => {
+test("an object differs from its desired state if someone added or removed a field in one of its ingress rules", () => {
   const intent = {
     ingress: [{ ports: [{ port: 1, protocol: "TCP" }], from: [{ podSelector: {} }] }],
   };
@@ -143,7 +143,7 @@ test("an empty field that the API server drops isn't a difference, but a missing
   assert.notEqual(compare({ emptyDir: {} }, {}), null);
 });
 
-test("a field that was removed from the desired object is detected by its hash", () => {
+test("an object needs an update if a field was removed from its desired state, which its hash annotation reveals", () => {
   const before = withIntent(thing({ type: "ClusterIP" }, { labels: { team: "a" } }));
   const now = withIntent(thing({ type: "ClusterIP" }));
   assert.equal(differsFrom(now, structuredClone(now)), null);

@@ -24,11 +24,11 @@ interface Location {
   readonly path: string;
   /** The field's name, which determines how a list is merged. */
   readonly field: string;
-  /** Whether the field is inside an atomic list, where any addition is a difference. */
+  /** Whether the field is in a list that Kubernetes replaces whole, so added fields count too. */
   readonly isWhole: boolean;
   /** Whether the values here are Kubernetes quantities, which are compared by value. */
   readonly isQuantity: boolean;
-  /** Whether this is a custom resource, which may get defaults even inside atomic lists. */
+  /** Whether this is a custom resource, to which the API server may add defaults inside lists. */
   readonly isCustom: boolean;
 }
 
@@ -141,7 +141,7 @@ function isCustomKind({ apiVersion }: KubeObject): boolean {
   return apiVersion.startsWith("monitoring.coreos.com/");
 }
 
-/** The hash is compared last, because a differing field makes a better message. */
+/** Strips the hash annotation, so that a reported difference names a real field if possible. */
 function withoutHash(object: KubeObject): JsonObject {
   const { annotations = {}, ...metadata } = object.metadata;
   const others = Object.entries(annotations).filter(([name]) => name !== INTENT_ANNOTATION);

@@ -1,4 +1,4 @@
-/** The only inputs of a KVCluster's children. The operator's version is deliberately not one. */
+/** Everything that a KVCluster's child objects depend on. The operator's version is excluded. */
 import type { User } from "@kvcluster/protocol";
 import type { KVCluster } from "../api/types.ts";
 import type { Capabilities, IssuerView, OperatorDefaults } from "../observed.ts";

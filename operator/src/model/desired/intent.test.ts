@@ -13,7 +13,7 @@ function object(data: object) {
   };
 }
 
-test("the hash ignores the order of object keys, but not the order of list items", () => {
+test("the hash of a desired Kubernetes object ignores the order of its fields, but not the order of list items", () => {
   assert.equal(
     canonicalJson({ b: [2, 1], a: { d: null, c: "x" } }),
     '{"a":{"c":"x","d":null},"b":[2,1]}',

@@ -90,8 +90,8 @@ export function patchedMetadata(cluster: KVCluster, live: KubeObject): KubeObjec
 }
 
 /**
- * Returns the annotation that saves the status on a claim. Another cluster's saved status isn't
- * overwritten until a member uses the claim: it may be the only sign that the data isn't ours.
+ * Returns the annotation that saves the status on a volume claim. If the claim has another
+ * cluster's status and no member uses it, it returns none, to keep that sign of foreign data.
  */
 function statusToSave(cluster: KVCluster, { metadata }: KubeObject): Texts {
   const saved = readSavedStatus(metadata.annotations);

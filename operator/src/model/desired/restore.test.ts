@@ -44,7 +44,7 @@ test("the restore's claim is identical to the one that the StatefulSet would cre
   assert.deepEqual(metadata.annotations, { ...kept, "kvcluster.io/restore-for": CLUSTER_UID });
 });
 
-test("the restore pod runs as the first node, with only the permissions and files that it needs", () => {
+test("the restore pod uses the name of the node with ordinal 0, and has only the permissions and files that it needs", () => {
   const { spec, container: tool } = podOf(fromVolume);
   const node = container(inputs);
   for (const field of ["image", "imagePullPolicy", "resources", "securityContext"]) {
@@ -105,7 +105,7 @@ const job = {
   skipArchive: false,
 };
 
-test("a recovery mounts the old volume read-only, and inspects it without any Secret", () => {
+test("recovery pods mount a member's old volume read-only, and the pod that inspects it mounts no Secret", () => {
   const source = { name: "backup", persistentVolumeClaim: { claimName: "data-store-2" } };
   assert.deepEqual(valueAt(buildInspectionPod(inputs, job), "spec", "volumes"), [source]);
   const spec = buildSalvagePod(inputs, job)["spec"];
@@ -117,7 +117,7 @@ test("a recovery mounts the old volume read-only, and inspects it without any Se
   }
 });
 
-test("a salvage pod can reach the archive, unless the recovery skips the archive", () => {
+test("the pod that recovers a surviving member's data mounts the backup archive, unless skipArchive is set", () => {
   const archived = inputsWith({ backup: { persistentVolumeClaim: { claimName: "a", path: "p" } } });
   const reading = JSON.stringify(buildSalvagePod(archived, job));
   assert.match(reading, /archive-of.*"--archive","file:.*"claimName":"a"/);
@@ -126,7 +126,7 @@ test("a salvage pod can reach the archive, unless the recovery skips the archive
   assert.doesNotMatch(skipping, /"claimName":"a"/);
 });
 
-test("the key service runs beside a restore and a salvage, and other containers don't", () => {
+test("restore and recovery pods get the KMS plugin sidecar from the pod template, but no other sidecars", () => {
   const socket = { name: "kms", mountPath: "/run/kms/" };
   const plugin = { name: "plugin", volumeMounts: [socket] };
   const withKeyService = inputsWith({

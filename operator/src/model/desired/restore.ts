@@ -36,7 +36,7 @@ import { basePodSpec, podSecurityContext } from "./pod/pod-template.ts";
 import { dataVolumeName, volumeMounts, volumes, withCurrentVolume } from "./pod/volumes.ts";
 import { claimSpec, newClaimAnnotations } from "./stateful-set.ts";
 
-/** A node's volumes that a restore doesn't need. The user's are kept: they may hold a CA. */
+/** Node volumes that a restore pod omits. User-added volumes stay, as they may hold a CA. */
 const unusedVolumes: readonly unknown[] = [
   "access",
   "auth",
@@ -149,7 +149,7 @@ export function claimVolume(name: string): JsonObject {
   return { persistentVolumeClaim: { claimName: name } };
 }
 
-/** Returns the restore tool's `--shards`: the first member's address in each possible shard. */
+/** Builds the restore tool's `--shards` flag: the first member's address in each possible shard. */
 export function firstMembers(cluster: KVCluster): string | undefined {
   if (shardNumberOf(cluster) === null) return undefined;
   const { namespace } = cluster.metadata;
@@ -174,7 +174,7 @@ interface VolumeJob {
   readonly subject: string;
 }
 
-/** A member's data directory, with its volume mounted as the source. */
+/** The path of a member's data directory in a pod that mounts its volume to read from it. */
 const sourceDirectory = paths.dataDir.replace(paths.volume, paths.backup);
 
 // Mounts a member's volume read-only. The claim is writable, so a journal can be replayed.
@@ -198,8 +198,8 @@ export function buildInspectionPod(inputs: DesiredInputs, job: VolumeJob): KubeO
 }
 
 /**
- * Builds a pod that applies a member's whole log, and writes the result to a new volume as a new
- * cluster. It uses the archive where that is ahead.
+ * Builds the recovery pod. It applies a surviving member's whole log, and writes the result to a
+ * new volume as a new cluster. It uses the backup archive if that has newer data.
  */
 export function buildSalvagePod(
   inputs: DesiredInputs,
@@ -253,7 +253,7 @@ export interface ToolPod {
   readonly args: readonly string[];
   /** The volume that is mounted read-only at `paths.backup`. */
   readonly source: JsonObject | null;
-  /** The volume that replaces the node's data volume, or null if the pod only reads. */
+  /** The volume that the restore pod writes the data to, or null if the pod only reads. */
   readonly target: JsonObject | null;
   /** The volumes that the pod needs in addition to those of a node. */
   readonly volumes?: readonly JsonObject[];

@@ -12,7 +12,7 @@ function secondShardOf(parent: KVCluster): KVCluster {
   return { metadata: { ...parent.metadata, name: "demo-s2" }, spec };
 }
 
-test("placement rules that select the parent's pods are rewritten to select a shard's own pods", () => {
+test("a shard's affinity and spread rules select the shard's own pods where the parent KVCluster's select the parent's", () => {
   const rulesFor = (name: string) => {
     const labelSelector = {
       matchLabels: { "app.kubernetes.io/instance": name, "kvcluster.io/store": "demo" },
@@ -29,7 +29,7 @@ test("placement rules that select the parent's pods are rewritten to select a sh
   assert.deepEqual(placement(secondShardOf(parent)), rulesFor("demo-s2"));
 });
 
-test("the parent's certificates cover a shard from when the spec adds it until it's deleted", () => {
+test("a sharded store's TLS certificates include a shard's hosts from when it's added until it's deleted", () => {
   const sharding = { shards: 3, prefixes: [""], balance: true, retainSeconds: 10 };
   const shards = [{ number: 2, name: "demo-s2", state: "Removing", available: false } as const];
   const shrinking = makeCluster({}, { sharding: { ready: "", mapVersion: 1, shards } });

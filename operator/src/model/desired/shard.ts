@@ -36,7 +36,7 @@ export function shardSpec(parent: KVCluster, identity: ShardIdentity): KVCluster
   return spec;
 }
 
-/** Returns a shard's spec until its turn to update, with only the non-disruptive changes. */
+/** Returns the spec for a shard that awaits its turn to update: only non-disruptive changes. */
 export function waitingSpec(given: KVClusterSpec, wanted: KVClusterSpec): KVClusterSpec {
   const { operatorClass, bootstrap, repair, storage, shardOf } = wanted;
   const { size, retention } = storage;

@@ -147,7 +147,7 @@ test("the spec's security contexts replace the defaults, for platforms that assi
   assert.deepEqual(contexts({ securityContext: own, containerSecurityContext: own }), [own, own]);
 });
 
-test("the spec's environment variables, volumes and containers are added to the operator's", () => {
+test("the environment variables, volumes and containers in spec.podTemplate are added to the generated pod template", () => {
   const sidecar = { name: "proxy", image: "example/proxy:1" };
   const podTemplate = {
     env: [{ name: "TZ", value: "UTC" }],
@@ -168,7 +168,7 @@ test("the spec's environment variables, volumes and containers are added to the 
   assert.deepEqual(node?.["volumeMounts"]?.at(-1), podTemplate.volumeMounts[0]);
 });
 
-test("after a recovery, every mount of the data volume follows the claim template", () => {
+test("after a recovery renames the data volume claim template, all containers mount the volume by its new name", () => {
   const volumeMounts = [{ name: "data", mountPath: "/peek" }];
   const sidecar = { name: "sidecar", image: "example/sidecar:1", volumeMounts };
   const podTemplate = { volumeMounts, containers: [sidecar], initContainers: [sidecar] };

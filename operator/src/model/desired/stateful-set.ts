@@ -38,7 +38,7 @@ export function newClaimAnnotations(cluster: KVCluster): Readonly<Record<string,
   };
 }
 
-/** Returns the requested-class annotation's value. Never empty, which would equal no annotation. */
+/** Returns the spec's storage class for an annotation, or "(default)" or "(none)", never "". */
 export function requestedClassOf({ spec }: KVCluster): string {
   return (spec.storage.storageClassName ?? "(default)") || "(none)";
 }

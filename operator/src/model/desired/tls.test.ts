@@ -87,7 +87,7 @@ test("members have certificates even if clients use plain HTTP", () => {
   assert.deepEqual(renewalWants(cluster, 0).names, members);
 });
 
-test("the operator's certificate is renewed until the last node has stopped using it", () => {
+test("after a change of TLS mode, the operator renews the certificate it issued until no node uses it", () => {
   const own = "store-certificate";
   const [pod] = observe({ pods: 1 }).pods;
   assert.ok(pod !== undefined);
@@ -163,7 +163,7 @@ test("applications find the CAs in a ConfigMap", () => {
   assert.throws(() => childOf(inputsWith({ tls: { mode: "Operator" } }), "ConfigMap/store-ca"));
 });
 
-test("when the certificate Secret changes, the CAs of both are trusted until all nodes have switched", () => {
+test("when the TLS Secret is replaced, the old and the new CA are both trusted until all nodes have switched", () => {
   const pem = (text: string): string =>
     `-----BEGIN CERTIFICATE-----\n${text}\n-----END CERTIFICATE-----\n`;
   const [former, next] = [pem("former"), pem("next")];

@@ -21,7 +21,7 @@ export function hasTls(cluster: KVCluster): boolean {
   return tlsModeOf(cluster) !== "Disabled";
 }
 
-/** Returns the scheme for reaching nodes. During a switch it's plain HTTP, which all accept. */
+/** Returns the nodes' URL scheme. While TLS is being turned on or off, it's plain HTTP. */
 export function schemeOf(cluster: KVCluster): Scheme {
   return hasTls(cluster) && !cluster.spec.tls.acceptPlainHttp ? "https" : "http";
 }
@@ -51,7 +51,7 @@ export function certificateSecretName(cluster: KVCluster): string {
 export function usedModeOf(observed: Pick<Observed, "cluster" | "pods" | "shards">): TlsMode {
   const { cluster } = observed;
   const { certificateSecret: own } = namesOf(cluster);
-  // The operator's Secret counts as the user's if `spec.tls.secretName` names it.
+  // If `spec.tls.secretName` names the operator's own Secret, treat it as user-provided.
   const isUsed =
     cluster.spec.tls.secretName !== own &&
     podsOfStore(observed).some(({ certificateSecret }) => certificateSecret === own);

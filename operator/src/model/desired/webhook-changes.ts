@@ -10,7 +10,7 @@ import { canonicalJson } from "./stable-hash.ts";
 
 /** How the API server's response to an apply differed from the applied object. */
 export interface Mutation {
-  /** The hash of the object that was applied. The mutation is tolerated only for this hash. */
+  /** The hash of the applied object. The webhook's change is accepted only for that version. */
   readonly intent: string | undefined;
   readonly differences: readonly Difference[];
 }
@@ -34,7 +34,7 @@ export function isAccepted(
   return mutation?.intent === hashOf(object) && explains(mutation, found);
 }
 
-/** Reports whether a webhook's recorded mutation accounts for all of these differences. */
+/** Whether all of an object's differences from the desired one are known webhook changes. */
 export function explains(mutation: Mutation | undefined, found: readonly Difference[]): boolean {
   if (mutation === undefined) return false;
   const accepted = new Set(mutation.differences.map(canonicalJson));

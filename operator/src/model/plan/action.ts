@@ -8,9 +8,9 @@ import type { RecoveredIds } from "../observed.ts";
 export interface ApplyAction {
   readonly type: "apply";
   readonly object: KubeObject;
-  /** A JSON merge patch that is sent first. It removes others' additions, which an apply keeps. */
+  /** A merge patch sent before the server-side apply, to remove fields that others added. */
   readonly overwrite?: Readonly<Record<string, unknown>>;
-  /** Whether the object should be new. An unrelated one of that name is then not overwritten. */
+  /** Whether this apply creates the object, and so must not overwrite one of the same name. */
   readonly isNew?: boolean;
   /** The reason for the log and the Event: `created`, or what differed. */
   readonly why: string;
@@ -43,9 +43,9 @@ export type KubeAction =
       readonly uid: string;
       readonly plan: string;
     }
-  /** Adds a new active key to the key ring, unless `activeKey` is no longer the active one. */
+  /** Adds a new active encryption key to the Secret, if `activeKey` is still the active one. */
   | { readonly type: "rotateKey"; readonly secret: string; readonly activeKey: string }
-  /** Deletes keys that nothing needs, unless `activeKey` isn't the active one any more. */
+  /** Deletes unused encryption keys from the Secret, unless the active key has changed. */
   | {
       readonly type: "deleteKeys";
       readonly secret: string;
@@ -68,7 +68,7 @@ export type KubeAction =
   | { readonly type: "writeShard"; readonly object: KubeObject; readonly uid: string | null }
   /** Deletes an object of a shard. Planned only if shard 0 just confirmed the shard's removal. */
   | { readonly type: "deleteShardObject"; readonly object: KubeObject; readonly why: string }
-  /** Grows a claim, or reverts a resize that hasn't happened yet. */
+  /** Sets a volume claim's requested size, to grow it or to cancel a pending expansion. */
   | { readonly type: "resizeClaim"; readonly claim: string; readonly size: string }
   /**
    * Sets or removes the owner reference of claims and generated Secrets, and sets their labels and
@@ -171,7 +171,7 @@ export interface Plan {
   readonly actions: readonly Action[];
   /** Events that explain the actions. */
   readonly events: readonly EventIntent[];
-  /** Events about how `status` differs from the live one. Recorded before it is written. */
+  /** Kubernetes Events about the changes to the status, recorded before the status is written. */
   readonly statusEvents: readonly EventIntent[];
   /** The complete new status, which is written if it differs from the live one. */
   readonly status: KVClusterStatus;

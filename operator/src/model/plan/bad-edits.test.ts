@@ -33,7 +33,7 @@ for (const image of ["huge:1", "broken:1", "mute:1"]) {
   });
 }
 
-test("a wrong image that starts can be corrected even without a quorum or before the bootstrap", () => {
+test("an image whose nodes start but never respond can be replaced, even without a quorum or before the bootstrap", () => {
   for (const replicas of [1, 2, 3]) {
     const life = begin({ replicas });
     const before = identity(life);

@@ -64,7 +64,7 @@ for (const replicas of [1, 2, 3, 5]) {
   });
 }
 
-test("every bad edit eventually makes the cluster Stalled", () => {
+test("setting any kind of bad image eventually turns the Stalled condition True", () => {
   for (const bad of badImages) {
     const life = begin({ image: "kv:1" });
     life.world.editSpec({ image: `${bad}:1` });
@@ -76,7 +76,7 @@ test("every bad edit eventually makes the cluster Stalled", () => {
   }
 });
 
-test("a new cluster that is too large for its machines starts once it is made smaller", () => {
+test("a new cluster with more replicas than can be scheduled starts once spec.replicas is lowered", () => {
   const world = createWorld(1, { replicas: 5, image: "kv:1" });
   const life = { world, operator: new SimOperator(world, planner) };
   world.kubernetes.unschedulableFrom = 3;
@@ -116,7 +116,7 @@ test("in random simulations, the cluster converges after bad edits and broken po
       runFor(life, random.pick([0, 8, 50, 50]));
       for (let edit = 0; edit < 3; edit++) {
         const pods = kubernetes.pods.filter(() => random.chance(0.6));
-        // A run has unreachable or unready pods, never both, which would stall the rolling update.
+        // Never mix unreachable and unready pods in one run, as that would stall the update.
         const isInWorld = (bad: string): boolean => (bad === "hidden") === (one % 7 === 0);
         if (random.chance(0.4)) breakPods(world, pods, random.pick(defects.filter(isInWorld)));
         else world.editSpec({ image: `${random.pick(badImages.filter(isInWorld))}:${edit}` });

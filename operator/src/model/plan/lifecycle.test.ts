@@ -157,7 +157,7 @@ test("scaling to zero stops the nodes but keeps members and claims, and scaling 
   );
 });
 
-test("a lost quorum is reported with numbers and a command, causes no action, and can return", () => {
+test("a lost quorum is reported with voter counts and a kubectl command, and the operator just waits for it to return", () => {
   const life = begin();
   takeEvents(life);
   const { kubernetes } = life.world;

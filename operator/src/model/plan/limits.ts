@@ -6,13 +6,13 @@ export const CAUGHT_UP_LAG_MAX = 100;
 export const LAGGING_LAG_MIN = 10_000;
 /** A pod that isn't ready after this time is stuck, even if it reports no problem. */
 export const STUCK_AFTER_MS = 120_000;
-/** The scheduler may see a new pod before its claim, and retries within this time. */
+/** Grace period for an unscheduled pod, since the scheduler may see it before its volume claim. */
 export const UNSCHEDULED_AFTER_MS = 10_000;
-/** A member that is down for less time counts as restarting, not as degraded. */
+/** How long a member must be down to make the cluster Degraded. Less counts as a restart. */
 export const DEGRADED_AFTER_MS = 60_000;
 /**
- * The status records how long a member has been missing in 10 s increments, to limit status writes.
- * A gap between two reconciles adds at most 60 s.
+ * The status counts the time that a member has been missing in 10 s steps, to limit status writes.
+ * One reconcile adds at most 60 s, however long ago the previous one was.
  */
 export const MISSING_STEP_MS = 10_000;
 export const MISSING_STEP_MS_MAX = 60_000;
@@ -27,13 +27,13 @@ export const OUT_OF_SERVICE_AFTER_MS = 5_000;
 export const PROVISIONED_WITHIN_MS = 300_000;
 /** How long a cause has to last before the cluster is Stalled. */
 export const stallsAfterMs = {
-  /** The wait before Stalled for a rejected object or a Secret that may still be deployed. */
+  /** How long a rejected object or a missing Secret is tolerated before reporting Stalled. */
   rejected: 60_000,
   /** The wait before Stalled for a crashing container or a failing image pull: four retries. */
   failing: 120_000,
-  /** The wait before Stalled if an autoscaler, a reboot or a certificate issuer may help. */
+  /** Delay before setting Stalled for problems that an autoscaler, reboot or issuer may fix. */
   slow: 300_000,
-  /** The wait before Stalled if every reconcile plans the same action without any effect. */
+  /** How long until the Stalled condition is set if the same action keeps having no effect. */
   repeated: 600_000,
 } as const;
 /**
@@ -42,8 +42,8 @@ export const stallsAfterMs = {
  */
 export const READY_PODS_WAIT_MS = 300_000;
 /**
- * A shard is deleted this long after it has left the map. By then its pods are out of the Service,
- * and an earlier request to add it has passed its deadline.
+ * A shard's KVCluster is deleted this long after it has left the shard map. By then its pods are
+ * out of the Service, and any earlier request to add the shard has expired.
  */
 export const SHARD_REMOVED_AFTER_MS = 20_000;
 /** How long a sharding dry run reports a client after its last request, to catch weekly jobs. */

@@ -40,7 +40,7 @@ function suffer({ world, operator }: Life, options: PassOptions = {}): void {
     if (random.chance(0.25)) strike(world);
     const lateBy = random.chance(0.4) ? random.below(random.pick([6, 60])) : 0;
     operator.pass({ lateBy, unreachable: 0.03, death: 0.03, ...options });
-    // These simulations never lose a majority of the data, so no status may advise a recovery.
+    // The status must never advise a recovery, since these runs never lose a majority's data.
     assert.notEqual(conditionOf(world.cluster.status, "Available")?.reason, "RecoveryRequired");
     for (let ticks = random.below(5); ticks > 0; ticks--) world.tick();
   }
@@ -61,7 +61,7 @@ function settle({ world, operator }: Life, plan: Planner): void {
     operator.pass();
     const says = (text: string): boolean =>
       next.status.conditions?.some(({ message }) => message.includes(text)) === true;
-    // Scale up when the status advises it, as a single node with a deleted claim needs others.
+    // Act as a user: scale up if the status advises it, as for a lone node whose claim was deleted.
     if (says("Set spec.replicas to 3")) world.editSpec({ replicas: 3 });
     world.tick(says("in the last 24 h") ? 4 * 3_600_000 : 10_000);
   }

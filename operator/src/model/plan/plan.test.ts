@@ -76,7 +76,7 @@ test("changing the operator's default image doesn't affect a cluster that alread
   }
 });
 
-test("until there is a store, a corrected default image reaches the pods", () => {
+test("before the cluster is bootstrapped, it switches to the operator's default image when that is corrected", () => {
   const failing = { isReady: false, isStarted: false, problem: "ImagePullBackOff" };
   const scene: Scene = {
     ...{ status: { image: "typo:1" }, leader: null, statefulSet: { image: "typo:1" } },
@@ -94,7 +94,7 @@ test("Kubernetes' objects are repaired while no node responds", () => {
   assert.deepEqual(kinds(actions), ["apply Service", "apply Service"]);
 });
 
-test("a plan has at most one store action, which comes after the Kubernetes repairs", () => {
+test("a reconcile plan sends at most one request to the store, after all changes to Kubernetes objects", () => {
   const nodes = { 1: "blank", 2: "blank" } as const;
   const observed = observe({ voters: [0], nodes });
   const done = kinds(plan(observed, defaults).actions);
@@ -103,7 +103,7 @@ test("a plan has at most one store action, which comes after the Kubernetes repa
   assert.ok(done.length > 1);
 });
 
-test("no pod restarts in the pass that changes the template", () => {
+test("no pod is restarted in the same reconcile that changes the StatefulSet's pod template", () => {
   const revision = { revision: "old" };
   const scene = { podChanges: { 0: revision, 1: revision, 2: revision } };
   const first = settled(scene);

@@ -30,7 +30,7 @@ export function plan(observed: Observed, defaults: OperatorDefaults): Plan {
   return createPlanner(planOwnChildren)(observed, defaults);
 }
 
-/** @param planChildren reconciles the Kubernetes objects; tests pass a simpler one */
+/** Creates the planner. `planChildren` plans the Kubernetes objects, and tests replace it. */
 export function createPlanner(
   planChildren: ChildrenPlanner,
 ): (observed: Observed, defaults: OperatorDefaults) => Plan {
@@ -50,7 +50,7 @@ export function createPlanner(
     const facts = factsOf(observed);
     const image = imageOf(observed, facts, defaults);
     const { replicas, quorum, restore, recovery } = facts;
-    // Assume at least one voter on retained volumes, so that the disruption budget protects them.
+    // If old volumes hold a cluster, count at least one voter, so the disruption budget applies.
     const voters = Math.max(quorum.voters, facts.inheritedId === null ? 0 : 1);
     const wants = { replicas, image, voters, restore, recovery };
     const children = planChildren(observed, defaults, wants);
@@ -121,7 +121,7 @@ function imageToKeep(image: string, facts: Facts): string {
   return isProven ? image : (cluster.status?.image ?? image);
 }
 
-/** Clears the target revision while the pod template is changing, so that no pod restarts yet. */
+/** Hides the StatefulSet's update revision while its template changes, so no pod restarts yet. */
 function withoutStaleRevision(facts: Facts, isChanging: boolean): Facts {
   return isChanging ? { ...facts, updateRevision: null } : facts;
 }

@@ -14,7 +14,7 @@ import {
 export function rangeForEtcd(request: RangeRequest): RangeRequest {
   return {
     ...request,
-    // With `keysOnly`, etcd also omits leases. So `rangeFromEtcd` removes the values instead.
+    // Ask etcd for values, since `keysOnly` would omit leases. `rangeFromEtcd` drops the values.
     keysOnly: false,
     // Always request a sort order. Without one, etcd sorts only the first limit + 1 keys.
     sortOrder: request.sortOrder === Order.NONE ? Order.ASCEND : request.sortOrder,

@@ -70,7 +70,7 @@ class Watcher {
     return this.byWatch;
   }
 
-  /** etcd reports no progress until its client also cancels a watch that was compacted. */
+  /** Cancels a watch. etcd sends no progress until the client has canceled a compacted one. */
   #cancel(watchId: bigint): void {
     this.#canceled.add(watchId);
     this.#call.send({ requestUnion: { $case: "cancelRequest", value: { watchId } } });
@@ -95,7 +95,7 @@ interface Adapter<M extends keyof Methods> {
   /** The request that is sent to etcd instead of the original, to avoid a known difference. */
   readonly forEtcd?: Methods[M][0];
   readonly fromEtcd?: (request: Methods[M][0], response: Methods[M][1]) => Methods[M][1];
-  /** Removes what isn't deterministic, from both responses. */
+  /** Strips nondeterministic fields from etcd's and KVCluster's responses before comparing. */
   readonly normalize?: (response: Methods[M][1]) => unknown;
 }
 

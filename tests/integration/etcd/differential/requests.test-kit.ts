@@ -105,7 +105,7 @@ export class Requests {
     return { compare: some(2, () => this.#compare()), success: branch(), failure: branch() };
   }
 
-  /** Returns a random watch request. Its ID is 1, `freeId`, or chosen by the store. */
+  /** Returns a random watch request. Its watch ID is 1, the unused `freeId`, or server-chosen. */
   watch(freeId: bigint): WatchRequest {
     const random = this.#random;
     const start = random.chance(0.5) ? this.someRevision() : 0n;

@@ -85,7 +85,7 @@ test("deleted child objects are recreated while clients write", { timeout: 300_0
   const { elections, stats } = await underLoad(stage(), store(), {
     act: async () => {
       for (const { path } of children()) {
-        // Deleting the client Service cuts the clients off.
+        // Skip the client Service, because deleting it would cut the clients off.
         if (path.endsWith("/services/kv")) continue;
         const item = await stage().kube.get(path);
         await stage().kube.text(path, { method: "DELETE" });

@@ -121,7 +121,7 @@ test("a KVCluster that is deleted under Retain and recreated still has its data"
   assert.deepEqual([response.status, response.body], [200, "kept"]);
 });
 
-test("a KVCluster that is deleted under Delete leaves nothing behind", {
+test("deleting a KVCluster that has whenDeleted: Delete leaves no objects behind", {
   timeout: 360_000,
 }, async () => {
   const retention = { whenDeleted: "Delete", whenScaled: "Delete" };

@@ -56,7 +56,7 @@ export async function createSample(reader: Reader, store: Store): Promise<number
     "AGE",
   ]);
   await store.settles();
-  // The operator checks a settled store every 30 s, and the leader may change in between.
+  // Poll, because the status can name an old leader until the operator's next check (30 s).
   const settled = await becomes(
     "kubectl names the pod that leads",
     async () => {

@@ -26,7 +26,7 @@ export async function checkScraped(prometheus: Prometheus, store: Store): Promis
     { withinMs: 240_000 },
   );
   for (const { metric, value } of series) assert.equal(value[1], "1", metric["pod"] ?? "no pod");
-  // Pods are scraped in turn, so during an election two may report being leader, or none.
+  // Wait for exactly one leader: pods are scraped at different times, so two or none may show.
   await becomes(
     "one pod says that it leads",
     async () => {

@@ -149,7 +149,7 @@ func (s *simulation) repeat(interval time.Duration, phase float64, act func(due 
 	})
 }
 
-// runPod takes a pod from its creation to its deletion.
+// runPod simulates the whole life of a pod, from its creation to its deletion.
 func (s *simulation) runPod(node string, due time.Time) {
 	name := fmt.Sprint(node, "-", due.UnixMilli())
 	// The buffer has room for two watches: the node's own, and the one for all pods.

@@ -37,7 +37,7 @@ test("JSON is indented without changing its tokens", () => {
   assert.equal(textIn(fromText('{\n "a":1}'), "json"), '{\n "a":1}', "its writer's own lines stay");
 });
 
-test("a table shows values on one line", () => {
+test("a value is summarized as one short line for display in the table of keys", () => {
   const summaries = {
     '{"enabled":true,"rollout":{"percent":25,"to":["DE","AT"]},"x":{},"id":12345678901234567890}':
       "enabled: true, rollout.percent: 25, rollout.to: [DE, AT], id: 12345678901234567890",

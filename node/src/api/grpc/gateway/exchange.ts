@@ -4,7 +4,7 @@ import { encodeHeaders, type ServerStream } from "../http2/index.ts";
 /** A gateway request and its response. Like `ServerStream`, it ignores output after its end. */
 export interface Exchange extends Omit<ServerStream, "respond" | "end"> {
   respond(status: number, headers: Readonly<Record<string, string>>): void;
-  /** Combines the next writes, `bytes` in total, into one chunk instead of one chunk each. */
+  /** Sends the next writes, `bytes` in total, as a single HTTP chunk. */
   beginChunk(bytes: number): void;
   /** Resets an HTTP/2 stream. On HTTP/1.1, it closes the connection after the next response. */
   reject(): void;

@@ -97,7 +97,7 @@ test("an unfinished request counts against the memory budget until it times out"
   await assert.rejects(slowHeaders.head());
 });
 
-test("a client without memory for another call gets status 429", async (t) => {
+test("a JSON gateway call gets status 429 if the node's memory budget has no room for it", async (t) => {
   await using server = await listen();
   using client = server.connect();
   t.mock.method(server.memory.streams, "tryReserve", () => false);
@@ -118,7 +118,7 @@ test("pipelined requests run in order, up to a limit", async () => {
   await assert.rejects(client.chunk());
 });
 
-test("each message of a watch is one chunk, even a revision that isn't in memory", async () => {
+test("each watch response is sent as one HTTP chunk, even if its revision is too large to buffer at once", async () => {
   await using server = await listen();
   using watcher = server.connect();
   using writer = server.connect();
@@ -130,12 +130,12 @@ test("each message of a watch is one chunk, even a revision that isn't in memory
     assert.equal((await events())[0].kv.value, largeValue);
   }
   await writer.call("kv/deleterange", range);
-  // The client isn't reading, so the rest of the revision waits.
+  // Wait until the node buffers watch events, which it does because the client isn't reading.
   await until(() => server.memory.watches.bytes > 0);
   assert.equal((await events()).length, 12);
 });
 
-test("a stream has no chunks for HTTP/1.0, which nginx speaks by default", async () => {
+test("a streaming response doesn't use chunked encoding for HTTP/1.0 clients, such as nginx by default", async () => {
   await using server = await listen();
   using client = server.connect();
   const headers = `authorization: ${server.bearer()}\r\ncontent-length: 8`;

@@ -10,7 +10,7 @@ import {
 } from "../http2/index.ts";
 import type { Exchange } from "./exchange.ts";
 
-/** Maximum number of queued pipelined requests. They aren't charged to the memory budget. */
+/** Maximum pipelined HTTP/1.1 requests queued per connection, outside the memory budget. */
 export const PIPELINED_MAX = 8;
 /** Maximum total size of the headers of all queued pipelined requests. */
 const PIPELINED_CHARS_MAX = 8192;
@@ -227,10 +227,10 @@ export class Http1Server {
     const connection = new Http1Connection(socket, setup);
     this.#connections.set(socket, connection);
     this.#server.emit("connection", socket);
-    // With a listener, node:http reads from the stream instead of its handle. That keeps bytes that
-    // were already read in order, and avoids findings/node-https-paused-parser.sh.
+    // A data listener makes node:http read from the stream instead of the socket's handle. That
+    // keeps already-read bytes in order, and avoids findings/node-https-paused-parser.sh.
     socket.on("data", () => undefined);
-    // node:http responds to a request that it can't parse, and destroys the socket with the error.
+    // Only record a parse error. node:http itself responds to it and destroys the socket.
     socket.once("error", ({ code = "" }: NodeJS.ErrnoException) => {
       if (code === "HPE_HEADER_OVERFLOW") setup.onRejected("HEADERS_TOO_LARGE");
       else if (code.startsWith("HPE_")) setup.onRejected("BAD_REQUEST");

@@ -111,7 +111,7 @@ function toEnum(value: unknown, field: JsonField): number {
   throw invalidJson(`${field.protoName} must be one of ${Object.keys(values).join(", ")}`);
 }
 
-/** Decodes base64 in either alphabet, padded or not. `Buffer` would skip invalid characters. */
+/** Decodes standard or URL-safe base64. Rejects invalid characters, which `Buffer` would skip. */
 function toBytes(value: unknown, field: JsonField): Uint8Array {
   if (typeof value !== "string") throw invalidValue(field);
   const padding = Number(value.endsWith("=")) + Number(value.endsWith("=="));

@@ -37,7 +37,7 @@ export class JsonWriter {
   readonly #parents: OpenMessage[] = [];
   #opening = "{";
   #input: Buffer = Buffer.alloc(0);
-  /** Offset of `#input` in the whole response. */
+  /** The offset in the whole protobuf response of the chunk that is being converted. */
   #offset = 0;
   #at = 0;
   /** Remaining length of the `bytes` value that is being converted, or null outside of one. */

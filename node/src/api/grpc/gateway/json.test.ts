@@ -50,7 +50,7 @@ function convert(codec: object, bytes: Uint8Array, step: number): unknown {
   return JSON.parse(json + writer.closing);
 }
 
-test("every message converts in both directions, wherever its bytes are split", () => {
+test("every etcd message converts from JSON to protobuf and back, however the protobuf bytes are chunked", () => {
   for (const [name, codec] of Object.entries(etcd)) {
     if (!/^(?!Health).*(Request|Response)$/.test(name)) continue;
     const type = registry.getMessage(`etcdserverpb.${name}`) ?? assert.fail(name);
@@ -71,7 +71,7 @@ function split(body: string): string[] {
   });
 }
 
-test("a body is split into objects, whatever their strings hold", () => {
+test("a stream of JSON objects is split correctly even if their strings contain braces, quotes or backslashes", () => {
   const objects = ['{"a":"}\\"{"}', '\n {"b\\\\":[{},{}]}', "{}"];
   assert.deepEqual(split(`${objects.join("")}\n`), objects);
 });

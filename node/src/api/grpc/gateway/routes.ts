@@ -145,8 +145,8 @@ export function route(headers: RequestHeaders, service: Service): string | Reply
   const method = methodsByRoute.get(name);
   if (method === undefined) return callError(statusCodes.notFound, "Not Found");
   if (verb !== "POST") return callError(statusCodes.unimplemented, "Method Not Allowed");
-  // Reject browsers, since any website can make one POST with the visitor's client certificate.
-  // Browsers add Origin to every POST (Fetch Standard, "append a request Origin header").
+  // Reject requests with an Origin header, which browsers add to every POST (Fetch Standard).
+  // Otherwise, any website could send requests with its visitor's client certificate.
   if (!headers.has("origin")) return method;
   const detail = "kvcluster: FORBIDDEN: this port doesn't serve browsers. Send no Origin header";
   return callError(statusCodes.permissionDenied, detail);

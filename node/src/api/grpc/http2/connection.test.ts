@@ -66,7 +66,7 @@ for (const [name, make] of Object.entries({
   "malformed requests": (id: number) => [frames.request(id, encodeHeaders({ te: "gzip" }))],
   "empty data frames": (id: number) => [frames.request(id), frames.data(1), frames.reset(id)],
 })) {
-  test(`too many ${name} drain an anonymous connection, and its other calls continue`, async () => {
+  test(`too many bad calls (${name}) on an anonymous connection cause a GOAWAY, but open calls continue`, async () => {
     const client = await RawClient.connect();
     const count = WASTED_FRAMES_MAX + 1;
     await client.send(frames.request(1), onStreams(count, make, 1));
@@ -81,7 +81,7 @@ for (const [name, make] of Object.entries({
     assert.equal(client.state, "ended");
   });
 
-  test(`many ${name} don't close a connection that has authenticated calls`, async () => {
+  test(`a flood of useless HTTP/2 traffic (${name}) doesn't close a connection that has authenticated calls`, async () => {
     const client = await RawClient.connect();
     await client.send(frames.request(1));
     client.streams[0]?.claim(shop);
@@ -91,7 +91,7 @@ for (const [name, make] of Object.entries({
   });
 }
 
-test("a client that abandons many running handlers is rejected, and other clients aren't", async () => {
+test("a client that resets many streams whose handlers still run gets REFUSED_STREAM, while other clients are served", async () => {
   let caller: typeof shop | null = null;
   const started: ServerStream[] = [];
   const client = await RawClient.connect({
@@ -147,7 +147,7 @@ test("long-lived streams raise a connection's stream limit", async () => {
   assert.equal(client.goAway, null);
 });
 
-test("streams that are blocked by their client raise the stream limit, but those waiting for the node don't", async () => {
+test("a connection may exceed its stream limit if its streams wait for the client, but not if they wait for the node", async () => {
   for (const waitsFor of ["request", "reader", "node"]) {
     const client = await RawClient.connect();
     if (waitsFor === "reader") await client.send(frames.setting(settingIds.initialWindowSize, 0));
@@ -165,7 +165,7 @@ for (const [name, frame] of Object.entries({
   priorities: framesOf(frameTypes.priority)(1, Buffer.alloc(5)),
   "unknown frames": framesOf(0xfe)(0),
 })) {
-  test(`a flood of ${name} ends the connection`, async () => {
+  test(`an HTTP/2 connection is closed if the client floods it with frames of this kind: ${name}`, async () => {
     const client = await RawClient.connect();
     await client.send(frames.request(1), times(WASTED_FRAMES_MAX, frame));
     assert.equal(client.goAway, null);
@@ -175,7 +175,7 @@ for (const [name, frame] of Object.entries({
 }
 
 // etcd's client sends a ping and a reset after each response in KeepAliveOnce.
-test("a ping and a reset after each response don't count as a flood", async () => {
+test("a client that sends a PING and a RST_STREAM after each response isn't disconnected for flooding", async () => {
   const client = await RawClient.connect();
   for (let id = 1; id < 4 * WASTED_FRAMES_MAX; id += 2) {
     await client.send(frames.request(id));
@@ -277,7 +277,7 @@ test("floods on many connections don't starve heartbeats or quiet clients", asyn
   assert.equal(floods[2]?.streams.length, STREAMS_MAX);
 });
 
-test("a setting that resizes many streams' windows counts as many frames toward the limit", async () => {
+test("a SETTINGS frame that resizes the windows of many streams counts as many frames toward the flood limit", async () => {
   const client = await RawClient.connect();
   await client.send(onStreams(STREAMS_MAX, (id) => [frames.request(id)]));
   await client.send(onStreams(50, (id) => [frames.setting(settingIds.initialWindowSize, id)]));
@@ -343,7 +343,7 @@ test("a short response doesn't wait for the end of a long one", async () => {
   assert.ok(client.received.some(({ streamId }) => streamId === 3));
 });
 
-test("a stream without progress is reset, unless its handler allows that", async () => {
+test("an HTTP/2 stream that transfers no data for too long is reset, unless its handler has disabled that timeout", async () => {
   const client = await RawClient.connect({ stalledMs: 3000 });
   await client.send(frames.request(1), frames.request(3), frames.request(5));
   Object.assign(client.streams[2] ?? {}, { idleMsMax: Number.POSITIVE_INFINITY });

@@ -51,9 +51,9 @@ import {
 /** Concurrent streams per connection. Clients queue further calls, so bursts aren't rejected. */
 export const STREAMS_MAX = 1000;
 /**
- * How far long-lived streams can raise the stream limit, in steps. Otherwise, the call that a watch
- * or a lock waits for could queue behind them forever. Streams that wait for their client count
- * too. Each is charged to its client's memory. The handler and wasted-frame limits grow equally.
+ * Maximum streams that a connection gets beyond the usual limit, to make up for long-lived ones.
+ * Otherwise, a call that a watch or lock waits for could queue behind it forever. Streams waiting
+ * for their client count too. The limits on handlers and useless frames grow by the same amount.
  */
 export const EXTRA_STREAMS_MAX = 15_000;
 const EXTRA_STREAMS_STEP = 500;
@@ -68,9 +68,9 @@ const WASTED_FRAMES_PER_SECOND = 100;
 const RESET_IDS_MAX = 128;
 /** How long a connection still accepts requests after its first GOAWAY. */
 export const NOTICE_MS = 2_000;
-/** How long the connection's window can be used up before new calls go to another connection. */
+/** If a connection's flow-control window is empty this long, new calls must use another one. */
 export const STARVED_MS_MAX = 5_000;
-/** Number of frames per socket read that are never queued, so floods don't delay quiet clients. */
+/** This many frames of each socket read are handled at once, so floods don't delay others. */
 export const PROMPT_FRAMES = 16;
 /** How many calls an unauthenticated connection can make unthrottled: a login and a request. */
 export const PROMPT_ANONYMOUS_CALLS = 2;
@@ -107,7 +107,7 @@ export interface ConnectionSetup {
   readonly holdTooLarge: (stream: ServerStream) => StreamListener | null;
   /** Tracks unfinished header blocks across all connections. */
   readonly unfinished: UnfinishedHeaders;
-  /** Reports a request that was rejected without a stream. */
+  /** Called for a request that is rejected before it gets a stream. */
   readonly onRejected: (code: "BAD_REQUEST" | "HEADERS_TOO_LARGE" | "OVERLOADED") => void;
 }
 
@@ -136,14 +136,14 @@ export class Connection {
   /** The header fields of the previous request, kept until the next tick. */
   #lastFields: readonly HeaderField[] = [];
   #lastHeaders: RequestHeaders | null = null;
-  /** The IDs of the streams that have no time limit, or have waited for their client. */
+  /** The IDs of long-lived streams: those without a time limit or that waited for the client. */
   readonly #longLived = new Set<number>();
   #tooLarge: Buffer | null = null;
   #calls = 0;
   #extraStreams = 0;
   #wastedFrames = 0;
   #wastedCalls = 0;
-  /** Time left until the connection drains, or null before it has announced that. */
+  /** Ms left until the connection stops taking requests. Null until it announces a shutdown. */
   #noticeMs: number | null = null;
   #usedWindowBytes = 0;
   #idleMs = 0;
@@ -225,7 +225,7 @@ export class Connection {
     this.#toHeaders([]);
     this.#restoreAllowances((WASTED_FRAMES_PER_SECOND * elapsedMs) / 1000);
     for (const stream of this.#streams.values()) {
-      // A stream that is blocked by its client raises the stream limit, if it has a handler.
+      // A handler's stream that waits for its client counts as long-lived, outside the usual limit.
       if (stream.waitsForClient && stream.listener !== null) this.#addLongLived(stream.id);
       stream.tick(elapsedMs);
     }
@@ -244,8 +244,8 @@ export class Connection {
   }
 
   /**
-   * Retires a connection whose window stays exhausted. One client of a proxy can cause that by not
-   * reading, and only the proxy can free it. The other clients must move to another connection.
+   * Sends GOAWAY if the connection's flow control window stays exhausted, and later aborts the
+   * blocked streams. Behind a proxy, one client that doesn't read would block all the others.
    */
   #relieveStarved(starvedMs: number): void {
     if (starvedMs > STARVED_MS_MAX) this.#retire("the connection's window is used up");
@@ -253,7 +253,7 @@ export class Connection {
     for (const id of this.#sender.starvedIds) this.#streams.get(id)?.abort();
   }
 
-  /** Drains after a warning GOAWAY, so no request is lost: a proxy can't resend a body (§6.8). */
+  /** Sends a warning GOAWAY, and drains the connection later, so no request is lost (§6.8). */
   #retire(reason: string): void {
     if (this.#phase !== "open" || this.#noticeMs !== null) return;
     this.#noticeMs = NOTICE_MS;
@@ -381,7 +381,7 @@ export class Connection {
     else this.#reset(streamId, errorCodes.streamClosed);
   }
 
-  /** Converts fields to headers, reusing the previous call's if HPACK repeats the same fields. */
+  /** Converts decoded HPACK fields to headers. Reuses the last result for identical fields. */
   #toHeaders(fields: readonly HeaderField[]): RequestHeaders | null {
     const last = this.#lastFields;
     if (fields.length !== last.length || fields.some((field, at) => field !== last[at])) {
@@ -490,9 +490,9 @@ export class Connection {
   }
 
   /**
-   * Counts a call that got no response. Too many make an unauthenticated connection drain, which
-   * ends no running call, as they may be other clients' behind a proxy. Authenticated connections
-   * are exempt: their watches would keep drained connections open until the node accepts no more.
+   * Counts a call that got no response. After too many, an unauthenticated connection stops taking
+   * new calls, but running ones finish, as they may be other clients' behind a proxy. Authenticated
+   * connections are exempt, since their watches would keep them open and use up the node's limit.
    */
   #wasteCall(): void {
     if (this.isAuthenticated) return;

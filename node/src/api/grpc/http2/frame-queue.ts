@@ -8,9 +8,9 @@ import { type Frame, frameTypes } from "./frames.ts";
 
 /** Estimated time per frame, which saves reading the clock. A time slice fits 1,024 frames. */
 export const FRAME_MS: number = 10 / 1024;
-/** Decoding this many bytes of headers can take as long as a frame. */
+/** For CPU limits, decoding this many bytes of headers counts as processing one HTTP/2 frame. */
 const HEADER_BYTES_PER_FRAME = 256;
-/** Rejecting a call, or evicting another for it, takes as long as this many frames. */
+/** The CPU cost of rejecting or evicting a call, as a number of HTTP/2 frames to process. */
 const REJECTION_FRAMES = 7;
 /** Maximum number of queued anonymous connections. Each holds up to three reads of 64 KiB. */
 export const WAITING_ANONYMOUS_MAX = 256;
@@ -28,7 +28,7 @@ export class FrameQueue {
     return this.#tasks.hasTime;
   }
 
-  /** Charges a frame to the time slice. Returns the number of ordinary frames that it equals. */
+  /** Counts a frame's estimated CPU time against the time slice. Returns its cost in frames. */
   countFrame({ type, payload }: Frame, isAuthenticated: boolean): number {
     const isHeaders = type === frameTypes.headers || type === frameTypes.continuation;
     const frames = isHeaders ? 1 + Math.floor(payload.length / HEADER_BYTES_PER_FRAME) : 1;

@@ -6,7 +6,7 @@ import type { MemoryClient } from "../../../service/index.ts";
 
 /** Above this many handlers, a connection rejects the clients that have abandoned many calls. */
 export const HANDLERS_MAX = 2_000;
-/** Number of running handlers of closed streams at which their client can be rejected. */
+/** A client can be rejected once this many handlers still run for streams that it has closed. */
 export const ABANDONED_MAX = 16;
 
 function keyOf(client: MemoryClient): string {
@@ -18,12 +18,12 @@ export class Handlers {
   /** The number of handlers that are still running for closed streams, by client. */
   readonly #abandoned = new Map<string, number>();
 
-  /** Reports whether no client may start another handler. @param extra raises `HANDLERS_MAX` */
+  /** Whether the hard limit on running request handlers is reached. `extra` raises the limit. */
   isFull(extra: number): boolean {
     return this.#count >= 2 * (HANDLERS_MAX + extra);
   }
 
-  /** Reports whether the newest handler may run for this client. */
+  /** False if too many handlers are running, and many are for this client's closed streams. */
   allows(client: MemoryClient, extra: number): boolean {
     if (this.#count <= HANDLERS_MAX + extra) return true;
     return (this.#abandoned.get(keyOf(client)) ?? 0) < ABANDONED_MAX;

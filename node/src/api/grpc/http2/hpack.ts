@@ -76,14 +76,14 @@ export class HeaderDecoder {
   /** The name of the current literal field, and whether the field goes into the table. */
   #name = "";
   #isKept = false;
-  /** The start of a number or a string that the next fragment continues. */
+  /** The bytes of an incomplete number or string, kept until the next fragment completes it. */
   #rest: Buffer = noBytes;
   /** Remaining bytes to skip of a string that is too long to keep. */
   #skipBytes = 0;
   /** Position in the bytes that are being decoded. */
   #at = 0;
 
-  /** @param listBytesMax maximum total size of the decoded fields of one header block */
+  /** Creates a decoder. @param listBytesMax maximum decoded size of one header block */
   constructor(listBytesMax: number) {
     this.#listBytesMax = listBytesMax;
   }

@@ -83,7 +83,7 @@ export class Response {
       } else {
         target.set(piece.subarray(0, taken), at);
         const rest = piece.subarray(taken);
-        // Copy a short remainder, or it would keep a long message alive that nobody accounts for.
+        // Copy a short remainder of a large message, so that the large buffer can be freed.
         const pins =
           rest.length <= WAITING_BYTES_MAX && rest.buffer.byteLength > 2 * WAITING_BYTES_MAX;
         this.#pieces[0] = pins ? ownCopy(rest) : rest;
@@ -212,7 +212,7 @@ export class Sender {
     this.#isScheduled = false;
   };
 
-  /** Writes the scratch buffer to the socket. Short output is copied, and long output isn't. */
+  /** Writes buffered frames to the socket. It copies short output, and swaps buffers for long. */
   #writeScratch(length: number): boolean {
     const filled = scratch;
     if (length < WRITE_BYTES) return this.#ports.write(ownCopy(filled.subarray(0, length)));
@@ -225,7 +225,7 @@ export class Sender {
   /** Copies frames of the ready responses into `scratch`. Returns the number of bytes. */
   #takeResponses(): number {
     let at = 0;
-    // Iterating over a set also visits a response that was added again for another turn.
+    // A response that is added back to its set is visited again, so responses take turns.
     for (const response of this.#starved) {
       if (at >= WRITE_BYTES || this.#windowBytes === 0) break;
       this.#starved.delete(response);

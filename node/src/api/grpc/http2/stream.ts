@@ -169,8 +169,8 @@ export class Stream implements ServerStream {
   }
 
   /**
-   * Takes a part of the request's body. Returns the error code to reset the stream with, if any.
-   * @param frameBytes with the padding, which counts for the window
+   * Handles a part of the request's body. Returns the error code to reset the stream with, if any.
+   * @param frameBytes the frame's size including padding, which HTTP/2 flow control counts
    */
   receive(piece: Buffer, frameBytes: number, isLast: boolean): number | null {
     if (!this.#isReceiving) return errorCodes.streamClosed;

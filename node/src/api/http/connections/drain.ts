@@ -34,7 +34,7 @@ export async function awaitLastConnection(server: Server, limitMs: number): Prom
   for (let leftMs = QUIET_MS; leftMs > 0; ) {
     await sleep(leftMs);
     quietTurns = 0;
-    // After a process pause, timers fire before pending connections are accepted. Wait for those.
+    // Yield until queued connections are accepted, since after a pause timers fire before that.
     for (let turn = 0; turn < QUEUE_MAX && quietTurns < QUIET_TURNS_MIN; turn += 1) {
       quietTurns += 1;
       await nextTurn();
@@ -45,9 +45,9 @@ export async function awaitLastConnection(server: Server, limitMs: number): Prom
 }
 
 /**
- * How often the node's phase is checked, and the idle time after which a connection is closed. If a
- * request races with the close, its client never learns the outcome. So this is longer than clients
- * pause between requests, and busy ones are asked to close by a response instead.
+ * How often to check whether the node is draining, and how long a connection may then stay idle. A
+ * request that races with a close gets no outcome, so this exceeds clients' usual pauses. Busy
+ * clients are asked to close their connection in a response.
  */
 const CHECK_INTERVAL_MS = 1_000;
 
@@ -98,7 +98,7 @@ export class ConnectionDrain {
 
   #check(): void {
     this.#isActive = this.#isEnding || leavingPhases.has(this.#ports.phase());
-    // After a process pause, timers fire before pending input is read, so let it be read first.
+    // Read pending input before closing idle connections: after a pause, timers fire first.
     setImmediate(() => this.#closeUnused());
   }
 

@@ -111,7 +111,7 @@ test(
   },
 );
 
-test("a large request behind an undrained response doesn't reset TLS", BOUNDED, async (t) => {
+test("a large upload that is pipelined behind an unread response doesn't break the TLS connection", BOUNDED, async (t) => {
   const certificate = await issue(ca);
   await using api = await makeApiWith([], { current: () => certificate, start: () => undefined });
   const upload = "x".repeat(300_000);
@@ -198,7 +198,7 @@ async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
 }
 
 for (const scheme of ["http", "https"] as const) {
-  test(`requests wait while their client reads no responses, ${scheme}`, BOUNDED, async () => {
+  test(`over ${scheme}, the server stops parsing pipelined requests while the client isn't reading the responses`, BOUNDED, async () => {
     await using connection = await connectUndrained(scheme);
     const { client, parsed, errors } = connection;
     // The requests fit in one TLS record, and their responses exceed the socket's high-water mark.

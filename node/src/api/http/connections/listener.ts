@@ -55,7 +55,7 @@ function keepParserRunning(socket: Socket): void {
   if (typeof parser !== "object" || parser === null) return;
   const pause = (): void => undefined;
   Reflect.set(parser, "pause", pause);
-  // Node reuses parsers for other connections, after a CONNECT even before this one has closed.
+  // On close, remove our `pause` override, since Node reuses the parser for other connections.
   socket.once("close", () => {
     if (Reflect.get(parser, "pause") === pause) Reflect.deleteProperty(parser, "pause");
   });

@@ -130,7 +130,7 @@ test("wherever a stream of requests is split, the fast path responds like node:h
   await Promise.all(cuts);
 });
 
-test("pipelined requests are served in order, and their wait counts against their deadline", async () => {
+test("pipelined requests are served in order, and the time that they spend queued counts against their deadlines", async () => {
   await using on = await listen();
   const { memory } = on.api.node;
   const { promise, resolve } = Promise.withResolvers<void>();

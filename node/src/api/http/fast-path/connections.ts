@@ -62,16 +62,16 @@ export class PlainConnections {
     });
   }
 
-  /** How long the bytes that are being read right now have waited for an earlier response. */
+  /** How long the request being parsed was held back until an earlier response was sent. */
   get heldMs(): number {
     return this.#heldMs;
   }
 
   /** Hands a connection over to node:http, with the `bytes` that were already read. */
   handOver(socket: Socket, bytes: Buffer, heldMs: number): void {
-    // A stream that has just emitted data starts its next read on the next tick, even if it is
-    // paused. That would undo node:http's pause for a client that doesn't read its responses. So
-    // start that read now. It stays pending, because the parser takes all further input.
+    // Start the socket's next read now. Otherwise Node starts it on the next tick even if the
+    // socket is paused, which defeats node:http's backpressure on clients that don't read
+    // responses. The read never completes, because the HTTP parser takes all further input.
     socket.read(0);
     for (const listener of this.#listeners) {
       if (typeof listener === "function") listener.call(this.server, socket);
@@ -89,7 +89,7 @@ class PlainConnection {
   /** True while a request awaits its response, or the connection is ending. */
   #isBusy = false;
   #isLast = false;
-  /** The exchange of the request that is waiting for its response, or null. */
+  /** The state of the request that is waiting for its response, or null. */
   #exchange: Exchange | null = null;
   /** Bytes that arrived while an earlier request was being served. */
   #held: Buffer[] = [];
@@ -124,7 +124,7 @@ class PlainConnection {
     }
     this.#limitSilence(this.#all.idleMs);
     if (this.#held.length === 0) this.#isBusy = false;
-    // Hand over in the next tick, after the server has recorded the end of the exchange.
+    // Pass the connection to node:http in the next tick, once this response is recorded as done.
     else process.nextTick(() => this.#handOver(Buffer.concat(this.#held), this.#heldSinceMs));
   }
 
@@ -133,7 +133,7 @@ class PlainConnection {
       this.#hold(bytes);
       return;
     }
-    // The connection's last response was already sent.
+    // Ignore further input once the connection's last response has been sent.
     if (!this.socket.writable) return;
     const request = readPlainRequest(bytes, this.#all.headBytesMax, this.#all.knownHeaders);
     // node:http takes care of clients that don't read their responses.

@@ -110,7 +110,7 @@ function damage(draw: Draw, text: string): string {
   return text.slice(0, at) + added + text.slice(at + draw(3));
 }
 
-/** Generates a random stream of requests in pieces, many of which are whole requests. */
+/** Generates random HTTP requests as the chunks that a socket delivers. Some are split. */
 function drawPieces(draw: Draw, isDamaged: boolean): readonly string[] {
   const requests = Array.from({ length: 1 + draw(5) }, () => {
     const text = pick(draw, isDamaged && draw(2) === 0 ? others : independent);
@@ -162,9 +162,9 @@ class Connection {
   }
 }
 
-test("random request streams get the same responses with and without node:http", () =>
+test("random HTTP requests get the same responses from the fast parser as from node:http", () =>
   compare(listen));
-test("over TLS, random request streams get the same responses with and without node:http", () =>
+test("over TLS, random HTTP requests get the same responses from the fast parser as from node:http", () =>
   compare(listenSecurely));
 
 async function compare(listenFast: typeof listen): Promise<void> {

@@ -48,7 +48,7 @@ const reference = createServer(async (request, response) => {
 /** A final request that marks where the bytes under test end. */
 const LAST = "GET /last HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n";
 
-/** Returns all requests that node:http parses from these bytes before `LAST`. */
+/** Returns the requests that node:http parses from a text, using a final marker request. */
 async function readByNode(text: string): Promise<readonly Seen[]> {
   seen.length = 0;
   const [client, server]: readonly [Duplex, Duplex] = duplexPair();
@@ -85,7 +85,7 @@ test("gets, puts, transactions and batches of ordinary clients take the fast pat
   }
 });
 
-test("the fast path leaves unusual requests to node:http", () => {
+test("the fast HTTP parser declines unusual requests, so that node:http handles them", () => {
   const header = (line: string): string => PUT.replace("Host: x", `Host: x\r\n${line}`);
   const others: readonly string[] = [
     "",

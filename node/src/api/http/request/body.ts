@@ -121,7 +121,7 @@ function parseJson(body: Buffer): unknown {
   }
 }
 
-/** @throws ApiError UNSUPPORTED_MEDIA_TYPE unless the body is declared as JSON */
+/** Checks that the body is declared as JSON. @throws ApiError UNSUPPORTED_MEDIA_TYPE */
 function checkMediaType(contentType: string | undefined): void {
   const type = (contentType ?? "").split(";", 1)[0]?.trim().toLowerCase() ?? "";
   if (type === "application/json") return;
@@ -161,10 +161,10 @@ function endOfString(body: Buffer, start: number): number {
 const DEPTH_MAX = 16;
 
 /**
- * Limits a JSON body's parts and depth before parsing. A few megabytes can have millions of parts,
- * which take seconds to parse and validate. So can a few thousand nested ones, because an error is
- * described again at each level above it.
- * @throws ApiError BODY_TOO_LARGE, or that of the limit
+ * Limits the number of elements and the nesting depth of a JSON body before it's parsed. Parsing
+ * and validating millions of elements, or thousands of nesting levels, would block the node for
+ * seconds.
+ * @throws ApiError BODY_TOO_LARGE, or the error that the given limit specifies
  */
 function checkParts(body: Buffer, { partsMax, tooMany }: PartsLimit): void {
   let parts = 0;
@@ -186,8 +186,8 @@ function checkParts(body: Buffer, { partsMax, tooMany }: PartsLimit): void {
 }
 
 /**
- * The body as the route's schema describes it: bytes, or parsed JSON that isn't validated yet.
- * @throws ApiError INVALID_BODY, INVALID_JSON, UNSUPPORTED_MEDIA_TYPE, or that of the parts limit
+ * Parses a request body as its route requires: into bytes, or into JSON that isn't validated yet.
+ * @throws ApiError INVALID_BODY, INVALID_JSON, UNSUPPORTED_MEDIA_TYPE, or one for too many elements
  */
 export function parseBody(
   route: BodyRules,

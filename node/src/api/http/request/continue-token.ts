@@ -14,7 +14,7 @@ const DIGEST_BYTES = 12;
 /** Maximum length of a continue token: the largest allowed key, plus a margin. */
 const TOKEN_CHARS_MAX = 100_000;
 
-/** The list that a continue token is valid for. It names the cluster, as revisions can repeat. */
+/** The listing that a pagination token is valid for, including the cluster that issued it. */
 export interface TokenScope extends ListRange {
   readonly clusterId: string;
   /** The delimiter by which the list groups keys, or null if it shows every key. */

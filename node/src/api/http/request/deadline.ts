@@ -15,7 +15,7 @@ const timeout = Type.Integer({ minimum: 1, description: "Request deadline in mil
 /** Query parameters of every route. */
 export const deadlineParameters: TProperties = { timeout };
 
-/** Headers of every route. */
+/** The request header that sets a timeout, which every route accepts. */
 export const deadlineHeaders: TProperties = { "X-KV-Timeout-Ms": timeout };
 
 /** Headers of every route that mutates. */

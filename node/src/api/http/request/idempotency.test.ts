@@ -13,7 +13,7 @@ function once(request: InjectOptions): InjectOptions {
   };
 }
 
-test("each kind of write takes effect once, and its copies get the same response", async () => {
+test("a write that is repeated with the same idempotency key takes effect once and gets the same response", async () => {
   const requests: readonly InjectOptions[] = [
     { method: "PUT", url: "/v1/kv/new", payload: "1" },
     { method: "PUT", url: "/v1/kv/new", payload: "1", headers: { "if-none-match": "*" } },
@@ -108,7 +108,7 @@ test("a retried write with a ttl succeeds while its lease is expiring", async ()
   assert.equal(second.headers[headers.lease], first.headers[headers.lease]);
 });
 
-test("the lease ID of an idempotent request is unpredictable, so no other client can take it", async () => {
+test("a request with an idempotency key gets an unpredictable lease ID, so no other client can claim that ID first", async () => {
   for (const request of [
     once({ method: "PUT", url: "/v1/kv/a?ttl=5000", payload: "1" }),
     once({ method: "POST", url: "/v1/leases", payload: { ttlMs: 5000 } }),

@@ -12,7 +12,7 @@ export const KEY_ROUTE_PATH = "/v1/kv/{key}";
 /** The parts of a request target, none of them decoded. */
 export interface Target {
   /**
-   * What the router looks up: the path without the query, `/v1/kv/{key}` for any single key, and
+   * The path to match against routes: without the query, `/v1/kv/{key}` for any single key, and
    * `/console` for everything below it.
    */
   readonly route: string;

@@ -300,7 +300,7 @@ for (const code of Object.keys(ways) as ErrorCode[]) {
     assert.equal(problem.requestId, response.headers["x-request-id"]);
     assert.deepEqual([...Value.Errors(problemSchema, problem)], []);
     assert.equal(response.headers["retry-after"], problem.status === 503 ? "1" : undefined);
-    // A node error closes the connection, which would otherwise keep leading to the same node.
+    // An error that is specific to this node closes the connection, so the client tries another.
     assert.equal(response.headers["connection"], concernsNode(code) ? "close" : "keep-alive");
     assert.equal(
       response.headers["www-authenticate"] !== undefined,

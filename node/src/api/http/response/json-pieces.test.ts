@@ -42,7 +42,7 @@ test("other work can run while a large JSON document is being serialized", async
   assert.equal((await making).length, 5);
 });
 
-test("lists, transactions and batches don't wait for busy watches", async (t) => {
+test("responses to lists, transactions and batches don't queue behind the sending of watch events", async (t) => {
   await using api = await makeApi();
   t.mock.method(api.setup.service.scheduler.sends, "run", () => new Promise(() => undefined));
   const put = { type: "put", key: "a", value: "" };

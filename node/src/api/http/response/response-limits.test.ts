@@ -59,7 +59,7 @@ function closed(emitter: EventEmitter): Promise<unknown> {
   return EventEmitter.once(emitter, "close");
 }
 
-test("large responses count against the budget until they're read, and small ones always fit", async () => {
+test("a large response counts against the memory budget until the client reads it, and small ones are always sent", async () => {
   using connection = await connectionWith(2);
   const { socket, responses } = connection;
   const [first, second] = responses as [ServerResponse, ServerResponse];
@@ -125,7 +125,7 @@ test("the number of pipelined requests on one connection is limited", async () =
   limits.admit(call, last);
 });
 
-test("a pipelined request that doesn't fit in the budget ends its connection", async () => {
+test("a pipelined request that exceeds the memory budget closes its connection, and the memory is released", async () => {
   using connection = await connectionWith(REQUESTS_AHEAD_MAX, `/${"a".repeat(10_000)}`);
   const { socket, responses } = connection;
   const budget = budgetOf(5 * LARGE);

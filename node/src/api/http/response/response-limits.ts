@@ -17,7 +17,7 @@ const EXCHANGE_BYTES = 8192;
 const HEADER_STRING_BYTES = 48;
 /** Maximum pipelined requests per connection, as all those in one read are in memory at once. */
 export const REQUESTS_AHEAD_MAX = 16;
-/** Maximum excess pipelined requests that get a rejection. One read can have thousands. */
+/** How many pipelined requests beyond the limit get an error response. Thousands may arrive. */
 const REJECTED_AHEAD_MAX = 48;
 /** Pipelined requests per second that all clients without permissions may send together. */
 const ANONYMOUS_AHEAD_PER_SECOND = 1000;
@@ -58,7 +58,7 @@ export class ResponseLimits {
   /** Pipelined requests of clients without permissions, in the current second. */
   #anonymous = { second: 0, requests: 0 };
 
-  /** @param graceMs the time to read a large response, in addition to a second for each 64 KiB */
+  /** A client gets `graceMs`, plus a second for each 64 KiB, to read a large response. */
   constructor(graceMs: number) {
     this.#graceMs = graceMs;
   }

@@ -94,7 +94,7 @@ test("a body that isn't JSON, isn't declared as JSON or isn't UTF-8 is rejected"
   assert.equal(await code('{"__proto__":{"operations":[]}}', "application/json"), "INVALID_BODY");
 });
 
-test("brackets and commas in strings don't count as parts of a batch", async () => {
+test("brackets and commas inside JSON strings don't count against a batch's limit on JSON elements", async () => {
   await using api = await makeApi();
   const keys = ['[{,"', "\\", '\\"[', ",".repeat(100)];
   for (const key of keys) {

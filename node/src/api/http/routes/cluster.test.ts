@@ -74,7 +74,7 @@ test("a member is admitted, promoted, moved, demoted and removed, by id or by na
   assert.equal(problemOf(await send("POST", "/99/promote")).code, "MEMBER_NOT_FOUND");
 });
 
-test("a change is rejected if its target is one member's name and another member's ID", async () => {
+test("a membership change is rejected as ambiguous if it names a member by text that is another member's ID", async () => {
   await using api = await makeApi();
   const url = "/v1/cluster/members";
   const payload = { ...learner, name: "1" };

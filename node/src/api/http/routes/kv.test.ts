@@ -90,7 +90,7 @@ test("a missing key gets 404 KEY_NOT_FOUND, and an empty or malformed one 400 IN
   }
 });
 
-test("a missing key is reported with a revision only if one was requested", async () => {
+test("the error for a missing key mentions a revision only if the request asked for a specific revision", async () => {
   await using api = await makeApi();
   await api.send({ method: "PUT", url: "/v1/kv/a", payload: "1" });
   // The applied state may be ahead of the revision that this node reports, so the key may have been

@@ -116,7 +116,7 @@ test("a transaction compares all 64 bits of a lease's ID", async () => {
   assert.equal(response.json().succeeded, true);
 });
 
-test("a client can't use another client's lease that has no keys if their permissions cover different prefixes", async () => {
+test("a client can't renew, revoke or attach keys to an empty lease of a client that has different key permissions", async () => {
   await using api = await makeApi();
   await api.send(grant({ id: "18446744073709551615", ttlMs: 5000 }));
   const url = "/v1/leases/18446744073709551615";

@@ -10,7 +10,7 @@ const login = {
   headers: { authorization: "Bearer stale" },
 } as const;
 
-test("a login ignores an old token, and counts against the user's rate", async () => {
+test("a login ignores any token sent with it, and counts against the user's request rate limit", async () => {
   using directory = makeDirectory();
   const { password, hash } = await generatePassword();
   const limits = { requestsPerSecond: 1 };

@@ -58,7 +58,7 @@ test("pages of one list show one revision, whatever is written between them", as
   assert.deepEqual([names(third), third.continue], [["e"], undefined]);
 });
 
-test("a page at a locally applied revision needs no leader, but a list's first page does", async () => {
+test("only the first page of a list contacts the leader, and later pages or past revisions are read locally", async () => {
   await using api = await makeApi();
   await fill(api, ["a", "b", "c"]);
   const first = await list(api, "prefix=&limit=1");
@@ -247,7 +247,7 @@ test("a stale read of a revision from another node catches up instead of failing
   assert.equal(one.statusCode, 200, "a single key too");
 });
 
-test("a range delete is one revision, and rejected whole above its limit", async () => {
+test("a range delete creates one revision, and deletes nothing if it matches more keys than the limit", async () => {
   await using api = await makeApi("--limits.rangeDeleteKeysMax=2");
   await fill(api, ["a/1", "a/2", "a/3", "b"]);
   const rejected = await api.send({ method: "DELETE", url: "/v1/kv?prefix=a/" });

@@ -119,7 +119,7 @@ function readPosition(
   if (revision !== null) {
     throw new ApiError("INVALID_PARAMETER", "revision cannot be combined with continue");
   }
-  // A node that hasn't joined a cluster can't check the token, and rejects the list later anyway.
+  // Ignore the continue token on a node without a cluster, which rejects the list anyway.
   if (clusterId === null) return { from: list.start, revision: null };
   const point: ContinuePoint = decodeContinue(token, { ...list, clusterId });
   return { from: point.start, revision: point.revision };

@@ -65,7 +65,7 @@ async function respondToBatch(
   return jsonResponse({ revision, puts, deletes }, 200, [headers.revision, String(revision)]);
 }
 
-/** JSON parts of one operation: its object, and up to eight fields. */
+/** What one operation counts toward a body's JSON size limit: an object and eight fields. */
 const PARTS_OF_OPERATION = 9;
 
 function toRange(json: JsonRange, where: string): KeyRange {

@@ -44,7 +44,7 @@ test("a watch sends the previous values of a range delete in pieces, not all at 
   assert.equal(changes.length, KEYS);
 });
 
-test("small events are sent together, and those before an unreadable one are sent", async () => {
+test("small watch events are sent in one chunk, and a read error doesn't lose the events before it", async () => {
   await using api = await makeApi();
   for (let n = 1; n <= 5; n += 1) {
     await api.send({ method: "PUT", url: `/v1/kv/a/${n}`, payload: "x" });

@@ -45,7 +45,7 @@ const FRAMING_CHARS = 88;
 const CACHED_CHARS_MAX = 8_192;
 /** Maximum total size of a cache of encoded changes, which keeps the latest ones. */
 const CACHE_BYTES_MAX = 4 * 2 ** 20;
-/** The memory of a change, without its text. */
+/** The memory that a watch event takes, excluding its JSON text. */
 const CHANGE_BYTES = 512;
 /** Maximum concurrent encodings. Each may hold a large value, encrypted and decrypted. */
 const ENCODINGS_MAX = 16;
@@ -116,7 +116,7 @@ class TextCache {
   static readonly #encodings = new Semaphore(ENCODINGS_MAX);
   readonly #withPrevious: boolean;
   readonly #texts = new WeakMap<Change, Promise<string>>();
-  /** The bytes of each cached text and its change, oldest first. */
+  /** The memory that each watch event with a cached encoding takes, oldest first. */
   readonly #sizes = new Map<Change, number>();
   #bytes = 0;
 
@@ -186,14 +186,14 @@ function encoderOf(
   const texts = query.previous === true ? textsWithPrevious : plainTexts;
   return {
     batchBytes: BATCH_CHARS,
-    // A batch of small changes never exceeds this size, so it needs no memory reservation.
+    // Reserve memory only for batches above this size, which small changes never reach.
     unreservedBytesMax: 2 * BATCH_CHARS,
     addEvent: async (events, change) => {
       const text = await texts.get(change, sends);
       events.push(text);
       return text.length + FRAMING_CHARS;
     },
-    // The event's ID lets a client resume if its connection breaks before the first change.
+    // Start with a progress event, so that a client can resume even before the first change.
     sendCreated: () => write(progressOf((watch.start ?? watch.from) - 1)),
     sendEvents: (batch) => write(encodeBatch(batch)),
     // Progress events also keep proxies from closing an idle connection.

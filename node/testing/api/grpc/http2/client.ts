@@ -48,7 +48,7 @@ export class RawClient {
   readonly connection: Connection;
   /** The frames that the server has sent. */
   readonly received: Frame[] = [];
-  /** Streams that reached the handler, which does nothing by itself. */
+  /** The HTTP/2 streams that the server has passed to the test's handler, which does nothing. */
   readonly streams: ServerStream[] = [];
   closedStreams = 0;
   isReading = true;

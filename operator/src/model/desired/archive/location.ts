@@ -19,7 +19,7 @@ export function archiveUrl(location: ArchiveLocation & { readonly asOf?: string 
     caFile: s3?.caConfigMap && `${paths.archive}/ca.crt`,
     serverSideEncryption: s3?.serverSideEncryption,
     kmsKeyId: s3?.kmsKeyId,
-    // Always pass `asOf`, so that a directory archive fails rather than restores a wrong state.
+    // Pass `asOf` even to a directory archive, which then fails instead of ignoring it.
     asOf,
   }).flatMap(([name, value]) => (value ? `${name}=${encodeURIComponent(value)}` : []));
   return query.length === 0 ? url : `${url}?${query.join("&")}`;
@@ -78,7 +78,7 @@ export function archiveRestoreOf(cluster: KVCluster): ArchiveRestore | null {
   const { backup } = cluster.spec;
   if (backup === undefined) return restore;
   if (hasLocation(restore)) {
-    // Fail on an empty source archive unless it's also the one that this store backs up to.
+    // An empty archive fails the restore, unless it's the archive that this store backs up to.
     const isSame = archiveIdentity(restore) === archiveIdentity(backup);
     return isSame ? restore : { ...restore, ifEmpty: "Fail" };
   }
@@ -87,8 +87,8 @@ export function archiveRestoreOf(cluster: KVCluster): ArchiveRestore | null {
 }
 
 /**
- * Whether the requested restore rules out using existing volumes. They're acceptable only if the
- * spec asks for the latest state of the store's own archive, since they're at least as new.
+ * Whether the spec's restore must not reuse an earlier store's volumes. Reuse is safe only if it
+ * asks for the latest state of the store's own archive, as the volumes are at least that new.
  */
 export function needsNewVolumes(cluster: KVCluster): boolean {
   const restore = archiveRestoreOf(cluster);

@@ -30,7 +30,7 @@ test("nodes get the backup settings and optional credentials, but never the reco
   assert.doesNotMatch(JSON.stringify(volumes), /recovery/);
 });
 
-test("every archive pod gets the key service, the service account and the egress rules", () => {
+test("pods that restore or test backups get the KMS sidecar, the service account and the egress rules", () => {
   const volumeMounts = [{ name: "kms", mountPath: "/run/kms" }];
   const egress = [{ ports: [{ port: 9000 }] }];
   const spec = {
@@ -62,7 +62,7 @@ test("every archive pod gets the key service, the service account and the egress
   }
 });
 
-test("a restore from another store's archive uses that archive's credentials, and fails if it's empty", () => {
+test("a restore from another store's archive uses that archive's credentials, and never falls back to an empty store", () => {
   const archive = { s3: { url: "s3://c/d", credentialsSecret: "other" }, ifEmpty: "StartBlank" };
   const inputs = inputsWith({ backup: { s3 }, bootstrap: { restore: { archive } } });
   const restore = archiveRestoreOf(inputs.cluster);
@@ -76,7 +76,7 @@ test("the restore test's CronJob has a valid name even for the longest cluster n
   assert.equal(childNames("a".repeat(52)).restoreTest.length, 52);
 });
 
-test("only restore pods get the asOf option, but all pods get the bucket's encryption and proxy settings", () => {
+test("only restore pods get the archive's asOf option, but all pods get the bucket's encryption and proxy settings", () => {
   const env = [{ name: "HTTPS_PROXY", value: "http://proxy:3128" }];
   const backup = { s3: { ...s3, serverSideEncryption: "aws:kms", kmsKeyId: "alias/a" } };
   const podsFor = (asOf: string) => {
@@ -98,7 +98,7 @@ test("only restore pods get the asOf option, but all pods get the bucket's encry
   assert.notEqual(podsFor("2026-05-04T13:58:00Z").request, request, "a new time needs a new plan");
 });
 
-test("nodes label backups with their store's name, and the restore planning pod gets --owner or --standby", () => {
+test("backups are labeled with the KVCluster's name, and the pod that plans a restore is told whose restore it is", () => {
   const argsOf = (bootstrap: object): string => {
     const inputs = inputsWith({ backup: { s3 }, bootstrap });
     const restore = archiveRestoreOf(inputs.cluster) ?? assert.fail();

@@ -68,7 +68,7 @@ function buildReader(inputs: DesiredInputs, restore: ArchiveRestore, pod: Archiv
     secretName: named ?? namesOf(inputs.cluster).recoveryKeySecret,
     items: [{ key: RECOVERY_KEY, path: RECOVERY_KEY }],
     defaultMode: 0o400,
-    // Start the pod even without the Secret, so that the tool reports the missing key.
+    // Start the pod even without the Secret, so the backup tool reports the missing recovery key.
     optional: true,
   };
   const flag = named === undefined ? "--optional-recovery-key" : "--recovery-key";
@@ -96,7 +96,7 @@ function keyArguments({ spec }: KVCluster): readonly string[] {
 /** Hashes the spec's restore settings. A restore is planned again when this hash changes. */
 export function requestOf({ spec }: KVCluster, restore: ArchiveRestore): string {
   const { timeline, toTime, toRevision, asOf, ifEmpty, follow } = restore;
-  // Hash a standby's shard count, so that raising it rescans the archive for new shards.
+  // For a standby, include the shard count, so raising it rescans the archive for new shards.
   const shards = follow ? spec.sharding?.shards : undefined;
   const archive = archiveIdentity(restore);
   return stableHash({ archive, timeline, toTime, toRevision, asOf, ifEmpty, follow, shards });
@@ -132,7 +132,7 @@ export function buildPlanPod(inputs: DesiredInputs, restore: ArchiveRestore): Ku
         : []),
       ...keyArguments(cluster),
     ],
-    // Give the pod scratch space, because it may have to restore a shard to read the shard map.
+    // Give the pod scratch space, as reading the shard map may require restoring a shard.
     target: hasSharding(cluster) ? scratchVolume(cluster) : { emptyDir: {} },
     spec: { restartPolicy: "OnFailure" },
   });

@@ -4,7 +4,7 @@
 function daysBetweenRuns(schedule: string): number {
   const [, , day, month, weekday] = schedule.split(" ");
   if (month !== "*") return 366;
-  // Some months lack the days after the 28th.
+  // A monthly schedule on the 29th, 30th or 31st can skip a month, so allow 62 days.
   if (day !== "*") return /^(29|30|31)/.test(day ?? "") ? 62 : 31;
   return weekday === "*" ? 1 : 7;
 }

@@ -30,7 +30,7 @@ test("nodes keep their signing keys while the API server doesn't respond", () =>
   assert.deepEqual(knownIssuer(settled(inputs, { issuer: other })), other);
 });
 
-test("nodes keep an issuer that this operator process hasn't seen yet", () => {
+test("a token issuer stays in the nodes' ConfigMap even if a restarted operator hasn't rediscovered it yet", () => {
   const both = { ...issuer, issuers: ["https://api.example", "https://old.example"] };
   const inputs = inputsWith({}, { issuer: both });
   const partial = { ...issuer, isPartial: true };
@@ -40,7 +40,7 @@ test("nodes keep an issuer that this operator process hasn't seen yet", () => {
   assert.deepEqual(knownIssuer(settled(inputs, { issuer })), issuer);
 });
 
-test("signing keys are kept until every issuer that the nodes trust has been seen", () => {
+test("old service account signing keys are removed only after keys were fetched for every issuer that nodes trust", () => {
   const other = ["https://other.example"];
   const both = { ...issuer, issuers: [...issuer.issuers, ...other], jwks: '{"keys":[7,8]}' };
   const inputs = inputsWith({}, { issuer: both });
@@ -51,7 +51,7 @@ test("signing keys are kept until every issuer that the nodes trust has been see
   assert.deepEqual(knownIssuer(settled(inputs, { issuer: all })), all);
 });
 
-test("an issuer that was never discovered stays unknown", () => {
+test("the service account token issuer stays unknown if neither the API server nor the ConfigMap has named it", () => {
   const inputs = inputsWith({}, { issuer: silent });
   assert.deepEqual(knownIssuer(settled(inputs)), silent);
   assert.deepEqual(knownIssuer(settled(inputs, { children: new Map() })), silent);

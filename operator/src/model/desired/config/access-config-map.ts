@@ -45,7 +45,7 @@ export function knownIssuer({ cluster, issuer, children }: Observed): IssuerView
   if (issuer.type === "known") {
     const unseen = issuers.filter((one) => !issuer.issuers.includes(one));
     if (unseen.length === 0) return issuer;
-    // Discovery missed a trusted issuer. Keep all old keys, since any of them may be that issuer's.
+    // Discovery missed a trusted token issuer. Keep all old signing keys, as any may be its own.
     const keys = new Set([...keysIn(issuer.jwks), ...keysIn(jwks)]);
     return {
       ...issuer,

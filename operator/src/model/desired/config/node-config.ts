@@ -51,7 +51,7 @@ function kubernetesKeys(cluster: KVCluster, issuer: IssuerView): readonly AuthKe
   if (!spec.auth.serviceAccountTokens || issuer.type === "unknown") return [];
   const { audiences } = spec.auth;
   return issuer.issuers.map((url, i) => ({
-    // These key names can't collide with the spec's issuer names, which can't contain a slash.
+    // Name the signing keys. The slash avoids clashes with the spec's issuers, which have none.
     name: i === 0 ? "kubernetes" : `kubernetes/${i + 1}`,
     jwksFile: paths.jwks,
     issuer: url,

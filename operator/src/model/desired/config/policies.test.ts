@@ -77,7 +77,7 @@ test("a policy for claims needs every claim, and the issuer that it names", () =
   );
 });
 
-test("another issuer's token with the same names is granted nothing", () => {
+test("a token that names an allowed service account gets no permissions if it comes from another issuer", () => {
   const auth = policy({ serviceAccounts: [{ name: "web" }], namespaces: ["shop"] });
   const forged = { ...accountOf("shop", "web"), iss: "https://evil.example" };
   assert.deepEqual(granted(auth, forged), []);
@@ -92,7 +92,7 @@ test("policies for service accounts are omitted while the API server's issuer is
   assert.deepEqual(granted(auth, accountOf("shop", "web"), unknown), []);
 });
 
-test("a policy's four kinds of subjects become four policies with unique names", () => {
+test("a policy for service accounts, namespaces, users and claims becomes four uniquely named policies for the nodes", () => {
   const map = childOf(inputsWith(fullSpec), "ConfigMap/store-access");
   const file = JSON.parse(String(valueAt(map, "data", "policies.yaml")));
   const names = file.policies.map((entry: { name: string }) => entry.name);

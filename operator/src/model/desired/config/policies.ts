@@ -11,7 +11,7 @@ import type { DesiredInputs } from "../inputs.ts";
 
 const PREFIX_BYTES_MAX = 4096;
 const CLAIM_PARTS_MAX = 8;
-/** Maximum length of a claim's name, because YAML limits the length of a single-line key. */
+/** Maximum length of a token claim's name in a policy, as YAML limits the length of map keys. */
 const CLAIM_CHARACTERS_MAX = 1000;
 
 /** Returns a string's length in UTF-8 bytes. This pure layer has no TextEncoder. */
@@ -58,7 +58,7 @@ export function policyErrors({ spec }: KVCluster): readonly string[] {
 type Match = Policy["match"];
 type PolicyInputs = Pick<DesiredInputs, "cluster" | "issuer" | "users">;
 
-/** Escapes a name, because a trailing asterisk would otherwise be a wildcard. */
+/** Escapes a name's trailing asterisk, which a policy would otherwise treat as a wildcard. */
 function literal(name: string): string {
   return name.replace(/\*$/, "\\*");
 }

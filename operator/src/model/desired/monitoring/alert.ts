@@ -25,7 +25,7 @@ export function runbookOf(alert: string): string {
 }
 
 /**
- * Returns the runbook annotation. Only a full URL is a `runbook_url`, as receivers link to it.
+ * Returns an alert's runbook annotation: `runbook_url` for a full URL, or else `runbook`.
  * @param runbookBaseUrl where the runbooks are published, or "" if they aren't
  */
 function runbookAnnotation(alert: string, runbookBaseUrl: string): JsonObject {

@@ -54,7 +54,7 @@ function uploadAlerts(of: Series, title: string): Alert[] {
 
 function gapAlert(cluster: KVCluster, of: Series): Alert {
   const gaps = joinedSeriesOf(cluster)("kvcluster_backup_gaps_total");
-  // Also detect gaps from the number of restorable periods, because the gap counter misses some.
+  // Also alert if the backups newly split into several periods, as the gap counter misses some.
   const isNew = `time() - ${of("kvcluster_backup_restorable_since_timestamp_seconds")} < 3600`;
   const listed = `${of("kvcluster_backup_periods")} > 1 and ${isNew}`;
   return {
@@ -108,7 +108,7 @@ function overdueTestAlert(cluster: KVCluster, of: Series, schedule: string): Ale
   const days = testAgeDaysMax(schedule);
   const olderThanLimit = (time: string): string => `time() - ${time} > ${days} * 86400`;
   const tested = of("kvcluster_backup_last_test_timestamp_seconds");
-  // Don't alert on a store that was never tested until its backups are older than the limit.
+  // If no restore was ever tested, alert only once the backups exceed the allowed test age.
   const isDue = [
     `${tested} > 0`,
     olderThanLimit(of("kvcluster_backup_restorable_since_timestamp_seconds")),

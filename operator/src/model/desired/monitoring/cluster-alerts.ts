@@ -25,10 +25,10 @@ function voters(of: Series): string {
   return `max by (shard) (${of("kvcluster_members", 'role="voter"')})`;
 }
 
-/** The alert for missing metrics. It needs our ServiceMonitor, or it would fire forever. */
+/** The alert for missing metrics. Without the operator's ServiceMonitor it would always fire. */
 export const ABSENCE_ALERT = "KVClusterAbsent";
 
-/** Returns PromQL for missing metrics, per shard, so that scraped shards don't hide another. */
+/** Returns PromQL that matches if the store, or any one of its shards, has no metrics. */
 function absence(cluster: KVCluster): string {
   const of = seriesOf(cluster);
   const scraped = `${of("up")} == 1`;
@@ -280,7 +280,7 @@ export function keyAlerts(cluster: KVCluster): readonly Alert[] {
     {
       name: "KVClusterCertificateExpiring",
       severity: "critical",
-      // Certificates are usually renewed when a third of their lifetime is left.
+      // Alert at a fifth of the lifetime left, because renewal usually happens at a third.
       expression: `${notAfter} - time() < 0.2 * (${notAfter} - ${notBefore})`,
       after: "5m",
       summary: `A certificate of {{ $labels.pod }} of ${title} expires soon.`,
@@ -335,7 +335,7 @@ export function shardAlerts(cluster: KVCluster): readonly Alert[] {
     {
       name: "KVClusterMoveStuck",
       severity: "warning",
-      // Alert after 15 minutes without progress, or after 6 hours, as a move may copy forever.
+      // Alert if a range move makes no progress for 15 minutes, or runs for more than 6 hours.
       expression: `(${age} > 900 and ${changes} == 0) or ${age} > 6 * 3600`,
       after: "5m",
       summary: `A move between the shards of ${title} is stuck.`,

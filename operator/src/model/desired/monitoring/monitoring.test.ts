@@ -210,7 +210,7 @@ test("an alert links to its runbook by a full URL, or else names the file", () =
   assert.ok(rulesOf({ ...inputs, defaults }).includes(link));
 });
 
-test("backup alerts need spec.backup, and a restore test is overdue a day after its period", () => {
+test("backup alerts exist only if spec.backup is set, and a restore test counts as overdue a day after it was due", () => {
   assert.doesNotMatch(rulesOf(inputsWith()), /kvcluster_backup/);
   const daysOf = (spec: JsonObject): string | undefined =>
     /in the last (\d+) days/.exec(rulesOf(inputsWith({ backup: { ...backup, test: spec } })))?.[1];

@@ -16,7 +16,7 @@ export function seriesOf({ metadata }: KVCluster): Series {
   };
 }
 
-/** @param pattern matches the label `shard`, which is empty on `up` and on an unsharded node */
+/** Returns a builder of PromQL selectors for series whose `shard` label matches a pattern. */
 export function shardSeriesOf(cluster: KVCluster, pattern: string): Series {
   return (metric, matchers = "") =>
     seriesOf(cluster)(metric, `shard=~"${pattern}"${matchers === "" ? "" : `,${matchers}`}`);

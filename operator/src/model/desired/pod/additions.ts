@@ -14,7 +14,7 @@ const ownFields: Readonly<Record<string, readonly Path[]>> = {
   Service: [
     ["spec", "ports"],
     ["spec", "selector"],
-    // If someone set these fields, clients would reach unready nodes or unrelated addresses.
+    // Reset these fields if others set them, or clients could reach unready or foreign hosts.
     ["spec", "publishNotReadyAddresses"],
     ["spec", "externalIPs"],
   ],
@@ -29,7 +29,7 @@ const ownFields: Readonly<Record<string, readonly Path[]>> = {
 };
 
 export interface Additions {
-  /** The paths of the fields that contain unwanted additions. */
+  /** The paths of the fields to which someone other than the operator has added entries. */
   readonly paths: readonly Path[];
   /** A JSON merge patch (RFC 7386) that removes the unwanted additions. */
   readonly patch: JsonObject;
@@ -58,7 +58,7 @@ function removalOf(intent: unknown, live: unknown): unknown {
   if (!isJsonObject(intent) || !isJsonObject(live)) return undefined;
   const added = Object.keys(live).filter((name) => intent[name] === undefined);
   if (added.length === 0) return undefined;
-  // Patch in our own labels too, or the selector could briefly match other clusters' pods.
+  // Set our labels while removing foreign ones, or the selector could match other clusters' pods.
   return { ...intent, ...Object.fromEntries(added.map((name) => [name, null])) };
 }
 

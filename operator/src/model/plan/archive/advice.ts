@@ -4,8 +4,8 @@ import type { ArchiveRestore } from "../../desired/archive/location.ts";
 import { hasSharding, isShard, namesOf, storeOf } from "../../store.ts";
 
 /**
- * How to get the data back from the archive of `spec.backup`. Returns null if there is none. The
- * key ring comes first, because deleting a KVCluster may delete it.
+ * Returns advice for the user on restoring from the `spec.backup` archive, or null without one. It
+ * starts with saving the encryption keys, because deleting a KVCluster may delete them.
  */
 export function archiveAdvice(cluster: KVCluster): string | null {
   const { spec, status, metadata } = cluster;

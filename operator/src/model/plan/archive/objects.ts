@@ -1,4 +1,4 @@
-/** Creates and deletes the pods and the claim of a restore from an archive (restore.ts). */
+/** Creates and deletes the pods and the volume claim that restore a store from an archive. */
 import { archiveRestoreOf } from "../../desired/archive/location.ts";
 import {
   buildArchiveRestorePod,

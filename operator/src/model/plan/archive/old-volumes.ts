@@ -21,7 +21,7 @@ function shardObjects({ cluster, shards = [] }: Observed): readonly string[] {
     const name = shardName(cluster.metadata.name, number);
     const old = oldClaims(claims);
     if (old.length === 0) return [];
-    // List a leftover KVCluster or StatefulSet for deletion too, or it would recreate the claims.
+    // Advise deleting a leftover KVCluster or StatefulSet, which would recreate the old claims.
     const isOrphan = shard !== null && shard.spec.shardOf?.uid !== cluster.metadata.uid;
     const hasSet = children.some(({ kind }) => kind === "StatefulSet");
     return [
@@ -45,7 +45,7 @@ export function whyVolumesBlock(observed: Observed, restore: ArchiveRestore): st
     ? "a standby never starts on the volumes of an earlier store, which may be outdated"
     : "the volumes of an earlier store exist, so the archive can't be restored";
   const discard = `To ${restore.follow ? "follow" : "restore"} the archive, delete them`;
-  // For a standby, advise recreating the KVCluster, because its `follow` field can't be removed.
+  // To keep its data, a standby must be recreated, as `follow` can't be removed from its spec.
   const keep = restore.follow
     ? "delete the KVCluster with --cascade=orphan, and create it without spec.bootstrap"
     : "remove spec.bootstrap";
@@ -53,7 +53,7 @@ export function whyVolumesBlock(observed: Observed, restore: ArchiveRestore): st
   return `${problem}. ${discard}: ${deletion(observed, objects)}${other}`;
 }
 
-/** Returns an error if shard 0 would be restored while other shards still have old volumes. */
+/** Returns an error if shard 0 would be restored while other shards keep an old store's data. */
 export function whyShardVolumesBlock(observed: Observed): string | null {
   const objects = shardObjects(observed);
   if (objects.length === 0) return null;

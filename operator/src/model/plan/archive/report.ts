@@ -17,7 +17,7 @@ export function mayArchiveNeed(observed: Observed, key: string): boolean {
   const report = backupReportOf(observed);
   if (report === null) return true;
   const { restore, recoveredFrom } = observed.cluster.status ?? {};
-  // A restored or recovered store may not know which keys its predecessor's backups need.
+  // After a restore or recovery, inherited backups may need encryption keys that aren't listed.
   const hasAncestor =
     report.parent !== null || restore?.mode === "Restore" || recoveredFrom !== undefined;
   return report.shards.some(

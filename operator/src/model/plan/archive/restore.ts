@@ -27,7 +27,7 @@ import { timelineAdvice } from "./timeline.ts";
 const LASTING_ERROR =
   /^(TIMELINE_\w+|FENCE_FAILED|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION): /;
 
-/** Returns the restore plan in the status, or null if the spec now requests another one. */
+/** Returns the restore plan saved in the status, or null if the spec's restore has changed. */
 function currentPlan(cluster: KVCluster, restore: ArchiveRestore): RestoreStatus | null {
   const recorded = cluster.status?.restore;
   if (recorded?.request !== requestOf(cluster, restore)) return null;
@@ -52,7 +52,7 @@ function withoutPastDemotion(
   return rest;
 }
 
-/** Returns the next value of `status.restore`. */
+/** Computes the KVCluster's `status.restore`: the progress of a restore from the archive. */
 export function restoreStatusOf(
   observed: Observed,
   state: RestoreState | null,
@@ -77,7 +77,7 @@ export function archiveStateOf(observed: Observed, restore: ArchiveRestore): Res
   if (obstacle !== null) return { type: "blocked", why: obstacle };
   if (mayStartBlank(cluster) || inheritedStatus(observed) !== null) return null;
   if (statefulSet !== null || retained.length > 0) {
-    // Don't restore over existing volumes, unless all of their nodes turn out to have no data.
+    // Existing volumes prevent a restore, unless every node reports that it has no data.
     const areBlank = nodes.every((node) => node.type === "responded" && node.phase === "blank");
     const isOpen = restore.ifEmpty === "StartBlank" && currentPlan(cluster, restore) === null;
     const mustCheck = nodes.length > 0 && areBlank && isOpen && !isShard(cluster);
@@ -155,7 +155,7 @@ function following(
   const { name } = cluster.metadata;
   const work = { isFollowing: true };
   if (restorePod?.isReady !== true || restorePod.isLeaving) {
-    // A standby's pod never exits with an error, so the message points to its log and a likely fix.
+    // A standby's pod retries errors without exiting, so point to its log and a likely fix.
     const key = keyAdvice(cluster, restore, "ARCHIVE_KEY_MISSING");
     const task = `hasn't caught up with the archive (see its log; for ARCHIVE_KEY_MISSING, ${key})`;
     return { ...describePod(cluster, restorePod, { name: restorePodName(name), task }), work };

@@ -34,11 +34,11 @@ test("a standby or a point-in-time restore never takes over the volumes of an ea
   }
 });
 
-test("retained volumes are used instead of restoring the latest state of their own archive", () => {
+test("a recreated KVCluster reuses its retained volumes instead of restoring its own latest backup", () => {
   for (const scene of leftovers) assert.equal(recreate({}, scene).restore, null);
 });
 
-test("a promoted standby gets its cluster ID from the nodes if the restore pod is already gone", () => {
+test("a promoted standby's status takes the cluster ID from the running nodes if the restore pod is already deleted", () => {
   const claims = running.claims.map((one) => ({ ...one, isForRestore: one.ordinal === 0 }));
   const facts = recreate({ follow: true, promote: "Planned" }, { ...running, claims });
   assert.deepEqual([facts.restore, facts.clusterId], [null, CLUSTER_ID]);

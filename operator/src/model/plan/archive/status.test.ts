@@ -37,7 +37,7 @@ function failing(task: BackupProblem["task"], message = "no"): Partial<ShardBack
   return { problems: [{ task, code: "AccessDenied", message }] };
 }
 
-test("any shard's problem shows in Archiving and Restorable, and in no other condition", () => {
+test("a backup problem on any shard affects only the Archiving and Restorable conditions", () => {
   const lastTest = { timeMs: NOW, durationMs: 1, error: "" };
   const cases: readonly (readonly [Partial<ShardBackupStatus>, RegExp, RegExp])[] = [
     [{}, /^True UpToDate/, /^True Untested/],
@@ -100,7 +100,7 @@ test("a store that was demoted to read-only is Degraded, but still Ready", () =>
   assert.match(shown(planned, "Ready"), /^True/);
 });
 
-test("nodes run without the archive's claim if they couldn't all mount it", () => {
+test("if the backup volume claim is missing or isn't ReadWriteMany, pods don't mount it and the status reports it", () => {
   const observed = observeWith({ persistentVolumeClaim: { claimName: "shelf", path: "a" } });
   for (const mode of [null, "ReadWriteOnce", "ReadWriteMany"]) {
     const claim = mode === null ? {} : { archiveClaim: { accessModes: [mode] } };
@@ -111,7 +111,7 @@ test("nodes run without the archive's claim if they couldn't all mount it", () =
   }
 });
 
-test("a standby that stays behind becomes Degraded, and a pod on a lost machine is deleted", () => {
+test("a standby that keeps lagging becomes Degraded, and its restore pod is deleted if the pod's machine is lost", () => {
   const archive = { s3: { url: "s3://b/p" }, follow: true };
   const inputs = inputsWith({ bootstrap: { restore: { archive } }, tls: { mode: "Disabled" } });
   const restore = archiveRestoreOf(inputs.cluster);
@@ -137,7 +137,7 @@ test("a standby that stays behind becomes Degraded, and a pod on a lost machine 
   assert.deepEqual([early, late].map(isForced), [false, true]);
 });
 
-test("a passed restore test counts until the next one is overdue or the archive has a gap", () => {
+test("a passed restore test is reported as outdated if it's too old, or older than a gap in the archive", () => {
   const testedAt = (timeMs: number, periodMs: number): string => {
     const point = { revision: 1, timeMs: periodMs };
     const lastTest = { timeMs, durationMs: 1, error: "" };
@@ -161,7 +161,7 @@ test("a store restored from an archive warns until it has an archive of its own"
   assert.equal(conditionOf(planner(observe({}), defaults).status, "Archiving"), null);
 });
 
-test("the advice after a data loss names the archive, and saves the key ring before any deletion", () => {
+test("the DataLost message names the backup archive, and says to save the key ring before deleting anything", () => {
   const observed = observeWith({ s3: { url: "s3://b/p" } });
   const nodes = observed.nodes.map(
     (node) => ({ ...node, phase: "blank", identity: null, status: null }) as const,
@@ -190,7 +190,7 @@ test("a restore that lacks a key names the Secret to create", () => {
   }
 });
 
-test("an age in toTime counts back from the creation of the KVCluster", () => {
+test("a restore target such as toTime: 1h30m means that long before the KVCluster was created", () => {
   const archive = { s3: { url: "s3://b/p" }, toTime: "1h30m" };
   const inputs = inputsWith({ bootstrap: { restore: { archive } } });
   const metadata = { ...inputs.cluster.metadata, creationTimestamp: "2026-05-04T14:00:00Z" };

@@ -272,7 +272,7 @@ export function backupEvents(facts: Facts, status: KVClusterStatus): readonly Ev
   return [...warnings, ...branches, ...creationEvents(facts)];
 }
 
-/** Returns the Events about an archive restore, in the reconcile that records the cluster ID. */
+/** Returns the Events that report a restore from an archive, once the new cluster has an ID. */
 function creationEvents({ cluster, clusterId }: Facts): readonly EventIntent[] {
   const { spec, status } = cluster;
   if (clusterId === null || status?.clusterId !== undefined || isShard(cluster)) return [];

@@ -203,7 +203,7 @@ test("a disabled ServiceMonitor is deleted, unless its CRD is gone too", () => {
   assert.deepEqual(plan(off, { ...base, children, capabilities }), []);
 });
 
-test("generated Secrets and claims are owned exactly when the retention is Delete", () => {
+test("generated Secrets and volume claims have the KVCluster as their owner exactly if whenDeleted is \"Delete\"", () => {
   const retention = { whenDeleted: "Delete" };
   const dropping = inputsWith({ storage: { retention } });
   const kept = { ...settled(plain, { claims: [claim()] }), cluster: dropping.cluster };
@@ -235,7 +235,7 @@ test("claims get their labels and annotations, unless a webhook has rejected the
   assert.deepEqual(plan(plain, { ...lacking, mutations }), []);
 });
 
-test("a Secret owned by a deleted cluster of the same name is saved from garbage collection", () => {
+test("the operator removes a Secret's owner reference to a deleted KVCluster of the same name, so the Secret stays", () => {
   const secrets = new Map(settled(plain).secrets);
   const peer = secrets.get("store-peer");
   assert.ok(peer !== undefined);

@@ -51,7 +51,7 @@ export interface ChildrenWants {
 
 export interface ChildrenPlan {
   readonly actions: readonly KubeAction[];
-  /** Actions that only set annotations. No condition waits for them. */
+  /** Actions that only set annotations. The status conditions don't depend on their success. */
   readonly bookkeeping?: readonly KubeAction[];
   /** Errors that only the user can fix. Each message explains how. */
   readonly errors: readonly string[];
@@ -73,8 +73,8 @@ export const planOwnChildren: ChildrenPlanner = (observed, defaults, wants) => {
   const { capabilities } = observed;
   const cluster = withVolumeSize(observed);
   const conflicts = nameConflicts(observed);
-  // While an unrelated object has one of our names, add no pods, because they could mount it. If
-  // the StatefulSet is missing, recreate it with the recorded number of nodes.
+  // Add no pods while someone else's object has a name that the operator needs, since they could
+  // mount it. If the StatefulSet is missing, recreate it with the recorded number of nodes.
   const live = observed.statefulSet?.replicas ?? rememberedNodes(observed);
   const replicas = conflicts.length > 0 ? Math.min(wants.replicas, live) : wants.replicas;
   const caCerts = caCertsToPublish(observed);
@@ -190,7 +190,7 @@ function isDeleting({ metadata }: KubeObject): boolean {
 function planChild(observed: Observed, object: KubeObject): readonly KubeAction[] {
   const live = observed.children.get(childKey(object));
   if (live === undefined) return [{ type: "apply", object, isNew: true, why: "created" }];
-  // An object that is being deleted is recreated in a later pass.
+  // Skip another owner's object. Skip one that is being deleted too, and recreate it later.
   if (isForeign(observed, live) || isDeleting(live)) return [];
   const differences = differencesFrom(object, live);
   const [first] = differences;
@@ -213,7 +213,7 @@ function planReplacement(
     const why = immutableDifference(object, live);
     const { uid } = live.metadata;
     if (why === null || uid === undefined) return null;
-    // After a recovery, delete the old StatefulSet with its pods, which run the former members.
+    // After a recovery, delete the old StatefulSet with its pods, which still use the old volumes.
     if ((observed.statefulSet?.volumeGeneration ?? 1) < currentGeneration(observed)) {
       return [{ type: "deleteChild", object: live, why: "a recovery replaced its volumes" }];
     }

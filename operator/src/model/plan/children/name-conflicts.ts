@@ -7,7 +7,7 @@ import { CLUSTER_LABEL, childLabels } from "../../names.ts";
 import type { Observed } from "../../observed.ts";
 import { storeOf } from "../../store.ts";
 
-/** Returns advice for each name conflict. Never suggests deletion: it may be ours but unlabeled. */
+/** Returns advice on objects that block a needed name. It never suggests deleting them. */
 export function nameConflicts({ cluster, unmanaged }: Observed): readonly string[] {
   const { name } = cluster.metadata;
   return [...unmanaged].sort().map((key) => {

@@ -14,7 +14,7 @@ import { isBeingDeleted } from "../facts/store-views.ts";
 import { neededSecrets } from "../secrets/secrets.ts";
 
 /**
- * Returns the retention in effect: `Retain` only once no claim or Secret still has to be disowned.
+ * Returns the retention policy in effect: `Retain` only once no claim or Secret has an owner left.
  * Deleting a KVCluster waits for this (charts/kvcluster-operator/templates/retention-policy.yaml).
  */
 export function appliedRetention(observed: Observed): Retention {
@@ -30,10 +30,10 @@ export function appliedRetention(observed: Observed): Retention {
     : cluster.spec.storage.retention.whenDeleted;
 }
 
-/** Reports whether deleting the parent KVCluster might also delete a shard's volume claims. */
+/** Reports whether deleting a sharded store's KVCluster might delete this shard's volume claims. */
 function mayOwnClaims(parent: KVCluster, { cluster, claims }: ObservedShard): boolean {
   const wasRetained = parent.status?.whenDeleted === "Retain";
-  // With `Retain`, ignore an unfinished restore's claim, which always has an owner reference.
+  // If volumes are retained, ignore a restore's claim: it has an owner under either policy.
   if (claims.some(({ isOwned, isForRestore }) => isOwned && !(isForRestore && wasRetained)))
     return true;
   if (cluster?.spec.shardOf?.uid !== parent.metadata.uid) return false;
@@ -92,7 +92,7 @@ function generatedSecrets({
 
 /** Whether a claim is deleted with the KVCluster. An unfinished restore's claim always is. */
 function isClaimOwned(cluster: KVCluster, { isForRestore }: ObservedClaim): boolean {
-  // A shard whose spec requests no restore isn't mid-restore, even if it has no cluster ID yet.
+  // Treat a shard as restored once its spec requests no restore, even without a cluster ID.
   const isRestored = isShard(cluster) && cluster.spec.bootstrap.restore === undefined;
   return (
     isOwnedByRetention(cluster) ||
@@ -109,7 +109,7 @@ function patchClaim(cluster: KVCluster, claim: ObservedClaim): KubeAction {
   };
 }
 
-/** Claims whose labels and annotations a webhook changes. */
+/** Finds the volume claims whose labels or annotations an admission webhook has changed. */
 export function mutatedClaims({ claims, mutations }: Observed): readonly string[] {
   return claims.flatMap(({ name, lacks = [] }) => {
     const kind = "PersistentVolumeClaim";

@@ -30,7 +30,7 @@ test("a cluster recreated over retained claims starts every node that may hold i
   assert.equal(replicas({ spec: { replicas: 3 }, pods: 0, claims: 5, status, leader: null }), 5);
 });
 
-test("if the StatefulSet grows anyway, every existing claim gets a pod", () => {
+test("when a StatefulSet has to scale up, it gets enough replicas to give every existing volume claim a pod", () => {
   const scene = { spec: { replicas: 3 }, pods: 0, claims: 4 };
   assert.equal(replicas({ ...scene, statefulSet: { replicas: 0 } }), 4);
   assert.equal(replicas({ ...scene, statefulSet: { replicas: 3 } }), 3);

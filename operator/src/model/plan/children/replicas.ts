@@ -14,7 +14,7 @@ import type { StoreViews } from "../facts/store-views.ts";
 export function wantedReplicas(observed: Observed, store: StoreViews): number {
   const { cluster, claims, pods } = observed;
   if (cluster.spec.replicas > 0) return cluster.spec.replicas;
-  // Keep the pods of members that are being replaced too, so each is back before the next leaves.
+  // Count members that are being replaced, so each one is back before the next pod stops.
   const replaced = cluster.status?.replacing ?? [];
   const names = [...namesIn(store), ...rememberedIn(observed), ...replaced];
   const isHeld = claims.some(({ isDeleting, ordinal }) => {
@@ -24,16 +24,16 @@ export function wantedReplicas(observed: Observed, store: StoreViews): number {
   return isHeld ? firstFree(observed, names) : 0;
 }
 
-/** Returns the StatefulSet's replicas. @param wanted the result of `wantedReplicas` */
+/** Returns the StatefulSet's replica count: `wanted`, or more while members need more pods. */
 export function replicasOf(observed: Observed, store: StoreViews, wanted: number): number {
   const { statefulSet } = observed;
-  // Hibernation stops every node, but keeps the members and their data.
+  // Scale straight to 0 pods if that is wanted. The members and their data are kept.
   if (wanted === 0) return 0;
   if (store.leaderView !== null) return Math.max(wanted, firstFree(observed, namesIn(store)));
   const names = [...namesIn(store), ...rememberedIn(observed)];
   const floor = Math.max(wanted, firstFree(observed, names));
   const live = statefulSet?.replicas ?? 0;
-  // Before the bootstrap, which waits for every pod, shrink with the spec unless data may exist.
+  // Before the bootstrap, run as many pods as the spec says, plus any whose volume may have data.
   if (store.clusterId === null)
     return Math.max(floor, firstFreeClaim(observed.claims.filter(mayHoldData)));
   // When scaling up, start a pod for every existing claim, because any of them may belong to a

@@ -35,7 +35,7 @@ function withoutMetadata(object: KubeObject): KubeObject {
   return { ...identity, spec: { ...spec, volumeClaimTemplates } };
 }
 
-/** Returns a desired child. A StatefulSet that needn't be recreated keeps its immutable fields. */
+/** Returns the object to apply. A StatefulSet keeps its live immutable fields if they match. */
 export function keepIdentity({ children }: Observed, object: KubeObject): KubeObject {
   const live = children.get(childKey(object));
   if (live === undefined || object.kind !== "StatefulSet") return object;

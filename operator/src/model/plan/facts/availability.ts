@@ -34,7 +34,7 @@ function describeAlarm(name: string, { message }: Alarm): string {
 export function whyWritesAreRejected(facts: Facts): string | null {
   const leader = leaderOf(facts);
   const full = alarmsOf(leader?.instance ?? null).find(({ code }) => code === "DISK_FULL");
-  // Followers forward writes to the leader.
+  // A full disk on the leader blocks all writes, because followers forward theirs to it.
   if (leader !== null && full !== undefined) return describeAlarm(leader.name, full);
   const endpoints = facts.instances.filter(isEndpoint);
   const rejections = endpoints.flatMap((instance) => {
@@ -49,7 +49,7 @@ const REJECTS_ALL: ReadonlySet<string> = new Set<Alarm["code"]>(["DISK_FULL", "A
 
 const ALARM_REASONS: Readonly<Partial<Record<Alarm["code"], Problem["reason"]>>> = {
   DISK_FULL: "DiskFull",
-  // A store is demoted to read-only on purpose, so it stays Available and is still maintained.
+  // Read-only mode is intentional, so such a store stays Available and is still maintained.
   DEMOTED: "Demoted",
 };
 

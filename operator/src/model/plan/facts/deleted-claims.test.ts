@@ -92,7 +92,7 @@ test("a single node with a deleted claim is kept running, and the message says w
   assert.equal(condition(life, "Progressing"), "False AsSpecified");
 });
 
-test("a single node with a deleted claim waits for added nodes, and the status stops advising a scale-up", () => {
+test("if a single node's claim is being deleted, the status stops advising a scale-up once spec.replicas is raised", () => {
   const life = begin({ replicas: 1 });
   deleteClaims(life);
   life.world.kubernetes.podsMax = 1;
@@ -102,7 +102,7 @@ test("a single node with a deleted claim waits for added nodes, and the status s
   assert.doesNotMatch(JSON.stringify(life.world.cluster.status), /Set spec.replicas/);
 });
 
-test("a crashing pod isn't deleted while it alone keeps a member's deleted claim alive", () => {
+test("a crashing pod isn't deleted if that would complete the pending deletion of its member's volume claim", () => {
   const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;
   const atRisk = { isDeleting: true };
   const nodes = { 0: "unreachable", 1: "unreachable", 2: "unreachable" } as const;

@@ -59,9 +59,9 @@ export interface Facts {
   readonly hasQueriedNodes: boolean;
   /** The cluster ID from the status or from the nodes. Null if there is no store yet. */
   readonly clusterId: string | null;
-  /** The cluster ID saved on retained claims. Null once the recreated KVCluster has its own. */
+  /** The cluster ID saved on a deleted KVCluster's volume claims, until the status records one. */
   readonly inheritedId: string | null;
-  /** The IDs that nodes report, if they differ and the status has none. */
+  /** The conflicting cluster IDs that nodes report while the status records no cluster ID. */
   readonly conflictingIds: readonly string[];
   /** The cluster status that the leader reported. Null if no leader is known for sure. */
   readonly leaderView: ClusterStatus | null;
@@ -74,7 +74,7 @@ export interface Facts {
   readonly rejectedPods: readonly RejectedPod[];
   /** The revision that every pod should have. Null until the controller has reported it. */
   readonly updateRevision: string | null;
-  /** The period in which pods got private keys from a since-deleted Secret, or null if none. */
+  /** When pods were getting private keys from a Secret that has since been deleted, or null. */
   readonly formerKeys: ObservedCertificates["formerKeys"] | null;
   /** Why a pod that starts now would hang or fail. */
   readonly startErrors: readonly string[];
@@ -90,7 +90,7 @@ export interface Facts {
   readonly restoreStatus: RestoreStatus | undefined;
   /** What the store reports about its archive. Null: unknown. */
   readonly backup: BackupStatus | null;
-  /** Why the nodes run without `spec.backup`. */
+  /** Why the backup settings in `spec.backup` aren't applied to the nodes, or null. */
   readonly backupError: string | null;
   readonly recovery: Recovery | null;
   /** Why `spec.paused` is in effect. Null: it isn't. */

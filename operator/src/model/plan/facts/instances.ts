@@ -80,7 +80,7 @@ const LASTING_PROBLEMS: ReadonlySet<string> = new Set([
 /** Reports whether a pod's image, configuration or binary is broken, so it would fail anywhere. */
 export function isFailing({ problem, phase, isReady }: ObservedPod): boolean {
   if (isReady) return false;
-  // A problem starts with its reason; a message may follow.
+  // Extract the reason, such as CrashLoopBackOff, which is the first word of the pod's problem.
   const reason = problem === null ? "" : (/^\w*/.exec(problem)?.[0] ?? "");
   return LASTING_PROBLEMS.has(reason) || phase === "Failed" || phase === "Succeeded";
 }
@@ -96,7 +96,7 @@ export function isUnscheduled({ phase, nodeName }: ObservedPod): boolean {
  */
 export function isStuck(pod: ObservedPod, now: number): boolean {
   if (pod.isReady || pod.deletingUntil !== null) return false;
-  // A node beside a crashing sidecar still votes.
+  // A failing pod counts as stuck, unless only a sidecar fails: its node can still vote.
   if (isFailing(pod)) return pod.isSidecarProblem !== true;
   const waited = now - pod.readySince;
   if (isUnscheduled(pod) && pod.problem !== null) return waited > UNSCHEDULED_AFTER_MS;

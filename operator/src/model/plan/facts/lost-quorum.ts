@@ -17,7 +17,7 @@ function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
   const state = instance?.state;
   if (state === "blank" || state === "corrupt") return `${name} is ${state}`;
   if (state === "foreign") return `${name} has the data of another cluster`;
-  // A removed node doesn't count as lost: the member list is stale, and the real quorum smaller.
+  // A removed node isn't a lost member. It only shows that the member list is out of date.
   if (state === "removed") return null;
   if (instance?.nodeId != null)
     return instance.nodeId === nodeId ? null : `${name} has another node ID`;
@@ -36,7 +36,7 @@ function hasNoVolume({ cluster, now, rejectedPods, instances }: Facts, name: str
     return rejectedPods.some((pod) => pod.name === name && pod.why !== null && isOld(pod.since));
   }
   if (claim.isUnprovisioned !== true) return claim.phase === "Lost";
-  // Use the age of a claim that is being deleted: the status doesn't track since when it's unbound.
+  // The status doesn't record since when a terminating claim is unbound, so use the claim's age.
   if (claim.isDeleting) return isOld(claim.createdAt);
   const grace = { symptom: claimUnbound(claim.name), ms: DEGRADED_AFTER_MS };
   return hasLasted({ live: cluster.status, now }, grace);
@@ -80,7 +80,7 @@ export function whyRecoveryIsRequired(facts: Facts): string | null {
   if (otherVoterSets(facts).some((voters) => mayFormQuorum(facts, voters))) return null;
   const { name, namespace } = cluster.metadata;
   const survivors = members.filter((member) => whyDataIsGone(facts, member) === null);
-  // Advise keeping corrupt members' volumes, which may hold the only copy of the latest writes.
+  // Tell the user to keep corrupt members' volumes, which may hold the latest writes' only copy.
   const corrupt = members.filter(({ instance }) => instance?.state === "corrupt");
   const keep =
     corrupt.length === 0

@@ -107,8 +107,8 @@ function lagOf(member: Member, leader: Member | undefined): number | null {
 }
 
 /**
- * Rounds the lag up to a power of ten. An exact number would change the status in every pass, and
- * each write of the status triggers another pass.
+ * Describes a follower's lag, rounded up to a power of ten. An exact number would change the status
+ * in every reconcile, and each write of the status triggers another reconcile.
  */
 export function describeLag(lag: number): string {
   let bound = CAUGHT_UP_LAG_MAX;

@@ -46,7 +46,7 @@ function listAt(object: KubeObject, ...path: readonly string[]): readonly unknow
   return Array.isArray(value) ? value : [];
 }
 
-/** Problems of all children except pods, claims and Secrets. */
+/** Finds problems in a KVCluster's child objects other than pods, volume claims and Secrets. */
 export function findObjectProblems(observed: Observed): readonly Problem[] {
   const { clientService, headlessService } = namesOf(observed.cluster);
   const services = [clientService, headlessService].flatMap((name): readonly Problem[] => {

@@ -6,7 +6,7 @@ import type { Observed } from "../../observed.ts";
 export function whyPaused({ cluster, parent }: Observed): string | null {
   const { shardOf, paused } = cluster.spec;
   if (shardOf === undefined) return paused ? "spec.paused is true" : null;
-  // An owner reference to a parent that is gone would make Kubernetes delete the shard's objects.
+  // Pause a shard whose parent is gone: Kubernetes would delete objects that name it as owner.
   if (parent?.metadata.uid !== shardOf.uid || parent.metadata.deletionTimestamp !== undefined) {
     return `its parent ${shardOf.name} is gone`;
   }

@@ -13,15 +13,15 @@ import { isBeingDeleted, storeViewsOf } from "./store-views.ts";
  */
 export function inheritedStatus({ cluster, claims }: Observed): SavedStatus | null {
   if (cluster.status?.clusterId !== undefined) return null;
-  // The operator updates claims in this order, so the first copy is the newest.
+  // Use the first volume claim with a saved status. It's updated first, so it's the newest.
   const claim = claims.find((one) => !isBeingDeleted(one) && one.savedStatus !== undefined);
   return claim?.savedStatus ?? null;
 }
 
 /**
- * Fills the gaps in a recreated KVCluster's status. The cluster ID still has to come from the
- * nodes: the user may have replaced the data on purpose. If so, only the image and the last
- * restart are inherited.
+ * Fills a recreated KVCluster's status from the copy saved on its volume claims. The cluster ID
+ * must come from the nodes, as the user may have replaced the data. If the data was replaced, only
+ * the image and the last restart time are copied.
  */
 export function withInheritedStatus(observed: Observed): Observed {
   const { cluster } = observed;
@@ -32,11 +32,11 @@ export function withInheritedStatus(observed: Observed): Observed {
     ...observed,
     cluster: { ...cluster, status: one },
   });
-  // Drop the inherited fields that are valid only if the nodes still hold the same store.
+  // Drop the status fields saved from a deleted KVCluster, unless the nodes hold the same store.
   const { recoveredFrom: _f, replacements: _s, replacing: _r, storageMove: _m, ...rest } = status;
   if (savedId === undefined) return cluster.status === undefined ? observed : withStatus(rest);
   if ((storeViewsOf(observed).clusterId ?? savedId) === savedId) return withStatus(status);
-  // Drop the inherited encryption status too, because it describes the earlier store's keys.
+  // The data is a different store's, so drop the saved status of the old store's encryption keys.
   const { encryption: _e, ...ofPods } = rest;
   return withStatus(ofPods);
 }

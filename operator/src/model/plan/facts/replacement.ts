@@ -108,7 +108,7 @@ export function whyUnreachable({ now }: Facts, { pod, claim, state }: Instance):
 export function missingOf(facts: Facts, member: MemberFact): MissingStatus | null {
   const { cluster, now, spec } = facts;
   const before = cluster.status?.members?.find(({ nodeId }) => nodeId === member.nodeId)?.missing;
-  // Count missing time only while the leader is healthy, which implies a quorum.
+  // Count the time that a member is missing only under a healthy leader, which implies a quorum.
   if (leaderOf(facts)?.isHealthy !== true) return before ?? null;
   if (lossOf(facts, member) === null) return null;
   const seenAt = formatTime(now);
@@ -138,13 +138,13 @@ export function replacementsOf(facts: Facts): readonly string[] {
     const at = parseTime(text);
     return at !== null && now - at < REPLACEMENTS_WINDOW_MS;
   });
-  // Members replaced for a storage class change don't count toward the daily replacement limit.
+  // Record new replacements for the daily limit, except those due to a storage class change.
   const moved = cluster.status?.storageMove?.remaining ?? [];
   const repaired = newlyReplaced(facts).filter((name) => !moved.includes(name));
   return [...recent, ...repaired.map(() => formatTime(now))];
 }
 
-/** Names of wanted members that were replaced and aren't voters again yet. */
+/** Returns the members that are being replaced and whose replacements aren't voters yet. */
 export function replacingOf(facts: Facts): readonly string[] {
   const { cluster, members } = facts;
   const names = [...(cluster.status?.replacing ?? []), ...newlyReplaced(facts)];
@@ -167,8 +167,8 @@ export function othersNeeded(facts: Facts): number {
 function newlyReplaced(facts: Facts): readonly string[] {
   const { cluster, leaderView, members } = facts;
   if (leaderView === null) return [];
-  // A removal counts as a replacement if the Progressing reason is "Replacing", even if the spec
-  // has shrunk since. It also counts at 0 replicas, because scaling to 0 removes no member.
+  // A member's removal counts as a replacement if the Progressing reason is "Replacing", even if
+  // spec.replicas has shrunk since. It also does if that is 0, since scaling to 0 removes nobody.
   const isReplacing =
     cluster.spec.replicas === 0 ||
     conditionOf(cluster.status, "Progressing")?.reason === "Replacing";

@@ -26,7 +26,7 @@ export function hasFormerClass(cluster: KVCluster, claim: ObservedClaim): boolea
   return claim.requestedClass !== undefined && claim.requestedClass !== requestedClassOf(cluster);
 }
 
-/** Whether claims that are created now get the class of the spec. */
+/** Whether the StatefulSet creates new volume claims with the storage class in the spec. */
 export function isTemplateCurrent({
   cluster,
   statefulSet,
@@ -55,7 +55,7 @@ export function storageMoveOf(
   const isRegular = ({ ordinal }: MemberFact): boolean => ordinal !== null && ordinal < replicas;
   const isStarted = before?.extraMember !== undefined;
   const voters = members.filter((member) => member.isVoter && isRegular(member));
-  // The storage move keeps its temporary member until all regular members are voters again.
+  // A storage class change keeps its temporary member until all regular members vote again.
   const isFinishing = isStarted && voters.length < replicas;
   if (!misplaced.some(isRegular) && !isFinishing) return null;
   const hasExtra = replicas < membersMax && (isStarted || canStart(observed, members));
@@ -64,8 +64,8 @@ export function storageMoveOf(
 }
 
 /**
- * Reports whether a storage move can start. The status has to announce it first, so that the
- * operator checks that no other owner has a claim with the extra member's name.
+ * Reports whether the move to a new storage class can start. It must be in the status first, so
+ * that the operator checks that the temporary extra member's volume claim name is free.
  */
 function canStart(observed: Observed, members: readonly MemberFact[]): boolean {
   const { spec, status } = observed.cluster;
@@ -73,7 +73,7 @@ function canStart(observed: Observed, members: readonly MemberFact[]): boolean {
   return isTemplateCurrent(observed) && members.some(({ isLeader }) => isLeader);
 }
 
-/** The number of members that a move adds to `spec.replicas`. */
+/** How many members run beyond `spec.replicas` during a move to another storage class: 0 or 1. */
 export function extraMembers({ spec }: KVCluster, move: StorageMoveStatus | null): number {
   return spec.replicas > 0 && move?.extraMember !== undefined ? 1 : 0;
 }

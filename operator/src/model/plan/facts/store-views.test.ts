@@ -17,7 +17,7 @@ function believing(
   return { ...observed, nodes };
 }
 
-test("the leader's view is taken from the leader's own response", () => {
+test("the operator takes the leader's view of the cluster only from the leader's own status response", () => {
   assert.equal(storeViewsOf(observe({ leader: 1 })).leaderView?.node.name, "demo-1");
   assert.equal(storeViewsOf(observe({ leader: null })).leaderView, null);
 });
@@ -34,7 +34,7 @@ test("responses of another cluster's nodes do not count", () => {
   assert.equal(storeViewsOf(observed).leaderView, null);
 });
 
-test("a cluster ID isn't adopted from volumes that are being deleted with an earlier cluster", () => {
+test("a new KVCluster doesn't adopt the cluster ID of nodes whose volumes are all being deleted", () => {
   for (const deleted of [{ isDeleting: true }, { hasDeletedOwner: true }]) {
     const claimChanges = { 0: deleted, 1: deleted, 2: deleted };
     assert.equal(storeViewsOf(observe({ status: {}, claimChanges })).clusterId, null);

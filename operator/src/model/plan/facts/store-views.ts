@@ -12,9 +12,9 @@ function statusesOf(nodes: readonly NodeView[]): readonly ClusterStatus[] {
 }
 
 export interface StoreViews {
-  /** The ID in the status, or else the one that all nodes report. Null: there is no store. */
+  /** The cluster ID from the status, or else from the nodes. Null if there is no store yet. */
   readonly clusterId: string | null;
-  /** The IDs that nodes report, if they differ and the status has none. */
+  /** The cluster IDs that the nodes report, if they disagree and the status records none. */
   readonly conflict: readonly string[];
   /** The responses of this cluster's nodes. */
   readonly views: readonly ClusterStatus[];
@@ -24,17 +24,17 @@ export interface StoreViews {
   readonly newestView: ClusterStatus | null;
 }
 
-/** Whether the claim is being deleted, or will be because its owner was. */
+/** Whether a volume claim is being deleted, or will be garbage-collected as its owner is gone. */
 export function isBeingDeleted({ isDeleting, hasDeletedOwner }: ObservedClaim): boolean {
   return isDeleting || hasDeletedOwner === true;
 }
 
-/** Whether a KVCluster without an ID may take the store that is on its volumes as its own. */
+/** Whether a KVCluster without a cluster ID may adopt the store on its existing volumes. */
 export function mayUseVolumes({ cluster, claims, statefulSet }: Observed): boolean {
   if (!needsNewVolumes(cluster)) return true;
   const { follow, promote } = archiveRestoreOf(cluster) ?? {};
   if (follow && promote === undefined) return false;
-  // Adopt the volumes if this cluster's own restore wrote them, but its cluster ID was lost.
+  // Use the existing volumes if this KVCluster's own restore wrote them.
   const own = claims.find((one) => one.isForRestore && !isBeingDeleted(one));
   return own !== undefined && (statefulSet !== null || own.savedStatus !== undefined);
 }

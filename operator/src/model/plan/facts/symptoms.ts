@@ -17,7 +17,7 @@ export interface Grace {
 /** The grace period for a running majority without a known leader. Elections take seconds. */
 export const leaderless: Grace = { symptom: "NoLeader", ms: STUCK_AFTER_MS };
 
-/** Names the symptom that a node is ready but its pod isn't. */
+/** Returns the ID by which the status tracks an unready pod whose node reports being ready. */
 export function podNotReady(pod: string): string {
   return `PodNotReady/${pod}`;
 }

@@ -14,7 +14,7 @@ interface WantedPod {
   readonly object: KubeObject;
 }
 
-/** Plans a recovery's objects. @param recovery null if none runs: only leftovers are handled */
+/** Plans the pods and claim of a quorum recovery. If `recovery` is null, it only cleans up. */
 export function planRecovery(
   observed: Observed,
   inputs: DesiredInputs,
@@ -24,7 +24,7 @@ export function planRecovery(
   const { inspections, salvage } = recovery;
   const { skipArchive } = recovery.request.spec.salvage;
   const wanted = inspections.map((job) => ({ ...job, object: buildInspectionPod(inputs, job) }));
-  // Wait until the inspection pods are deleted, so that a quota of one pod is enough.
+  // Create the recovery pod only after the inspection pods are gone, to fit a one-pod quota.
   if (salvage?.target != null && inspections.length === 0) {
     wanted.push({ ...salvage, object: buildSalvagePod(inputs, { ...salvage, skipArchive }) });
   }

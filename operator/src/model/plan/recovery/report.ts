@@ -23,7 +23,7 @@ export function recoveryEvents({ cluster, recovery, clusterId }: Facts): readonl
     const note = `KVRestore ${recovery.request.metadata.name} is recovering cluster ${clusterId}`;
     return wasRecovering ? [] : [event("Recovering", note)];
   }
-  // Report "Recovered" only if the member list was cleared, which a canceled recovery doesn't do.
+  // Emit "Recovered" only if status.members was cleared. A canceled recovery leaves it set.
   if (!wasRecovering || cluster.status?.members !== undefined) return [];
   return [event("Recovered", `cluster ${cluster.status?.recoveredFrom} is now ${clusterId}`)];
 }

@@ -34,7 +34,7 @@ interface Verdict {
  * @param restores oldest first
  */
 export function planRequests(facts: Facts, restores: readonly KVRestore[]): readonly KubeAction[] {
-  // Handle no KVRestore until the nodes are queried, because the quorum would appear lost.
+  // Handle no KVRestore before the nodes were queried, or the quorum would wrongly seem lost.
   if (!facts.hasQueriedNodes) return [];
   const actions: KubeAction[] = [];
   let running = facts.recovery?.request ?? null;
@@ -56,8 +56,8 @@ function judge(facts: Facts, request: KVRestore, running: KVRestore | null): Ver
   if (recovery?.request === request) return reportProgress(recovery);
   const wanted = request.spec.salvage.clusterId;
   if (wanted === cluster.status?.recoveredFrom) return reportStart(facts, request);
-  // Reject a KVRestore left from an earlier KVCluster, or applied along with this one. If it waited
-  // for the cluster ID, it would run when the first node reports it, before the others start.
+  // Fail a KVRestore if the KVCluster has no cluster ID yet. If it waited for the ID, it would run
+  // as soon as the first node reports it, before the other nodes have started.
   if (cluster.status?.clusterId === undefined) {
     const message = "the KVCluster had no status.clusterId yet; nothing was changed";
     return { phase: "Failed", reason: "ClusterIdMismatch", message };
@@ -143,7 +143,7 @@ function reportProgress({ stage, message, isBlocked, volumes, salvage }: Recover
   return { phase, reason: stage, message, isBlocked, details };
 }
 
-/** Reports progress after the commit. The request doesn't wait for the other nodes to join. */
+/** Reports the recovered cluster's start. The KVRestore doesn't wait for other nodes to join. */
 function reportStart(facts: Facts, { status }: KVRestore): Verdict {
   const { leaderView, clusterId, members } = facts;
   const { volumes, source, newest, keys } = status ?? {};
@@ -154,7 +154,7 @@ function reportStart(facts: Facts, { status }: KVRestore): Verdict {
     ...(clusterId === null ? {} : { clusterId }),
     ...(keys === undefined ? {} : { keys }),
   };
-  // Stay in "Starting" until there is a leader, or a second member that proves there was one.
+  // Report "Starting" until the recovered cluster has a leader, or has added a second member.
   if (leaderView === null && members.length <= 1) {
     return { phase: "Running", reason: "Starting", ...describeStart(facts), details };
   }

@@ -29,11 +29,11 @@ export interface RecoveryJob {
 }
 
 export interface Salvage extends RecoveryJob {
-  /** The volume generation of the claim that the salvage writes to. */
+  /** The generation number of the volume claim that the surviving data is copied to. */
   readonly generation: number;
   /** The claim that the salvage writes to. Null until it exists. */
   readonly target: ObservedClaim | null;
-  /** The result of the salvage. Null until its pod has succeeded. */
+  /** The result of rebuilding the store from a surviving volume. Null until that pod succeeds. */
   readonly result: Extract<RecoveryOutcome, { readonly type: "restored" }> | null;
 }
 
@@ -45,7 +45,7 @@ export interface Recovery {
   readonly isBlocked: boolean;
   /** The reports on the members' volumes that were inspected so far. */
   readonly volumes: readonly VolumeReport[];
-  /** Inspections that the request's status doesn't record yet. */
+  /** The volume inspections whose results aren't recorded in the KVRestore's status yet. */
   readonly inspections: readonly RecoveryJob[];
   readonly salvage: Salvage | null;
 }
@@ -154,18 +154,18 @@ function toReport(
     : { ...volume, state: "Foreign", message: `it has data of cluster ${clusterId}` };
 }
 
-/** Returns the progress of copying a member's data to a new claim. Each source has its own. */
+/** Returns the progress of copying a surviving member's data to a new volume claim. */
 function salvageOf(observed: Observed, source: RecoveryJob, report: VolumeReport): Salvage {
   const { cluster, inactiveClaims = [] } = observed;
   const data = `${source.subject}/${report.lastTerm}/${report.lastIndex}`;
   const target =
     inactiveClaims
       .filter(({ salvage, isDeleting }) => salvage?.subject === data && !isDeleting)
-      // Skip a pending claim of a former storage class: it can't be changed and may never bind.
+      // Skip a pending volume claim of an old storage class: it's immutable and may never bind.
       .find((claim) => claim.phase !== "Pending" || !hasFormerClass(cluster, claim)) ?? null;
   const unused = Math.max(currentGeneration(observed), ...inactiveClaims.map(generationOf)) + 1;
   const generation = target === null ? unused : generationOf(target);
-  // Tie the pod to the target claim's uid, so that its result doesn't count for another claim.
+  // Tie the recovery pod to its target claim's uid, so a recreated claim can't reuse its result.
   const subject = target === null ? data : `${data}/${target.uid}`;
   const job = { ...source, pod: salvagePodName(source.member), subject };
   const outcome = outcomeOf(observed, job);

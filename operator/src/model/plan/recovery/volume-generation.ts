@@ -12,14 +12,14 @@ export function generationOf({ generation = 1 }: ObservedClaim): number {
   return generation;
 }
 
-/** Returns the lowest volume generation that nodes may be using, judging by this one claim. */
+/** Returns a lower bound, from one claim, on the volume generation, which recoveries increase. */
 function lowerBound(claim: ObservedClaim): number {
   if (claim.isSuperseded === true) return generationOf(claim) + 1;
   const isUncommitted = claim.salvage !== undefined && claim.salvage.recovered === null;
   return isUncommitted ? 1 : generationOf(claim);
 }
 
-/** The generation whose claims the nodes mount, from 1. */
+/** Returns the number of the set of volume claims that the nodes mount. The first set is 1. */
 export function currentGeneration({
   cluster,
   statefulSet,
@@ -33,8 +33,8 @@ export function currentGeneration({
 }
 
 /**
- * The observation as the planner uses it: `claims` has only the current generation, and the status
- * reflects a recovery that is committed but not yet recorded there.
+ * Prepares the observed state for planning. It separates volume claims from before the latest
+ * recovery from the current ones, and updates the status if that doesn't show the recovery yet.
  */
 export function withCurrentGeneration(observed: Observed): Observed {
   const generation = currentGeneration(observed);

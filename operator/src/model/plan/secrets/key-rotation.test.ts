@@ -148,7 +148,7 @@ test("a key ring that can't be rotated is an error, which says what to do", () =
   }
 });
 
-test("a full key ring rotates again once old keys may be deleted", () => {
+test("at the limit on encryption keys, rotation waits until old keys may be deleted, and deletes them first", () => {
   const keys = Array.from({ length: RING_KEYS_MAX }, (_, at) => `k${at}`);
   const olderKeys = keys.slice(1).map((id) => ({ id, unneededSince: at(0) }));
   const status = { activeKey: "k0", activeSince: at(0), olderKeys };
@@ -157,7 +157,7 @@ test("a full key ring rotates again once old keys may be deleted", () => {
   assert.deepEqual(actionsFor({ ...full, spec: { rotateEvery: "10h" } }), []);
 });
 
-test("a key ring that was replaced by an older one is an error before a node restarts", () => {
+test("a key ring Secret that lacks an encryption key in use is reported as an error before any node restarts", () => {
   const errorsWith = (neededBy: readonly string[]): string => {
     const reported = { sealingKey: "k2", needs: [{ id: "k2", neededBy }] };
     const observed = observedWith({ spec: {}, reported });
@@ -172,7 +172,7 @@ test("a key ring that was replaced by an older one is an error before a node res
   assert.deepEqual(keyRingErrors(observedWith({ ...wrapped, spec: { keyServiceSocket } })), []);
 });
 
-test("a key that the archive may need is kept, and the next rotation still happens", () => {
+test("an old encryption key that backups may still need isn't deleted, and doesn't block the next key rotation", () => {
   const olderKeys = ["k1", "k2"].map((id) => ({ id, unneededSince: at(0) }));
   const status = { ...since, activeKey: "k3", olderKeys };
   const due = { ring: { active: "k3", keys: ["k1", "k2", "k3"] }, status, hours: 10 };

@@ -99,7 +99,7 @@ function whyUnmanaged({ cluster }: Observed, ring: ObservedKeyRing): string | nu
     return `${secret} has keys of a key service, which the operator can't rotate: ${remedy}`;
   }
   if (ring.controller === undefined) return null;
-  // Don't rotate a key ring that another controller manages: it could remove a key that is in use.
+  // Don't rotate keys in a Secret of another controller, which could remove a key in use.
   return `${secret} is managed by ${ring.controller}, which would remove new keys: ${remedy}`;
 }
 
@@ -129,7 +129,7 @@ export function keyRingErrors(observed: Observed): readonly string[] {
     return [`${secret} has keys of a key service: set spec.encryption.keyServiceSocket`];
   }
   const leader = storeViewsOf(observed).leaderView?.node.name ?? "";
-  // Report a missing key only if the leader itself needs it. Its data on others may be stale.
+  // Report only missing encryption keys that the leader needs. Others' needs may be outdated.
   const lost = (reportedKeysOf(observed)?.needs ?? [])
     .filter(({ id, neededBy }) => neededBy.includes(leader) && !ring.keys.includes(id))
     .map(({ id }) => id);

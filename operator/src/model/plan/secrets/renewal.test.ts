@@ -45,7 +45,7 @@ test("over forty years, clients whose CA bundle is a year old always trust a val
     const { certificates, caCerts } = state;
     const [certificate] = certificates;
     assert.ok(certificate !== undefined && certificate.notBefore <= now);
-    // A third of the lifetime must be left, minus the days between two reconciles.
+    // Expect a third of the certificate's lifetime to be left, minus the gap between reconciles.
     assert.ok(certificate.notAfter - now > lifetimeMs / 3 - 6 * DAY, new Date(now).toISOString());
     const late = reported.findLast(({ at }) => at <= now - 365 * DAY) ?? reported[0];
     assert.ok(late?.trusted.has(certificate.issuer ?? ""), new Date(now).toISOString());
@@ -58,7 +58,7 @@ test("over forty years, clients whose CA bundle is a year old always trust a val
 });
 
 for (const trial of ["24h", "5m"]) {
-  test(`raising the certificate lifetime from ${trial} leaves no client without a valid certificate`, () => {
+  test(`clients always trust a valid certificate when the certificate lifetime is raised from a short ${trial}`, () => {
     let count = 0;
     const made = (): string => `CA ${++count}`;
     const trialMs = durationMs(trial);

@@ -45,7 +45,7 @@ function isDue(lifetime: Lifetime, now: number): boolean {
 
 /** The CA and the certificates that have to be issued now. */
 export interface Renewal {
-  /** The existing CAs that stay published, newest first. */
+  /** The existing CAs that stay in the trust bundle, newest first. */
   readonly kept: readonly ObservedCa[];
   /** The lifetime of the CA to create, or null if none is needed. */
   readonly ca: Lifetime | null;

@@ -19,7 +19,7 @@ type Contents = CreateSecretAction["contents"];
 export interface NeededSecret {
   readonly name: string;
   readonly key: string;
-  /** What the operator generates. Null if the user or cert-manager provides the Secret. */
+  /** What the operator puts in the Secret. Null if the user or cert-manager provides it. */
   readonly contents: Contents | null;
   /** The field of the spec that names the Secret, if the user provides it. */
   readonly namedBy?: string;
@@ -110,7 +110,7 @@ export function startErrors(observed: Observed): readonly string[] {
   const toMake = planSecrets(observed).flatMap((action) =>
     action.type === "createSecret" ? [`Secret ${action.name} is being created`] : [],
   );
-  // Ignore conflicting claims here: they block only a new node, not one that restarts.
+  // Only Secrets' name conflicts count: a volume claim's blocks a new node, but not a restart.
   const unmanaged = new Set([...observed.unmanaged].filter((key) => key.startsWith("Secret/")));
   return [
     ...secretErrors(observed),

@@ -14,7 +14,7 @@ import {
 const update = [{ type: "updatePassword", user: "app" }];
 const users = [{ name: "app", passwordHashes: ["new"] }];
 
-test("a password is revoked as the spec says, even while its Secret can't be written", () => {
+test("a user's old password is revoked as the spec requests, even before the password Secret has been updated", () => {
   const live = { name: "store-user-app", isOwned: false, generation: 2, hashes: ["new", "old"] };
   for (const [passwordGeneration, keepPreviousPassword, hashes, actions] of [
     [1, true, ["new", "old"], []],
@@ -39,7 +39,7 @@ test("the Secrets of new and removed users are updated, and an unrelated Secret 
   assert.match(userErrors(taken).join(), /-user-app doesn't belong/);
 });
 
-test("a policy for users matches only tokens from the built-in user issuer", () => {
+test("a policy that lists users matches only tokens that the cluster itself issued for password logins", () => {
   const policies = [{ name: "p", users: ["app"], grants: [{ prefix: "a/", verbs: ["read"] }] }];
   const file = policyFile(inputsWith({ auth: { policies } }, { users }));
   assert.deepEqual(file.users, users);
@@ -49,7 +49,7 @@ test("a policy for users matches only tokens from the built-in user issuer", () 
   );
 });
 
-test("a change of the users updates a pod's annotation twice, so that the kubelet refreshes the policies file", () => {
+test("when users change, the operator updates each pod's annotation twice so that the kubelet refreshes its files", () => {
   let pod = { name: "store-0", deletingUntil: null } as ObservedPod;
   const marksWith = (published: typeof users): readonly boolean[] =>
     [0, 1, SECOND_MARK_MS, 9 * SECOND_MARK_MS].map((now) => {

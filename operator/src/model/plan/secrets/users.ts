@@ -67,9 +67,9 @@ export function userErrors({ cluster, passwords }: Observed): readonly string[] 
 }
 
 /**
- * A kubelet refreshes a mounted ConfigMap only every 60 to 90 s, or when the pod changes. A removed
- * user must lose access sooner, so the operator marks the pods when the file changes: first with
- * `HASH@TIME`, and later with `HASH`, in case the kubelet's cache still had the old file.
+ * Annotates the pods when the access policies change, so that removed users lose access at once. A
+ * kubelet refreshes a mounted ConfigMap when its pod changes, and otherwise every 60 to 90 s. The
+ * annotation is set twice (`HASH@TIME`, then `HASH`), in case the kubelet's cache was stale.
  */
 export function planAccessRefresh(observed: Observed): readonly KubeAction[] {
   const { pods, now } = observed;

@@ -75,7 +75,7 @@ function isAnnounced({ facts }: Parent, { number }: ShardFact): boolean {
 function needsCorrection(live: KVCluster | null, given: KVClusterSpec | null): boolean {
   const available = conditionOf(live?.status, "Available");
   if (given?.replicas === 0 || available?.reason === "Recovering") return true;
-  // Don't call a shard stuck for a missing member, or it would get a new spec before it's tested.
+  // A shard that only lacks a member isn't stuck, or it would get a new spec before it's tested.
   const task = conditionOf(live?.status, "Progressing")?.reason;
   const onlyLacksMember =
     available?.status === "True" && (task === "WaitingForNodes" || task === "Replacing");
@@ -88,7 +88,7 @@ function wantedSpec({ facts, sharding, image }: Parent, shard: ShardFact): KVClu
   const { number, cluster: live } = shard;
   const restartedAt = restartedAtOf(facts);
   const restore = restoreSpecOf(cluster);
-  // Keep the shard's restore settings until shard 0 is restored, since the plan may still change.
+  // Keep the shard's `bootstrap.restore` until shard 0 is restored, as the plan may still change.
   const isUndecided =
     cluster.status?.clusterId === undefined && live?.spec.bootstrap.restore?.archive !== undefined;
   const isUnrestored = isUndecided || sharding.unrestored.includes(number);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { findShardProblems, findShardProgress } from "./conditions.ts";
 import type { ShardingFacts } from "./facts.ts";
 
-test("without the shard map, no condition advises deleting claims that may belong to the store", () => {
+test("until the shard map is known, no condition advises deleting volume claims, which might hold a shard's data", () => {
   const objects = { cluster: null, children: [], pods: [], claims: [] };
   const conflict = "delete pvc/data-demo-s1-0 to add this shard";
   const shard = { ...objects, number: 1, name: "demo-s1", state: "Starting", conflict } as const;

@@ -29,7 +29,7 @@ function unavailableOf(sharding: ShardingFacts): readonly ShardFact[] {
   return sharding.shards.filter((shard) => isJoined(shard) && !isAvailable(sharding, shard));
 }
 
-/** Computes the store's Available condition: True if every shard is. @param own shard 0's */
+/** Computes the store's Available condition, True if all shards are available. `own`: shard 0's. */
 export function findStoreAvailable(
   sharding: ShardingFacts,
   own: Finding<AvailableReason>,
@@ -53,7 +53,7 @@ export function findShardProblems(sharding: ShardingFacts): readonly Problem[] {
     if (shard.state === "Removing") return [];
     const [stalled, degraded] = [reportOf(shard, "Stalled"), reportOf(shard, "Degraded")];
     if (stalled?.status === "True") {
-      // Delay the parent's Stalled condition: a corrected spec takes a moment to reach the shard.
+      // Report the shard's stall on the whole store only later, as a fix takes time to reach it.
       return { reason, message: about(shard, stalled.message), stallsAfterMs: DEGRADED_AFTER_MS };
     }
     if (degraded?.status === "True") return { reason, message: about(shard, degraded.message) };
@@ -116,7 +116,7 @@ function describeWork(shard: ShardFact): string {
 function describeChange({ map, wanted }: ShardingFacts, shard: ShardFact): string | null {
   switch (shard.state) {
     case "Starting":
-      // Don't report a name conflict without the shard map: the claims may be this store's own.
+      // Without the shard map, hide name conflicts: the volume claims may be this store's own.
       return map === null && shard.conflict !== null ? null : describeWork(shard);
     case "Filling":
       return "receiving its share of the keys";

@@ -1,6 +1,6 @@
 /**
- * What a parent knows about its shards. Only a map that shard 0 has confirmed in this pass says
- * which shards are part of the store. Without one, each shard keeps its state from the status.
+ * What shard 0's KVCluster (the parent) knows about the other shards. Membership comes from a shard
+ * map confirmed in this reconcile. Without one, each shard keeps its state from the status.
  */
 import type { ShardsResponse } from "@kvcluster/protocol";
 import type { KVCluster, ShardStatus } from "../../api/types.ts";
@@ -26,21 +26,21 @@ export interface ShardingFacts {
   readonly wanted: number;
   /** The shard map that the leader of shard 0 reported, which may be stale. */
   readonly reported: ShardsResponse | null;
-  /** The reported shard map, if it's proven to be current. */
+  /** The shard map that the store reported, or null unless it's known to be current. */
   readonly map: ShardsResponse | null;
   /** All shards except shard 0, by ascending number. */
   readonly shards: readonly ShardFact[];
-  /** The shards that have yet to restore the backup. A second restore would bring back old data. */
+  /** The shards that haven't restored the backup yet. No shard may restore it twice. */
   readonly unrestored: readonly number[];
 }
 
 const STATES = { filling: "Filling", active: "Active", draining: "Draining" } as const;
 const NUMBERS = Array.from({ length: SHARDS_MAX - 1 }, (_, at) => at + 1);
-/** A jump of the shard map's version by this much means that a recovered shard 0 rejoined. */
+/** If the shard map's version jumps by this much, shard 0 was recovered and has rejoined. */
 const REJOIN_VERSIONS_MIN = 500_000;
 const NOTHING = { cluster: null, children: [], pods: [], claims: [] } as const;
 
-/** Whether the map names the shard, as far as the operator knows. */
+/** Whether the shard is part of the store, rather than starting up or being removed. */
 export function isJoined({ state }: Pick<ShardStatus, "state">): boolean {
   return state !== "Starting" && state !== "Removing";
 }
@@ -73,8 +73,8 @@ export function shardingOf(observed: Observed, { leaderView }: StoreViews): Shar
 }
 
 /**
- * Whether shard 0 was recovered from a member that never knew of the other shards. It then confirms
- * a map without them, whose version soon passes that of the real one.
+ * Whether shard 0 was recovered from a member that never knew of the other shards. Its shard map
+ * then lacks them, and can't be recognized as outdated by its version, which keeps growing.
  */
 function hasForgottenShards({ status }: KVCluster, { version, shards }: ShardsResponse): boolean {
   const { mapVersion = 0, mapClusterId, shards: known = [] } = status?.sharding ?? {};
@@ -100,7 +100,7 @@ function unrestoredBefore(observed: Observed): readonly number[] {
 
 interface Maps {
   readonly map: ShardsResponse | null;
-  /** The shard map that shard 0 reports after a recovery, before it can be confirmed. */
+  /** The shard map that shard 0 reports after a disaster recovery. It may be out of date. */
   readonly salvaged: ShardsResponse | null;
 }
 
@@ -113,14 +113,14 @@ function factOf(observed: Observed, { map, salvaged }: Maps, number: number): Sh
     metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
   const found = {
     ...seen,
-    // Count objects without an owner as the shard's, so that its removal deletes them too.
+    // Treat ownerless Kubernetes objects as the shard's, so that they're deleted with it.
     children: seen.children.filter((one) => isOwned(one) || !one.metadata.ownerReferences?.length),
     claims: seen.claims.filter(({ isSuperseded }) => isSuperseded !== true),
   };
   const before = parent.status?.sharding?.shards.find((one) => one.number === number);
   const isWanted = number < wantedShards(parent);
   const isOurs = found.cluster?.spec.shardOf?.uid === uid || found.children.some(isOwned);
-  // After the parent was recreated, adopt shards whose claims remain: shard 0's rejoin needs them.
+  // Adopt a shard whose claims outlived a deleted parent KVCluster, so that it can rejoin.
   const isInherited = !isOurs && found.claims.length > 0 && before?.state !== "Removing";
   const joined =
     joinedState(map, number, before) ?? (isInherited ? joinedState(salvaged, number) : null);
@@ -130,7 +130,7 @@ function factOf(observed: Observed, { map, salvaged }: Maps, number: number): Sh
   if (joined !== null) return { ...fact, state: joined };
   const remains = [found.cluster ?? [], found.children, found.pods, found.claims].flat();
   const hasRemains = conflict === null && (isOurs || (hasLeft && remains.length > 0));
-  // A shard's removal is never canceled, because some of its volumes may already be gone.
+  // Finish removing a shard even if the spec wants it back: some of its volumes may be gone.
   const isRemoved = hasLeft || (!isWanted && map !== null);
   if (hasRemains && isRemoved) return { ...fact, state: "Removing" };
   return hasRemains || isWanted ? { ...fact, state: "Starting" } : null;
@@ -157,7 +157,7 @@ function findConflict(
     if (isKnown && cluster.spec.shardOf?.name === parent.metadata.name) return null;
     return `KVCluster ${cluster.metadata.name} isn't a shard of this store: delete it`;
   }
-  // Nodes with the data of another store would serve it behind our Service.
+  // Look for an earlier cluster's StatefulSet or volumes, whose data the new shard would serve.
   const others = [
     ...children.flatMap(({ kind, metadata }) =>
       kind === "StatefulSet" ? `statefulset/${metadata.name}` : [],

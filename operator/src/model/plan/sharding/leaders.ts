@@ -6,8 +6,8 @@ import type { MemberFact } from "../facts/members.ts";
 import { conditionOf } from "../status/condition.ts";
 
 /**
- * Moves the leadership to a Kubernetes node with fewer leaders. A shard yields only to those with
- * lower numbers, so leaders can't chase each other.
+ * Moves a shard's Raft leadership to a Kubernetes node that hosts fewer leaders. Only the leaders
+ * of lower-numbered shards count, so that shards don't keep displacing each other.
  */
 export function spreadLeader(facts: Facts, parent: KVCluster | undefined): readonly StoreAction[] {
   const leader = leaderOf(facts);

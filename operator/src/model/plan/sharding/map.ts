@@ -39,7 +39,7 @@ function planRejoin({ facts, sharding }: Parent): MapAction | null {
   const clusters = [facts.cluster, ...candidates.map(({ cluster }) => cluster)];
   const hasForgottenShards = map === null && reported?.confirmed === true;
   const recovered = clusters.flatMap((cluster, number) => {
-    // Detect a recovery by the volume generation, which survives recreating the KVCluster.
+    // Detect recovered shards by their volume generation, which outlives a recreated KVCluster.
     const { volumeGeneration = 1, clusterId } = cluster?.status ?? {};
     const known = reported?.shards[number]?.clusterId ?? clusterId;
     return volumeGeneration > 1 && (known !== clusterId || hasForgottenShards) ? number : [];

@@ -1,4 +1,4 @@
-/** What the parent of a sharded store does besides being shard 0. */
+/** Plans how shard 0's KVCluster (the parent) manages the other shards of its store. */
 import type { KubeAction, StoreAction } from "../action.ts";
 import type { Finding } from "../status/condition.ts";
 import type { ProgressingReason } from "../status/reasons.ts";
@@ -8,9 +8,9 @@ import { planMap } from "./map.ts";
 
 export interface ShardsPlan {
   readonly actions: readonly KubeAction[];
-  /** At most one request to change the shard map. Sent only if shard 0 has no other action. */
+  /** At most one request to change the shard map. It waits while shard 0 has other work. */
   readonly requests: readonly StoreAction[];
-  /** The progress of the other shards, or null if all match their spec. */
+  /** What the shards other than 0 are still working on, or null if all match their spec. */
   readonly progress: Finding<ProgressingReason> | null;
 }
 

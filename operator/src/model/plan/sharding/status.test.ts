@@ -9,7 +9,7 @@ import type { Plan } from "../action.ts";
 import { DRY_RUN_WINDOW_MS } from "../limits.ts";
 import { plan } from "../plan.ts";
 
-/** @param subjects the clients that each node reports */
+/** Plans a sharding dry run. @param subjects for each node, the clients that it would reject */
 function dryRun(subjects: string[][], before?: Plan, { now = NOW, prefixes = ["a/"] } = {}): Plan {
   const sharding = { shards: 1, prefixes, balance: true, retainSeconds: 10 };
   const observed = observe({ spec: { sharding }, ...(before && { status: before.status }) });
@@ -27,7 +27,7 @@ function clientsIn({ status }: Plan): readonly string[] | undefined {
   return status.sharding?.dryRun?.clients.map(({ subject }) => subject);
 }
 
-test("a sharding dry run lists each client once across all nodes, and warns once", () => {
+test("the status lists each client whose requests sharding would reject once across all nodes, with one warning Event", () => {
   const warns = ({ statusEvents }: Plan): boolean =>
     statusEvents.some(({ reason }) => reason === "CrossPartitionRequests");
   const first = dryRun([["cart"], ["cart"], ["mail"]]);
@@ -39,7 +39,7 @@ test("a sharding dry run lists each client once across all nodes, and warns once
   assert.equal(clientsIn(dryRun([many], first))?.length, DRY_RUN_CLIENTS_MAX);
 });
 
-test("a sharding dry run remembers clients for a week, or until the prefixes change", () => {
+test("the status lists clients whose requests sharding would reject for a week, or until the partition prefixes change", () => {
   const first = dryRun([["cart"]]);
   assert.deepEqual(clientsIn(dryRun([], first, { now: NOW + DRY_RUN_WINDOW_MS - 1 })), ["cart"]);
   assert.deepEqual(clientsIn(dryRun([], first, { now: NOW + DRY_RUN_WINDOW_MS })), []);

@@ -76,7 +76,7 @@ function moveOf(move: NonNullable<ShardsResponse["move"]>): NonNullable<Sharding
   return { from, to, phase, percent, summary };
 }
 
-/** Returns the dry run's status. It accumulates clients, because nodes forget them at a restart. */
+/** Returns the status of a sharding dry run. Reported clients are kept across node restarts. */
 function dryRunOf(
   { cluster, instances, now }: Facts,
   map: ShardsResponse,
@@ -94,7 +94,7 @@ function dryRunOf(
   const seen = [...(before && isComparable(before) ? before.clients : []), ...reported]
     .map(({ subject, issuer, partitions, lastSeen }) => {
       const atMs = Math.floor((parseTime(lastSeen) ?? now) / MINUTE_MS) * MINUTE_MS;
-      // The API server replaces a lone surrogate, which would make the name look like a new client.
+      // Fix invalid Unicode as the API server would, or a stored name would look like a new client.
       const names = { subject: subject.toWellFormed(), issuer: issuer.toWellFormed() };
       return { ...names, partitions: partitions.slice(0, 512).toWellFormed(), atMs };
     })

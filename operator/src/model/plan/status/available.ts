@@ -73,7 +73,7 @@ export function isBeyondRepair({ reason }: Availability): boolean {
   return reason === "RecoveryRequired" || reason === "DataLost";
 }
 
-/** Whether a majority of the voters runs, and the operator still knows no leader. */
+/** Whether the operator knows of no leader, although a majority of the voters is running. */
 export function isLeaderless({ leaderView, members, quorum }: Facts): boolean {
   const runs = ({ takesPart, instance }: MemberFact): boolean =>
     takesPart ||

@@ -25,7 +25,7 @@ export interface DegradedSources {
   readonly children: ChildrenPlan;
 }
 
-/** @param problems those whose grace period is over, most severe first */
+/** Builds the Degraded condition from lasting problems, which are sorted most severe first. */
 export function findDegraded(problems: readonly Problem[]): Finding<DegradedReason> {
   const [first] = problems;
   if (first === undefined) {
@@ -126,7 +126,7 @@ function findSickMembers(facts: Facts): readonly Problem[] {
   });
 }
 
-/** Finds pods that can't be created. Only Events show the reason, and those can be dropped. */
+/** Reports pods that can't be created, with the reason if a Kubernetes Event still shows it. */
 function findRejected({ rejectedPods, now }: Facts): readonly Problem[] {
   return rejectedPods
     .filter(({ since }) => now - since > DEGRADED_AFTER_MS)
@@ -179,7 +179,7 @@ function findPodProblem(facts: Facts, instance: Instance): Problem | null {
     const text = `${message}${why}, although the Service sends clients to it`;
     return { reason: "MemberUnhealthy", message: text, grace, ...stall };
   }
-  // Allow time for a restart. A node in contact with the leader is catching up, so it isn't down.
+  // Report a member as down only after time for a restart, and not while the leader reaches it.
   const isLasting = facts.now - pod.readySince > DEGRADED_AFTER_MS;
   const isSilent = state === "unreachable" || state === "starting";
   const isDown = isLasting && (member?.isVoter === true ? !member.isHealthy : isSilent);

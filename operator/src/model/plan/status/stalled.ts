@@ -19,7 +19,7 @@ export interface Obstacle {
   readonly reason: StalledReason;
   readonly message: string;
   readonly stallsAfterMs: number;
-  /** Identifies the operator's current actions. A change of actions counts as progress. */
+  /** Identifies the operator's planned actions. If they change, the cluster isn't stalled. */
   readonly attempt?: string;
 }
 
@@ -31,7 +31,7 @@ export interface Stall {
 
 interface StallHistory extends History {
   readonly live: KVClusterStatus;
-  /** The generation of the spec. */
+  /** The KVCluster's `metadata.generation`, which rises with each change of the spec. */
   readonly generation: number;
 }
 
@@ -76,8 +76,8 @@ export function findObstacles(
 }
 
 /**
- * Reports a repeated action as an obstacle. An action that keeps failing with a transient error, or
- * succeeds without an effect, isn't progress and keeps every later step from running.
+ * Describes an action that keeps being repeated, for the Stalled condition. If it keeps failing or
+ * has no effect, it isn't progress and keeps every later planner step from running.
  */
 function toRepetition({ reason, message, actions }: NonNullable<StepsOutcome["act"]>): Obstacle {
   const ms = stallsAfterMs.repeated;

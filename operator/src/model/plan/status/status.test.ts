@@ -140,7 +140,7 @@ const ofFeatures = {
   degraded: ["ShardDegraded", "ReshardingBlocked", "StandbyBehind", "Replaced", "Demoted"],
 };
 
-test("each reason of the condition Available is reported in its scenario", () => {
+test("every reason of the Available condition has a test scenario that produces it", () => {
   assert.deepEqual(
     [...Object.keys(available), ...ofFeatures.available, RECOVERING].sort(),
     [...conditionReasons.Available].sort(),
@@ -273,7 +273,7 @@ test("an unbound claim counts as lost a minute after it is seen, however old it 
   assert.deepEqual(reasons, ["QuorumLost", "QuorumLost", "RecoveryRequired"]);
 });
 
-test("a grace period survives an operator restart, and a clock that was ahead doesn't extend it", () => {
+test("an unready pod is reported as failing after 60 s, even across operator restarts or a clock that was ahead", () => {
   const scene = { podChanges: { 2: notReady } };
   const statusAt = (now: number, status: KVClusterStatus): KVClusterStatus =>
     planner({ ...observe({ ...scene, status }), now }, defaults).status;
@@ -283,7 +283,7 @@ test("a grace period survives an operator restart, and a clock that was ahead do
   assert.equal(statusAt(NOW + 60_000, first).conditions?.[2]?.reason, "PodFailing");
 });
 
-test("an action that is repeated without effect stalls the cluster, and a new one doesn't", () => {
+test("the cluster is reported as Stalled if the operator repeats the same action for ten minutes without effect", () => {
   // A finalizer keeps the removed member's pod, so every pass deletes it again.
   const stuck = (uid: string): Scene => ({
     voters: [0, 1],
@@ -303,7 +303,7 @@ test("an action that is repeated without effect stalls the cluster, and a new on
   assert.equal(stalledOf(statusAt(NOW + 601_000, stuck("b"), stalled)), "False AsExpected");
 });
 
-test("a recreated KVCluster inherits the state of its own store only", () => {
+test("a recreated KVCluster inherits the status that is saved on its volume claims only if the cluster ID matches", () => {
   const saved = { image: "kv:0", recoveredFrom: "older", replacements: ["2026-01-01T23:00:00Z"] };
   const statusAfter = (status: KVClusterStatus, scene: Scene, clusterId?: string) => {
     const claim = clusterId === undefined ? {} : { savedStatus: { ...saved, clusterId } };
@@ -317,7 +317,7 @@ test("a recreated KVCluster inherits the state of its own store only", () => {
   const starting = statusAfter({}, { nodes: all("starting") }, "earlier");
   assert.deepEqual(inheritedBy(statusAfter(starting, {}, CLUSTER_ID)), saved);
   assert.deepEqual(inheritedBy(statusAfter(starting, {}, "earlier")), nothing);
-  // The user has removed the annotation to start with an empty store.
+  // With blank nodes, the user has chosen an empty store, so the old recovery status is dropped.
   assert.equal(statusAfter(starting, { nodes: all("blank") }).recoveredFrom, undefined);
 });
 

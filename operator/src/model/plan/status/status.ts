@@ -157,7 +157,7 @@ function toMemberStatus({ cluster }: Facts, member: MemberFact): MemberStatus {
   };
 }
 
-/** Records since when a member is missing. Cleared without a quorum, to give it time to return. */
+/** Returns a member's `missing` status. It's reset during a quorum loss, to delay replacement. */
 function toMissing(
   facts: Facts,
   member: MemberFact,

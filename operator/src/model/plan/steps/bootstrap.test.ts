@@ -19,14 +19,14 @@ test("a node that doesn't report being blank prevents the bootstrap, and is name
   assert.equal(absent, "wait Bootstrapping: waiting: pod demo-2 does not exist yet");
 });
 
-test("an existing store is never bootstrapped again, whichever evidence of it the operator has", () => {
+test("a store isn't bootstrapped if the status has a cluster ID or members, or if any node already has data", () => {
   assert.equal(runStep(bootstrap, { nodes: blank, status: { clusterId: CLUSTER_ID } }), null);
   assert.equal(runStep(bootstrap, { nodes: { 0: "blank", 1: "blank" }, status: {} }), null);
   const members = [{ name: "demo-0", nodeId: 1, role: "voter", health: "unknown" }] as const;
   assert.match(String(runStep(bootstrap, { nodes: blank, status: { members } })), /^blocked/);
 });
 
-test("a leftover claim of a higher ordinal delays the bootstrap until its node responds", () => {
+test("a leftover volume claim beyond spec.replicas delays the bootstrap until a node on that volume has responded", () => {
   const reported = runStep(bootstrap, { status: {}, nodes: blank, claims: 5 });
   assert.match(String(reported), /demo-3 does not exist yet; pod demo-4 does not exist yet/);
 });
@@ -36,7 +36,7 @@ test("nodes of two clusters forbid the bootstrap", () => {
   assert.equal(runStep(bootstrap, { status: {}, nodes: { 2: "blank" }, clusterIds }), null);
 });
 
-test("a claim that is being deleted forbids the bootstrap", () => {
+test("the cluster isn't bootstrapped while one of its volume claims is being deleted", () => {
   for (const deleted of [{ isDeleting: true }, { hasDeletedOwner: true }]) {
     const reported = runStep(bootstrap, { status: {}, nodes: blank, claimChanges: { 1: deleted } });
     assert.match(String(reported), /the claim of demo-1 is being deleted/);

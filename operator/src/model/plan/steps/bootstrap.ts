@@ -59,7 +59,7 @@ export const bootstrap: Step = (facts) => {
   };
 };
 
-/** Returns advice on restoring a backup, for a new KVCluster that can't use its old claims. */
+/** Returns advice on restoring a backup, for a recreated KVCluster with unusable volumes. */
 function restoreClaims({ cluster }: Facts): string {
   if (cluster.spec.backup === undefined) return "restore a backup";
   return (

@@ -23,7 +23,7 @@ function extraClaimOf(clusterId: string): Scene {
   };
 }
 
-test("a storage class change recreates the cluster's unused claim, but keeps an earlier cluster's", () => {
+test("a storage class change recreates an unused volume claim, unless it holds an earlier cluster's data", () => {
   assert.deepEqual(runStep(moveVolumes, extraClaimOf(CLUSTER_ID)), [
     "deleteClaim data-demo-3",
     "deletePod demo-3",

@@ -1,7 +1,7 @@
 /**
  * Moves members to `spec.storage.storageClassName` by replacing them one at a time, the leader
- * last. A voter is removed only while all others are caught up, including the extra member on the
- * new class (storage-move.ts). The steps for removed nodes and scaling then add its node again.
+ * last. A voter is removed only while all others are caught up, including a temporary extra member
+ * on the new class (storage-move.ts). Other planner steps then add its node again.
  */
 import { requestedClassOf } from "../../desired/stateful-set.ts";
 import { membersMax } from "../../desired/tls.ts";
@@ -49,20 +49,20 @@ export const moveVolumes: Step = (facts) => {
   return discarded === undefined ? moveNext(facts, task) : discard(facts, discarded, task);
 };
 
-/** Whether a node that isn't a member yet has an expendable claim of an old storage class. */
+/** Whether a node that hasn't joined has an unused volume claim of an old storage class. */
 function hasUnusedClaim(facts: Facts, instance: Instance): boolean {
   const { claim, pod, state, ordinal, name } = instance;
   if (claim === null || claim.isDeleting || !hasFormerClass(facts.cluster, claim)) return false;
   if (!isWanted(facts, ordinal) || memberAt(facts, instance) !== null) return false;
   if (claim.phase === "Pending" || state === "blank") return true;
   if (state !== "unreachable" || pod === null) return false;
-  // A retained or prepared claim may hold another cluster's data, which the operator never deletes.
+  // Never delete a claim that holds another cluster's data, as a retained or prepared one may.
   if (foreignClusterOf(facts, instance) !== null) return false;
   const isOurs = claim.requestedClass !== undefined || replacingOf(facts).includes(name);
   return isOurs && isStuck(pod, facts.now);
 }
 
-/** Reports unbound claims. The operator deletes none unless a leader confirms that it's unused. */
+/** Reports unbound volume claims, which the operator keeps until a leader says they're unused. */
 function explainUnboundClaims({ cluster }: Facts, unused: readonly Instance[]): StepResult | null {
   const unbound = unused.filter(({ claim }) => claim?.phase === "Pending");
   if (unbound.length === 0) return null;
@@ -124,8 +124,8 @@ function moveNext(facts: Facts, task: string): StepResult {
 }
 
 /**
- * Reports whether a member's move waits for a rolling update, which tests new pods without risking
- * data. A member that is down would block the update, so it moves once another one is updated.
+ * Reports whether a member's move to a new storage class must wait for a rolling update, which is
+ * less risky. An unhealthy member would block the update, so it waits only for one updated pod.
  */
 function isAwaitingUpdate(facts: Facts, next: MemberFact): boolean {
   if (facts.updateRevision === null) return true;
@@ -136,8 +136,8 @@ function isAwaitingUpdate(facts: Facts, next: MemberFact): boolean {
 }
 
 /**
- * Ranks members for the move, lowest first. After a second class change, the extra member tests the
- * new class first. A member that is down moves early, because a new volume may fix it.
+ * Ranks members for moving to a new storage class, lowest first. The temporary extra member
+ * precedes healthy voters, to test the class. A down member goes early: a new volume may fix it.
  */
 function moveOrderOf({ members, storageMove }: Facts, member: MemberFact): number {
   const hasMoved = ({ name, isVoter, isHealthy }: MemberFact): boolean =>

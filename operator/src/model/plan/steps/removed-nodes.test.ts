@@ -14,13 +14,13 @@ test("a node that is no longer a member has its claim deleted, then its pod", ()
   assert.deepEqual(runStep(removedNodes, { ...scene, ids: { 2: 7 } }), both);
 });
 
-test("a member keeps its claim, whatever its node reports", () => {
+test("a current member's volume claim isn't deleted, even if its node is unreachable or reports being removed or corrupt", () => {
   for (const one of ["removed", "corrupt", "unreachable"] as const) {
     assert.equal(runStep(removedNodes, { nodes: { 2: one } }), null, one);
   }
 });
 
-test("no node's volume is deleted if the leader's member list is unknown or its ordinal exceeds spec.replicas", () => {
+test("a removed node's volume isn't reset while there is no leader, or if spec.replicas no longer includes that node", () => {
   const nodes = { 2: "removed" } as const;
   assert.equal(runStep(removedNodes, { voters: [0, 1], nodes, leader: null }), null);
   assert.equal(
@@ -83,7 +83,7 @@ test("a pod whose claim is being deleted is deleted too, so that no member joins
   assert.deepEqual(runStep(removedNodes, scene), ["deletePod demo-2"]);
 });
 
-test("a claim of an earlier cluster is kept if its node is corrupt or unreachable", () => {
+test("a volume claim with an earlier cluster's data isn't deleted, even if its node is corrupt or unreachable", () => {
   const podChanges = { 2: { isReady: false, isKubeletSilent: true } };
   const claimChanges = { 2: { savedStatus: { clusterId: "earlier" } } };
   for (const state of ["corrupt", "unreachable"] as const) {

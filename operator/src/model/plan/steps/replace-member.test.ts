@@ -60,7 +60,7 @@ test("a voter whose volume or machine is lost, corrupt or unreachable is replace
   }
 });
 
-test("a voter is not replaced for what a new volume can't fix, however long it lasts", () => {
+test("a voter is never replaced for problems that a new volume can't fix, such as a bad image or a missing Secret", () => {
   const pending = { isReady: false, isStarted: false, phase: "Pending" } as const;
   const pods: Readonly<Record<string, Partial<ObservedPod>>> = {
     "no room": { ...pending, nodeName: null, problem: "Unschedulable: Insufficient memory" },
@@ -160,7 +160,7 @@ test("pods that aren't members yet don't hold up a replacement", () => {
   }
 });
 
-test("an unreachable voter is replaced only if the other healthy voters are a majority of the full cluster", () => {
+test("an unreachable voter is replaced only if the other healthy voters are a majority of spec.replicas", () => {
   const known = { ...status, replacing: ["demo-3", "demo-4"] };
   const scene = { spec: { replicas: 5 }, status: known, voters: [0, 1, 2] } as const;
   const podChanges = { 2: silent };
@@ -186,7 +186,7 @@ test("replacements stop at the daily limit, and the status reports when they res
   assert.equal(runStep(replaceMember, { ...scene, status: old })?.length, 1);
 });
 
-test("a voter that was removed since the last status update counts toward the daily replacement limit", () => {
+test("a voter's removal counts toward the daily limit on replacements even before the status records it", () => {
   const member = { name: "demo-2", nodeId: 9, role: "voter", health: "healthy" } as const;
   const replacements = [NOW - 10_000, NOW - 20_000].map(formatTime);
   const members = [member, ...(status.members ?? [])];

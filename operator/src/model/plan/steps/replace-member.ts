@@ -161,13 +161,13 @@ function whyDiscarded(facts: Facts, instance: Instance): string | null {
   if (state === "removed") {
     return nodeId === null ? "it was removed" : `node ${nodeId} was removed`;
   }
-  // The operator never deletes another cluster's data.
+  // Don't wipe a node with another cluster's data, unless its claim is already being deleted.
   if (foreignClusterOf(facts, instance) !== null && claim?.isDeleting !== true) return null;
   if (state === "corrupt") return "its data is corrupt";
-  // Finish a claim's deletion that a user or an interrupted reconcile began, so no member uses it.
+  // Finish deleting a volume claim whose deletion has begun, so that no new member uses it.
   if (claim?.isDeleting === true) return "its claim is being deleted";
   if (hasOversizedClaim(facts, instance)) return "its unbound claim is larger than the spec";
-  // Keep an unbound claim, since it holds no data that keeps the node from joining.
+  // Don't replace an unbound claim: it has no data, so it can't be why the node doesn't join.
   if (claim === null || claim.phase === "Pending") return null;
   const why = whyUnreachable(facts, instance);
   return why === null || !isLasting(facts, instance) ? null : why;

@@ -74,8 +74,8 @@ export function inRestartOrder(facts: Facts, members: readonly MemberFact[]): Me
 }
 
 /**
- * The member that has to recover before `next` restarts. Returns null if there is none.
- * @param outdated members that will restart too
+ * Returns the member whose recovery the restart of `next` must wait for, or null if none.
+ * @param outdated members that the rolling update will restart too
  */
 export function findAwaited(
   facts: Facts,
@@ -88,7 +88,7 @@ export function findAwaited(
   if (isSound(next) && !isUseless) return unsteady[0] ?? null;
   const reliable = others.filter((member) => member.isVoter && isReliable(member)).length;
   const keepsQuorum = !next.isVoter || reliable >= facts.quorum.needed;
-  // If no pod serves clients, restart without waiting for voters that have long been down.
+  // If no pod serves clients, restart pods without waiting for voters that have long been down.
   const isOutage = isUseless && !facts.instances.some(isEndpoint);
   const isExcused = (member: MemberFact): boolean => {
     if (isSound(member)) return isUseless || outdated.includes(member);
@@ -98,7 +98,7 @@ export function findAwaited(
   return unsteady.find((member) => !isExcused(member)) ?? null;
 }
 
-/** Detects a lagging learner. It has no vote, and the outdated leader may be what slows it down. */
+/** Whether a learner has been unready for so long that a rolling update shouldn't wait for it. */
 function isSlowLearner(facts: Facts, { isVoter, takesPart, instance }: MemberFact): boolean {
   return !isVoter && takesPart && isUnreadyFor(facts, instance, ROLL_READY_WITHIN_MS);
 }
@@ -109,9 +109,9 @@ function isLongGone(facts: Facts, { instance }: MemberFact): boolean {
 }
 
 /**
- * Returns the member that a restart waits for when the operator has known no leader for a long
- * time. Either the store works but is unreachable, and readiness is the only evidence of a quorum,
- * or the voters can't elect a leader, and there is no quorum to lose.
+ * Returns the member that a pod restart must wait for, if the operator has long known no leader. In
+ * that case, either the store works but is unreachable, so only pod readiness shows a quorum, or
+ * the voters can't elect a leader, so a restart can't cost a quorum.
  */
 export function findAwaitedWithoutLeader(
   facts: Facts,

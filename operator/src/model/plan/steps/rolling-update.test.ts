@@ -21,7 +21,7 @@ test("followers are restarted one at a time, by descending ordinal, and the lead
   assert.equal(roll({}), null);
 });
 
-test("a node whose TLS key Secret was deleted is restarted, so that its certificate won't expire", () => {
+test("a pod that got its TLS private key from a since deleted Secret is restarted to load the new key", () => {
   const formerKeys = { from: 1_000, until: 2_000 };
   const valid = { notBefore: 0, notAfter: Number.MAX_SAFE_INTEGER, issuer: null, lacks: [] };
   const members = Array.from({ length: 9 }, (_, n) => ({ name: `demo-${n}`, ...valid }));
@@ -31,7 +31,7 @@ test("a node whose TLS key Secret was deleted is restarted, so that its certific
   const step = restarts({ createdAt: 1_000 });
   assert.match(JSON.stringify(step), /1 of 3 pods have a key from a deleted Secret; rest/);
   assert.equal(restarts({ createdAt: 2_000 }), null);
-  // A pod older than the deleted Secret isn't restarted: its peers would no longer trust it.
+  // A pod created before the deleted Secret existed isn't restarted: its peers would reject it.
   assert.equal(restarts({ createdAt: 999 }), null);
 });
 
@@ -74,7 +74,7 @@ test("a single node is restarted without a leadership transfer", () => {
   assert.deepEqual(runStep(rollingUpdate, scene), ["evictPod demo-0"]);
 });
 
-test("a pod is deleted instead of evicted if the disruption budget is 0 or used up by non-members", () => {
+test("a rolling update deletes a pod directly if the disruption budget is 0 or is used up by non-member pods", () => {
   const two = { spec: { replicas: 2 }, podChanges: { 1: old } } as const;
   const { replicas } = two.spec;
   assert.deepEqual(runStep(rollingUpdate, { ...two, statefulSet: { replicas: replicas + 1 } }), [

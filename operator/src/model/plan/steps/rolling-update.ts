@@ -41,7 +41,7 @@ export const rollingUpdate: Step = (facts) => {
   const [next] = inRestartOrder(facts, candidates);
   const awaited = next === undefined ? null : awaitedBy(facts, next, candidates);
   const failing = facts.instances.find((instance) => isFailedUpdate(facts, instance));
-  // Even if an updated pod is failing, restart a pod that serves no clients: it can't get worse.
+  // A failing updated pod stops the rollout, except for pods that serve no clients anyway.
   const mayCure = next !== undefined && awaited === null && isOutOfService(facts, next);
   if (failing !== undefined && !mayCure) return failure(failing, task);
   if (facts.startErrors.length > 0) return unstartable(facts, task);
@@ -82,7 +82,7 @@ function isToStay({ replicas }: Facts, { pod, ordinal }: Instance): boolean {
 function whyIndispensable(facts: Facts, member: MemberFact): string | null {
   const { name, isVoter, isHeard, instance } = member;
   const { quorum, spec } = facts;
-  // Allow the restart if there's no leader to add voters, or if the member is out of service.
+  // Don't wait for more voters if no leader could add them, or if the member is out of service.
   const isIdle = !isHeard && !isNodeReady(instance) && isOutOfService(facts, member);
   if (facts.leaderView === null || isIdle) return null;
   const others = quorum.voters - 1;
@@ -101,7 +101,7 @@ function describeAwaited({ instance, name, lag, isHealthy }: MemberFact): string
 function isFailedUpdate(facts: Facts, instance: Instance): boolean {
   const { pod } = instance;
   if (pod === null || isOutdated(facts, instance) || !isToStay(facts, instance)) return false;
-  // Only a member's pod can fail the update. A scale-up's new pod may just be unschedulable.
+  // Only a member's unready pod fails a rolling update. A scale-up's may just be unschedulable.
   if (memberAt(facts, instance) === null) return false;
   if (pod.isReady || instance.state === "blank") return false;
   if (instance.state === "joined") {
@@ -128,7 +128,7 @@ function unstartable({ startErrors }: Facts, task: string): StepResult {
 
 /** Reports whether the leader can transfer leadership. If not, its restart costs an election. */
 function canTransferLeadership({ cluster, now }: Facts, { instance }: MemberFact): boolean {
-  // A blocked audit log rejects the operator's requests, too.
+  // A node whose audit log is blocked would reject the operator's leadership transfer.
   if (isAuditBlocked(instance)) return false;
   const rejection = cluster.status?.rejections?.find(({ code }) => code === "LEADER_UNCHANGED");
   return now - (parseTime(rejection?.since ?? "") ?? now) <= ROLL_READY_WITHIN_MS;

@@ -38,7 +38,7 @@ export const scaleDown: Step = (facts) => {
   return retireMember(facts, next, { reason: "ScalingDown", task, isReplacement: false });
 };
 
-/** Returns the voters whose claims are being deleted, if removing a member makes them essential. */
+/** Returns voters whose claims are being deleted, if the quorum needs them after a removal. */
 function atRiskWithout({ members }: Facts, removed: MemberFact): readonly MemberFact[] {
   if (!removed.isVoter || !hasLastingData(removed)) return [];
   const rest = members.filter(({ nodeId }) => nodeId !== removed.nodeId);

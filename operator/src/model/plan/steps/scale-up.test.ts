@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { runStep } from "../../../../testing/model/steps.ts";
 import { scaleUp } from "./scale-up.ts";
 
-test("blank nodes at wanted ordinals are admitted one at a time, the lowest first", () => {
+test("a scale-up adds empty nodes as members one at a time, starting with the lowest pod ordinal", () => {
   const nodes = { 3: "blank", 4: "blank" } as const;
   const scene = { spec: { replicas: 5 }, voters: [0, 1, 2], nodes };
   assert.deepEqual(runStep(scaleUp, scene), ["addMember demo-3"]);
 });
 
-test("the next node is admitted before the previous one is promoted", () => {
+test("a scale-up adds the next node as a learner without waiting for the previous learner to become a voter", () => {
   const scene = { learners: [1], voters: [0], nodes: { 2: "blank" } } as const;
   assert.deepEqual(runStep(scaleUp, scene), ["addMember demo-2"]);
 });
@@ -27,7 +27,7 @@ test("a scale-up reports how far behind a learner is, and why it waits for a pod
   );
 });
 
-test("the reported progress of a learner under load stays the same from pass to pass", () => {
+test("the status message about a learner that is catching up doesn't change with small changes in its lag", () => {
   const reported = new Set(
     [120, 133, 260, 407, 902, 951].map((lag) =>
       runStep(scaleUp, { voters: [0, 1], learners: [2], lag: { 2: lag } }),

@@ -12,7 +12,7 @@ export type StepResult =
       readonly actions: readonly Action[];
       readonly events: readonly EventIntent[];
     }
-  /** The step can't act yet. Later steps may. */
+  /** This planner step has to wait, but the steps after it may still act. */
   | { readonly type: "wait"; readonly reason: ProgressingReason; readonly message: string }
   /** The planner step is blocked until a user intervenes or the cluster's state changes. */
   | {

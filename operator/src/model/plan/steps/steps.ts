@@ -40,8 +40,8 @@ export interface StepsOutcome {
 }
 
 /**
- * Holds back a step whose request the leader would reject because its audit log is blocked.
- * Retrying would starve the rolling update that fixes the log.
+ * Makes a planner step wait if the leader would reject its request because its audit log is
+ * blocked. Endless retries would keep the rolling update that fixes the log from running.
  */
 function unlessRejected(facts: Facts, result: StepResult | null): StepResult | null {
   if (result?.type !== "act" || !isAuditBlocked(leaderOf(facts)?.instance ?? null)) return result;

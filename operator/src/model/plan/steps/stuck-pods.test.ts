@@ -7,7 +7,7 @@ import { stuckPods } from "./stuck-pods.ts";
 const crashing = { revision: "old", isReady: false, problem: "CrashLoopBackOff" } as const;
 const nodes = { 1: "unreachable", 2: "unreachable" } as const;
 
-test("pods that crash at an old revision are replaced together, even without a quorum", () => {
+test("crashing pods with an outdated pod template are all replaced at once, even without a quorum", () => {
   const scene = { nodes, leader: null, podChanges: { 1: crashing, 2: crashing } };
   assert.deepEqual(runStep(stuckPods, scene), ["deletePod demo-1", "deletePod demo-2"]);
 });
@@ -31,7 +31,7 @@ test("a running voter doesn't count as stuck, however long it isn't ready", () =
   assert.equal(runStep(stuckPods, { leader: null, podChanges: { 2: crashing } }), null);
 });
 
-test("a node beside a crashing sidecar isn't stuck, even if the operator can't reach it", () => {
+test("a pod isn't replaced as stuck if only its sidecar crashes, even if the operator can't reach the node", () => {
   const podChanges = { 2: { ...crashing, isSidecarProblem: true } };
   assert.equal(runStep(stuckPods, { nodes, podChanges }), null);
 });
@@ -52,7 +52,7 @@ test("a running container that has never responded counts as stuck", () => {
   assert.equal(runStep(stuckPods, { ...scenes[0], podChanges: { 0: young } }), null);
 });
 
-test("stuck pods aren't replaced if a member also fails with the new revision", () => {
+test("crashing pods with the old pod template aren't replaced if a pod with the new template crashes too", () => {
   const podChanges = { 1: crashing, 2: { ...crashing, revision: "new" } };
   assert.match(
     String(runStep(stuckPods, { nodes, podChanges })),
@@ -60,7 +60,7 @@ test("stuck pods aren't replaced if a member also fails with the new revision", 
   );
 });
 
-test("a crashing pod is replaced without waiting for an updated pod that can't be scheduled", () => {
+test("a crashing pod with the old template is replaced even while a pod with the new template can't be scheduled", () => {
   const pending = {
     isReady: false,
     phase: "Pending",
@@ -80,7 +80,7 @@ test("pods downgraded to a version too old for their data get the newer image ba
   ]);
 });
 
-test("blank nodes of an old revision are replaced at once, since they have no data", () => {
+test("an unready pod with an outdated template is replaced at once if no node has any data yet", () => {
   const scene = { status: {}, nodes: { 0: "blank", 1: "blank", 2: "blank" } } as const;
   const podChanges = { 1: { revision: "old", isReady: false } };
   assert.deepEqual(runStep(stuckPods, { ...scene, podChanges }), ["deletePod demo-1"]);

@@ -53,8 +53,8 @@ function isIdle(facts: Facts, instance: Instance): boolean {
 }
 
 /**
- * Reports whether to replace an old pod although an updated pod is stuck. A pod that is too old for
- * its data never recovers. A crashing pod may hold resources that the new pod is waiting for.
+ * Reports whether to update an outdated pod although an updated one is stuck. That does no harm if
+ * its version can't read its data, or if it crashes while the stuck pods can't be scheduled.
  */
 function isBeyondHarm(facts: Facts, { pod, state }: Instance): boolean {
   if (state === "incompatible") return true;
