@@ -60,7 +60,7 @@ test("kv backup now repeats its request if a new leader doesn't know of it", asy
   );
 });
 
-test("kv backup status shows \"starting\" until a shard has listed its backups, then \"archiving\" or \"LAGGING\"", async () => {
+test('kv backup status shows "starting" until a shard has listed its backups, then "archiving" or "LAGGING"', async () => {
   const { out } = await run("backup status", [[{}, { isListed: false }, { lagMs: 400_000 }]]);
   assert.match(out, /^0 +archiving .*\n1 +starting +9 +9 +- .*\n2 +LAGGING /m);
 });

@@ -71,7 +71,7 @@ test("after cd, a deletion without a range doesn't delete the whole prefix", asy
   assert.match(err, /give either a key, or/);
 });
 
-test("after \"cd app\" in kv shell, the token command's --prefix is relative to app/", async () => {
+test('after "cd app" in kv shell, the token command\'s --prefix is relative to app/', async () => {
   const file = join(makeDirectory(), "secret");
   writeFileSync(file, "x".repeat(40));
   const stdin = "cd app\ntoken --prefix n --verbs read";

@@ -35,7 +35,7 @@ function reopen(disk: SimulatedDisk, random: () => number): TestStorage {
   }
 }
 
-describe("bootstrap across power cuts", () => {
+describe("creating a new cluster is atomic, even if the power fails", () => {
   it("a power cut during bootstrap leaves either a blank node or a complete member", () => {
     const found = new Set<string>();
     for (let operation = 1; operation <= 24; operation += 1) {

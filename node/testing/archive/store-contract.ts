@@ -55,7 +55,8 @@ const cases: Record<string, (store: ObjectStore) => Promise<void>> = {
 
 /** Registers the contract tests. @param nameCount more objects than fit in one listing page */
 export function testStoreContract(title: string, open: () => ObjectStore, nameCount: number): void {
-  for (const [name, run] of Object.entries(cases)) test(`the object store "${title}" meets the contract: ${name}`, () => run(open()));
+  for (const [name, run] of Object.entries(cases))
+    test(`the object store "${title}" meets the contract: ${name}`, () => run(open()));
   test(`${title}: a listing of several pages is complete`, async () => {
     const store = open();
     const all = Array.from({ length: nameCount }, (_, at) => `${1000 + at}${at % 2 ? "/" : "x"}`);

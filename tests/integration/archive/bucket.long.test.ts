@@ -97,19 +97,25 @@ scenario("a silent or dead bucket stops no write, and fills no disk", async (arc
   assert.deepEqual(await archive.dump(), { key: "after" });
 });
 
-scenario("turning off a failing continuous backup lets the node trim the Raft log entries that it kept for upload", async (archive) => {
-  archive.url = server.url("off");
-  const site = await archive.start({ settings: { log: SHORT_LOG } });
-  proxy.fault = "5xx";
-  await reports(site, /log ServiceUnavailable/);
-  const { lastIndex } = await site.logRange();
-  for (let count = 0; count < 100; count += 1) await site.client.put("key", "");
-  await site.until("the lag grows", ({ lagMs }) => lagMs > 2000);
-  assert.ok((await site.logRange()).firstIndex <= lastIndex);
-  await site.restart({ backup: { url: "" } });
-  await eventually("it's trimmed", async () => (await site.logRange()).firstIndex > lastIndex + 50);
-  await assert.rejects(site.client.admin.startFullBackup(), { code: "BACKUP_DISABLED" });
-});
+scenario(
+  "turning off a failing continuous backup lets the node trim the Raft log entries that it kept for upload",
+  async (archive) => {
+    archive.url = server.url("off");
+    const site = await archive.start({ settings: { log: SHORT_LOG } });
+    proxy.fault = "5xx";
+    await reports(site, /log ServiceUnavailable/);
+    const { lastIndex } = await site.logRange();
+    for (let count = 0; count < 100; count += 1) await site.client.put("key", "");
+    await site.until("the lag grows", ({ lagMs }) => lagMs > 2000);
+    assert.ok((await site.logRange()).firstIndex <= lastIndex);
+    await site.restart({ backup: { url: "" } });
+    await eventually(
+      "it's trimmed",
+      async () => (await site.logRange()).firstIndex > lastIndex + 50,
+    );
+    await assert.rejects(site.client.admin.startFullBackup(), { code: "BACKUP_DISABLED" });
+  },
+);
 
 scenario("in a rolling restart, each new leader resumes archiving at once", async (archive) => {
   // Make checkpoints rare, to show that a new leader doesn't wait for one.

@@ -28,26 +28,29 @@ scenario(
   },
 );
 
-scenario("a restore never mixes the writes of a volume and its clone, although both were backed up to one archive", async (archive) => {
-  const site = await archive.start();
-  const { dataDir } = site.node;
-  const common = await site.save("common");
-  await site.node.terminate();
-  cpSync(dataDir, `${dataDir}.clone`, { recursive: true });
-  // Stop archiving the log, so that only a full backup has the original volume's later writes.
-  await site.restart({ backup: { intervalMs: 3_600_000, checkpointMs: 3_600_000 } });
-  for (let count = 0; count < 30; count += 1) await site.client.put("original", "");
-  await site.fullBackup();
-  await wipe(site.node);
-  renameSync(`${dataDir}.clone`, dataDir);
-  await site.restart({ backup: { checkpointMs: 3_600_000 } });
-  await Promise.all(Array.from({ length: 60 }, () => site.client.put("clone", "")));
-  await site.save("last");
-  assert.deepEqual(await archive.dump(), { clone: "", common: "", last: "" });
-  assert.deepEqual(await archive.dump(common + 10), { common: "", original: "" });
-  await assert.rejects(archive.dump(common + 45), /ARCHIVE_GAP/);
-  assert.deepEqual(await archive.dump(common), { common: "" });
-});
+scenario(
+  "a restore never mixes the writes of a volume and its clone, although both were backed up to one archive",
+  async (archive) => {
+    const site = await archive.start();
+    const { dataDir } = site.node;
+    const common = await site.save("common");
+    await site.node.terminate();
+    cpSync(dataDir, `${dataDir}.clone`, { recursive: true });
+    // Stop archiving the log, so that only a full backup has the original volume's later writes.
+    await site.restart({ backup: { intervalMs: 3_600_000, checkpointMs: 3_600_000 } });
+    for (let count = 0; count < 30; count += 1) await site.client.put("original", "");
+    await site.fullBackup();
+    await wipe(site.node);
+    renameSync(`${dataDir}.clone`, dataDir);
+    await site.restart({ backup: { checkpointMs: 3_600_000 } });
+    await Promise.all(Array.from({ length: 60 }, () => site.client.put("clone", "")));
+    await site.save("last");
+    assert.deepEqual(await archive.dump(), { clone: "", common: "", last: "" });
+    assert.deepEqual(await archive.dump(common + 10), { common: "", original: "" });
+    await assert.rejects(archive.dump(common + 45), /ARCHIVE_GAP/);
+    assert.deepEqual(await archive.dump(common), { common: "" });
+  },
+);
 
 scenario(
   "if a new, empty cluster writes to an existing archive, a restore makes the user choose between the two",

@@ -8,27 +8,31 @@ import { readRing, writeSecretly } from "../harness/key-ring.test-kit.ts";
 import { kv } from "../local/launched.test-kit.ts";
 import { contentsOf, flipBit, loseAll, scenario } from "./archive.test-kit.ts";
 
-scenario("a revision in the middle of an encryption key rotation can be restored with the same key ring or a different one", async (archive) => {
-  const site = await archive.start();
-  for (let at = 0; at < 100; at += 1) await site.client.put(`large/${at}`, `${at}`.padEnd(250_000));
-  const expected = { ...(await contentsOf(site.client)), new: "" };
-  await site.rotate("key-2");
-  const [{ revision }] = await Promise.all([
-    site.client.put("new", ""),
-    site.client.put("new", ""),
-  ]);
-  await site.save("later");
-  // Restore first with the same key ring minus the old key, and then with another key ring.
-  const ring = readRing(site.node);
-  await site.node.kill();
-  writeSecretly(site.node.keyRing, { ...ring, keys: { "key-2": ring.keys["key-2"] } });
-  const point = ["--to", revision, "--timeline", (await archive.list())[0]?.timeline ?? ""];
-  for (let round = 0; round < 2; round += 1) {
-    await archive.restore(site, ...point);
-    assert.deepEqual(await contentsOf(site.client), expected);
-    await loseAll(site.node);
-  }
-});
+scenario(
+  "a revision in the middle of an encryption key rotation can be restored with the same key ring or a different one",
+  async (archive) => {
+    const site = await archive.start();
+    for (let at = 0; at < 100; at += 1)
+      await site.client.put(`large/${at}`, `${at}`.padEnd(250_000));
+    const expected = { ...(await contentsOf(site.client)), new: "" };
+    await site.rotate("key-2");
+    const [{ revision }] = await Promise.all([
+      site.client.put("new", ""),
+      site.client.put("new", ""),
+    ]);
+    await site.save("later");
+    // Restore first with the same key ring minus the old key, and then with another key ring.
+    const ring = readRing(site.node);
+    await site.node.kill();
+    writeSecretly(site.node.keyRing, { ...ring, keys: { "key-2": ring.keys["key-2"] } });
+    const point = ["--to", revision, "--timeline", (await archive.list())[0]?.timeline ?? ""];
+    for (let round = 0; round < 2; round += 1) {
+      await archive.restore(site, ...point);
+      assert.deepEqual(await contentsOf(site.client), expected);
+      await loseAll(site.node);
+    }
+  },
+);
 
 scenario(
   "a wrong encryption key with the right ID is reported as a missing key, not as archive damage",
@@ -50,18 +54,21 @@ scenario(
   },
 );
 
-scenario("a full backup repairs the archive's damaged copy of an encryption key", async (archive) => {
-  const site = await archive.start();
-  flipBit(archive.files("*/keys/*")[0]);
-  await assert.rejects(archive.run("plan"), /ARCHIVE_KEY_MISSING/);
-  await site.fullBackup();
-  await site.rotate("key-2");
-  await site.save("key");
-  assert.deepEqual(await archive.dump(), { key: "" });
-  await site.node.kill();
-  for (const path of archive.files("*/keys/key-2*")) rmSync(path);
-  await assert.rejects(archive.run("plan"), /ARCHIVE_KEY_MISSING.*key-2/);
-});
+scenario(
+  "a full backup repairs the archive's damaged copy of an encryption key",
+  async (archive) => {
+    const site = await archive.start();
+    flipBit(archive.files("*/keys/*")[0]);
+    await assert.rejects(archive.run("plan"), /ARCHIVE_KEY_MISSING/);
+    await site.fullBackup();
+    await site.rotate("key-2");
+    await site.save("key");
+    assert.deepEqual(await archive.dump(), { key: "" });
+    await site.node.kill();
+    for (const path of archive.files("*/keys/key-2*")) rmSync(path);
+    await assert.rejects(archive.run("plan"), /ARCHIVE_KEY_MISSING.*key-2/);
+  },
+);
 
 scenario(
   "an external key service is enough to recover the archive's encryption keys, even if it starts late",
@@ -89,31 +96,37 @@ scenario(
   },
 );
 
-scenario("after a leaked recovery key is replaced with a post-quantum one, it can't decrypt newer backups", async (archive) => {
-  const site = await archive.start();
-  const revision = await site.save("before");
-  await site.save("before", "changed");
-  const [leaked, next] = [archive.recoveryKey, `${archive.recoveryKey}.next`];
-  await generateRecoveryKey(next, true);
-  const env = { KV_ENDPOINTS: site.node.clientAddress, KV_TOKEN: await site.cluster.adminToken() };
-  const words = [
-    "backup",
-    "replace-key",
-    next,
-    "--leaked",
-    leaked,
-    "--key-ring",
-    site.node.keyRing,
-  ];
-  const { code, stderr } = await kv(words, { env });
-  assert.equal(code, 0, String(stderr));
-  // The node's settings still name the leaked key.
-  await site.restart();
-  await site.save("after");
-  await site.fullBackup();
-  await assert.rejects(archive.dump(), /ARCHIVE_KEY_MISSING/);
-  assert.deepEqual(await archive.dump(revision), { before: "" });
-  archive.keyFlags = ["--recovery-key", next];
-  assert.deepEqual(await archive.dump(), { before: "changed", after: "" });
-  assert.deepEqual(await archive.dump(revision), { before: "" });
-});
+scenario(
+  "after a leaked recovery key is replaced with a post-quantum one, it can't decrypt newer backups",
+  async (archive) => {
+    const site = await archive.start();
+    const revision = await site.save("before");
+    await site.save("before", "changed");
+    const [leaked, next] = [archive.recoveryKey, `${archive.recoveryKey}.next`];
+    await generateRecoveryKey(next, true);
+    const env = {
+      KV_ENDPOINTS: site.node.clientAddress,
+      KV_TOKEN: await site.cluster.adminToken(),
+    };
+    const words = [
+      "backup",
+      "replace-key",
+      next,
+      "--leaked",
+      leaked,
+      "--key-ring",
+      site.node.keyRing,
+    ];
+    const { code, stderr } = await kv(words, { env });
+    assert.equal(code, 0, String(stderr));
+    // The node's settings still name the leaked key.
+    await site.restart();
+    await site.save("after");
+    await site.fullBackup();
+    await assert.rejects(archive.dump(), /ARCHIVE_KEY_MISSING/);
+    assert.deepEqual(await archive.dump(revision), { before: "" });
+    archive.keyFlags = ["--recovery-key", next];
+    assert.deepEqual(await archive.dump(), { before: "changed", after: "" });
+    assert.deepEqual(await archive.dump(revision), { before: "" });
+  },
+);

@@ -73,19 +73,22 @@ scenario(
   },
 );
 
-scenario("the large revision jump after a restore causes no extra full backup, and no scan of the skipped revisions", async (archive) => {
-  const site = await archive.start();
-  await archive.restore(site);
-  await archived(site.client);
-  const revision = await site.save("key");
-  assert.ok(revision > 2 ** 50);
-  const { periods, fullBackups } = await site.until("it reports", () => true);
-  assert.deepEqual([periods.length, fullBackups.length], [1, 1]);
-  assert.equal(archive.files("*/parts/*/*").length, 2);
-  const listed = await archive.run<Changes>("changes", "--from", 1);
-  assert.partialDeepStrictEqual(listed, { changes: [{ revision, puts: 1 }], omitted: 0 });
-  await assert.rejects(archive.dump(2 ** 40), /ARCHIVE_GAP.*in a gap/);
-});
+scenario(
+  "the large revision jump after a restore causes no extra full backup, and no scan of the skipped revisions",
+  async (archive) => {
+    const site = await archive.start();
+    await archive.restore(site);
+    await archived(site.client);
+    const revision = await site.save("key");
+    assert.ok(revision > 2 ** 50);
+    const { periods, fullBackups } = await site.until("it reports", () => true);
+    assert.deepEqual([periods.length, fullBackups.length], [1, 1]);
+    assert.equal(archive.files("*/parts/*/*").length, 2);
+    const listed = await archive.run<Changes>("changes", "--from", 1);
+    assert.partialDeepStrictEqual(listed, { changes: [{ revision, puts: 1 }], omitted: 0 });
+    await assert.rejects(archive.dump(2 ** 40), /ARCHIVE_GAP.*in a gap/);
+  },
+);
 
 scenario("a restore stops just before a huge range delete of large values", async (archive) => {
   const site = await archive.start();

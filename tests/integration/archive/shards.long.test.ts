@@ -76,58 +76,69 @@ async function startsWith(store: ShardedStore, expected: Contents): Promise<void
   assert.deepEqual(await eventually("it serves", () => contentsOf(store.via(0))), expected);
 }
 
-scenario("three shards are restored to one consistent revision, even one at which keys were moving between shards", async (archive) => {
-  const store = await startStore(archive);
-  const writes = await writeDuringMoves(store, [1, 2, 0]);
-  for (const node of store.nodes) await wipe(node);
-  const at = (revision: number) => contentsAfter(writes.filter((one) => one.revision <= revision));
-  assert.deepEqual(await archive.dump(), contentsAfter(writes));
-  assert.partialDeepStrictEqual(await archive.run("test"), { shards: 3, keys: writes.length + 1 });
-  const { changes } = await archive.run<{ changes: ArchivedChange[] }>("changes", "--limit", 9999);
-  assert.deepEqual(
-    changes.slice(1).map(({ revision, puts, deletes }) => [revision, puts, deletes]),
-    writes.map(({ revision }) => [revision, 1, 0]),
-  );
-  const onePerPhase = [...new Map(writes.map((one) => [one.phase, one])).values()];
-  for (const write of onePerPhase) {
-    assert.deepEqual(await archive.dump(write.revision), at(write.revision));
-    const earlier = writes.filter(({ time }) => time <= write.time);
-    assert.deepEqual(await archive.dump(write.time), contentsAfter(earlier));
-  }
-  const { revision } =
-    writes.findLast(({ phase }) => phase === "copying") ?? writes[9] ?? assert.fail();
-  const file = join(archive.directory, "store.kvsnap");
-  await archive.run("export", "--file", file, "--to", revision);
-  await assert.rejects(archive.run("export", "--file", file), /EEXIST/);
-  const plan = JSON.stringify(await archive.run("plan", "--to", revision));
-  const restore = (configFile = "") =>
-    archive.run("restore", "--plan", plan, ...membersOf(store), "--config", configFile);
-  const tool = [
-    programOf("node/src/bin/backup-tool.ts"),
-    "restore-snapshot",
-    file,
-    ...membersOf(store),
-  ];
-  tool.push("--restore-time", await moment());
-  for (const { configFile } of store.nodes)
-    await promisify(execFile)(process.execPath, [...tool, "--config", configFile], { env: {} });
-  await startsWith(store, at(revision));
+scenario(
+  "three shards are restored to one consistent revision, even one at which keys were moving between shards",
+  async (archive) => {
+    const store = await startStore(archive);
+    const writes = await writeDuringMoves(store, [1, 2, 0]);
+    for (const node of store.nodes) await wipe(node);
+    const at = (revision: number) =>
+      contentsAfter(writes.filter((one) => one.revision <= revision));
+    assert.deepEqual(await archive.dump(), contentsAfter(writes));
+    assert.partialDeepStrictEqual(await archive.run("test"), {
+      shards: 3,
+      keys: writes.length + 1,
+    });
+    const { changes } = await archive.run<{ changes: ArchivedChange[] }>(
+      "changes",
+      "--limit",
+      9999,
+    );
+    assert.deepEqual(
+      changes.slice(1).map(({ revision, puts, deletes }) => [revision, puts, deletes]),
+      writes.map(({ revision }) => [revision, 1, 0]),
+    );
+    const onePerPhase = [...new Map(writes.map((one) => [one.phase, one])).values()];
+    for (const write of onePerPhase) {
+      assert.deepEqual(await archive.dump(write.revision), at(write.revision));
+      const earlier = writes.filter(({ time }) => time <= write.time);
+      assert.deepEqual(await archive.dump(write.time), contentsAfter(earlier));
+    }
+    const { revision } =
+      writes.findLast(({ phase }) => phase === "copying") ?? writes[9] ?? assert.fail();
+    const file = join(archive.directory, "store.kvsnap");
+    await archive.run("export", "--file", file, "--to", revision);
+    await assert.rejects(archive.run("export", "--file", file), /EEXIST/);
+    const plan = JSON.stringify(await archive.run("plan", "--to", revision));
+    const restore = (configFile = "") =>
+      archive.run("restore", "--plan", plan, ...membersOf(store), "--config", configFile);
+    const tool = [
+      programOf("node/src/bin/backup-tool.ts"),
+      "restore-snapshot",
+      file,
+      ...membersOf(store),
+    ];
+    tool.push("--restore-time", await moment());
+    for (const { configFile } of store.nodes)
+      await promisify(execFile)(process.execPath, [...tool, "--config", configFile], { env: {} });
+    await startsWith(store, at(revision));
 
-  await loseAll(...store.nodes);
-  for (const { configFile } of store.nodes) await restore(configFile);
-  await startsWith(store, at(revision));
-  await store.settled();
-  await store.move("m/", 1);
-  const { timeline } = await archived(
-    store.client(),
-    (await store.client().put("m/new", "")).revision,
-  );
-  const expected = { ...at(revision), "m/new": "" };
-  assert.deepEqual(await archive.dump("latest", "--timeline", timeline), expected);
-  // A restore plan can't be used twice, because both restored stores would get the same IDs.
-  await loseAll(...store.nodes);
-  await assert.rejects(restore(store.nodes[1]?.configFile), /PLAN_REQUIRED.*already/);
-});
+    await loseAll(...store.nodes);
+    for (const { configFile } of store.nodes) await restore(configFile);
+    await startsWith(store, at(revision));
+    await store.settled();
+    await store.move("m/", 1);
+    const { timeline } = await archived(
+      store.client(),
+      (await store.client().put("m/new", "")).revision,
+    );
+    const expected = { ...at(revision), "m/new": "" };
+    assert.deepEqual(await archive.dump("latest", "--timeline", timeline), expected);
+    // A restore plan can't be used twice, because both restored stores would get the same IDs.
+    await loseAll(...store.nodes);
+    await assert.rejects(restore(store.nodes[1]?.configFile), /PLAN_REQUIRED.*already/);
+  },
+);
 
 scenario(
   "a three-shard standby takes over from a primary that is demoted while a key range moves between shards",

@@ -37,43 +37,51 @@ async function assertAccepted(site: Site, { key, match, tokens }: Issuer): Promi
   }
 }
 
-test("JWTs that Vault signs are accepted for every algorithm, even after many rotations of its signing key", DEADLINE, async (t) => {
-  const vault = fromCondaForge("vault=2.0.1", "vault");
-  await onSite(t, { users: {} }, async (site) => {
-    const address = `127.0.0.1:${await choosePort()}`;
-    const env = { VAULT_DEV_ROOT_TOKEN_ID: "root", VAULT_DEV_LISTEN_ADDRESS: address };
-    await site.start([vault, "server", "-dev"], { env }).prints(/Development mode should NOT/);
-    const call = async (path: string, body: object | null, token = "root") => {
-      const init = body === null ? {} : { method: "POST", body: JSON.stringify(body) };
-      const headers = { "x-vault-token": token };
-      const response = await fetch(`http://${address}/v1/${path}`, { ...init, headers });
-      const text = await response.text();
-      assert.ok(response.ok, `${path}: ${text}`);
-      return JSON.parse(text || "{}");
-    };
-    const policy = 'path "identity/oidc/token/*" { capabilities = ["read"] }';
-    await call("sys/policy/default", { policy });
-    await call("sys/auth/approle", { type: "approle" });
-    const role = { role_id: "shop", bind_secret_id: false, token_bound_cidrs: "127.0.0.1/32" };
-    await call("auth/approle/role/shop", role);
-    const { auth } = await call("auth/approle/login", { role_id: "shop" });
-    await call("identity/group", { name: "sre", member_entity_ids: [auth.entity_id] });
-    const template = '{"groups": {{identity.entity.groups.names}}}';
-    const tokens: string[] = [];
-    for (const algorithm of ["RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "EdDSA"]) {
-      await call(`identity/oidc/key/${algorithm}`, { algorithm, allowed_client_ids: ["kv"] });
-      await call(`identity/oidc/role/${algorithm}`, { key: algorithm, client_id: "kv", template });
-      for (let left = algorithm.startsWith("RS") ? 1 : 10; left > 0; left -= 1) {
-        const { data } = await call(`identity/oidc/token/${algorithm}`, null, auth.client_token);
-        tokens.push(data.token);
-        await call(`identity/oidc/key/${algorithm}/rotate`, {});
+test(
+  "JWTs that Vault signs are accepted for every algorithm, even after many rotations of its signing key",
+  DEADLINE,
+  async (t) => {
+    const vault = fromCondaForge("vault=2.0.1", "vault");
+    await onSite(t, { users: {} }, async (site) => {
+      const address = `127.0.0.1:${await choosePort()}`;
+      const env = { VAULT_DEV_ROOT_TOKEN_ID: "root", VAULT_DEV_LISTEN_ADDRESS: address };
+      await site.start([vault, "server", "-dev"], { env }).prints(/Development mode should NOT/);
+      const call = async (path: string, body: object | null, token = "root") => {
+        const init = body === null ? {} : { method: "POST", body: JSON.stringify(body) };
+        const headers = { "x-vault-token": token };
+        const response = await fetch(`http://${address}/v1/${path}`, { ...init, headers });
+        const text = await response.text();
+        assert.ok(response.ok, `${path}: ${text}`);
+        return JSON.parse(text || "{}");
+      };
+      const policy = 'path "identity/oidc/token/*" { capabilities = ["read"] }';
+      await call("sys/policy/default", { policy });
+      await call("sys/auth/approle", { type: "approle" });
+      const role = { role_id: "shop", bind_secret_id: false, token_bound_cidrs: "127.0.0.1/32" };
+      await call("auth/approle/role/shop", role);
+      const { auth } = await call("auth/approle/login", { role_id: "shop" });
+      await call("identity/group", { name: "sre", member_entity_ids: [auth.entity_id] });
+      const template = '{"groups": {{identity.entity.groups.names}}}';
+      const tokens: string[] = [];
+      for (const algorithm of ["RS256", "RS384", "RS512", "ES256", "ES384", "ES512", "EdDSA"]) {
+        await call(`identity/oidc/key/${algorithm}`, { algorithm, allowed_client_ids: ["kv"] });
+        await call(`identity/oidc/role/${algorithm}`, {
+          key: algorithm,
+          client_id: "kv",
+          template,
+        });
+        for (let left = algorithm.startsWith("RS") ? 1 : 10; left > 0; left -= 1) {
+          const { data } = await call(`identity/oidc/token/${algorithm}`, null, auth.client_token);
+          tokens.push(data.token);
+          await call(`identity/oidc/key/${algorithm}/rotate`, {});
+        }
       }
-    }
-    const discovered = await call("identity/oidc/.well-known/openid-configuration", null);
-    const key = { issuer: discovered.issuer, jwksUrl: discovered.jwks_uri };
-    await assertAccepted(site, { key, match: { groups: "sre" }, tokens });
-  });
-});
+      const discovered = await call("identity/oidc/.well-known/openid-configuration", null);
+      const key = { issuer: discovered.issuer, jwksUrl: discovered.jwks_uri };
+      await assertAccepted(site, { key, match: { groups: "sre" }, tokens });
+    });
+  },
+);
 
 test("a service account's token from a real API server works", DEADLINE, async (t) => {
   await onSite(t, { users: {} }, async (site) => {

@@ -22,7 +22,7 @@ export const PREFIX = "r/";
 /** The number of key prefixes in the workload. Each has ten keys. */
 export const PREFIXES = 12;
 export const KEYS_OF_PREFIX = 10;
-/** For setup and verification, when nothing is wrong but the machine may be busy. */
+/** The generous request timeout during setup and verification, when no fault is injected. */
 export const CALM_TIMEOUT_MS = 30_000;
 const REJECTED_PAUSE_MS = 150;
 /** The number of clients at each node, and on each other route to the store. */

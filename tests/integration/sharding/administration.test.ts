@@ -86,19 +86,22 @@ scenario("an admin change that doesn't name its shard is rejected", async () => 
   assert.match(await response.text(), /name one with \?shard=/);
 });
 
-scenario("a shard that is down is reported by the metrics, kv check, kv status and kv shards", async () => {
-  const home = store.shard(0).node("node-1");
-  const available = () => metric(home, 'kvcluster_shard_available{target="1",shard="0"}');
-  await eventually("shard 1 is up", async () => (await available()) === 1);
-  for (const node of store.shard(1).nodes) await node.kill();
-  await eventually("shard 1 is down", async () => (await available()) === 0);
-  const [check, status] = await Promise.all([kv("check"), kv("status")]);
-  assert.deepEqual([check.code, status.code], [1, 6]);
-  assert.match(check.out, /critical: Shard 1 is unavailable/);
-  assert.match(status.out, /shard 0, cluster.*shard 1 is unavailable/s);
-  assert.match(await output("shards"), /^1 +DOWN/m);
-  assert.equal(await output("shards which users/anna/x -o value"), "1\n");
-  await assert.rejects(store.via(0).get("users/anna/name"));
-  const labels = 'method="GET",route="/v1/kv/{key}",code="SHARD_UNAVAILABLE",shard="0"';
-  assert.equal(await metric(home, `kvcluster_http_requests_total{${labels}}`), 1);
-});
+scenario(
+  "a shard that is down is reported by the metrics, kv check, kv status and kv shards",
+  async () => {
+    const home = store.shard(0).node("node-1");
+    const available = () => metric(home, 'kvcluster_shard_available{target="1",shard="0"}');
+    await eventually("shard 1 is up", async () => (await available()) === 1);
+    for (const node of store.shard(1).nodes) await node.kill();
+    await eventually("shard 1 is down", async () => (await available()) === 0);
+    const [check, status] = await Promise.all([kv("check"), kv("status")]);
+    assert.deepEqual([check.code, status.code], [1, 6]);
+    assert.match(check.out, /critical: Shard 1 is unavailable/);
+    assert.match(status.out, /shard 0, cluster.*shard 1 is unavailable/s);
+    assert.match(await output("shards"), /^1 +DOWN/m);
+    assert.equal(await output("shards which users/anna/x -o value"), "1\n");
+    await assert.rejects(store.via(0).get("users/anna/name"));
+    const labels = 'method="GET",route="/v1/kv/{key}",code="SHARD_UNAVAILABLE",shard="0"';
+    assert.equal(await metric(home, `kvcluster_http_requests_total{${labels}}`), 1);
+  },
+);

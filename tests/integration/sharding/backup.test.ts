@@ -209,12 +209,15 @@ scenario(
   },
 );
 
-scenario("a store that has shrunk back to one shard is backed up and restored like an unsharded store", async () => {
-  await store.configure(1);
-  await assert.rejects(backUp(1), { code: "NOT_BOOTSTRAPPED" });
-  await writeFile(file, (await backUp(0)).bytes);
-  await restore(1);
-  assert.deepEqual(await listKeys(), saved);
-  const { shards } = await store.via(0).admin.shards();
-  assert.partialDeepStrictEqual(shards, [await store.addressOf(0)]);
-});
+scenario(
+  "a store that has shrunk back to one shard is backed up and restored like an unsharded store",
+  async () => {
+    await store.configure(1);
+    await assert.rejects(backUp(1), { code: "NOT_BOOTSTRAPPED" });
+    await writeFile(file, (await backUp(0)).bytes);
+    await restore(1);
+    assert.deepEqual(await listKeys(), saved);
+    const { shards } = await store.via(0).admin.shards();
+    assert.partialDeepStrictEqual(shards, [await store.addressOf(0)]);
+  },
+);

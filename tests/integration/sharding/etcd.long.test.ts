@@ -110,7 +110,7 @@ scenario(
 );
 
 scenario(
-  "reading key \"c\" returns a revision no lower than that of earlier writes to \"c/k\" on another shard",
+  'reading key "c" returns a revision no lower than that of earlier writes to "c/k" on another shard',
   async () => {
     for (const via of SHARDS) {
       using client = gateway(via);
@@ -140,32 +140,35 @@ scenario("Txn and DeleteRange over two partitions are InvalidArgument", async ()
   assert.equal((await client.call("kv/txn", { success: [write] })).succeeded, true);
 });
 
-scenario("a contended lock has one holder at a time while its keys move between shards", async () => {
-  const tokens: bigint[] = [];
-  let isMoving = true;
-  const contend = async (via: number): Promise<void> => {
-    using client = grpc(via);
-    const request = { name: Buffer.from("l"), lease: await grant(), value: Buffer.alloc(0) };
-    while (isMoving) {
-      const { leader = assert.fail() } = await client.call("Campaign", request);
-      assert.ok(leader.rev > (tokens.at(-1) ?? 0n));
-      tokens.push(leader.rev);
-      assert.equal((await client.call("Leader", request)).kv?.createRevision, leader.rev);
-      assert.equal(tokens.at(-1), leader.rev);
-      await client.call("Resign", { leader });
-    }
-  };
-  const move = async (): Promise<void> => {
-    for (const shard of [1, 2, 0]) {
-      await store.move("l/", shard);
-      await eventually("the lock is taken there", () => Number(tokens.at(-1)) % 16 === shard);
-    }
-  };
-  const moving = move().finally(() => {
-    isMoving = false;
-  });
-  await Promise.all([moving, ...[...SHARDS, ...SHARDS].map(contend)]);
-});
+scenario(
+  "a contended lock has one holder at a time while its keys move between shards",
+  async () => {
+    const tokens: bigint[] = [];
+    let isMoving = true;
+    const contend = async (via: number): Promise<void> => {
+      using client = grpc(via);
+      const request = { name: Buffer.from("l"), lease: await grant(), value: Buffer.alloc(0) };
+      while (isMoving) {
+        const { leader = assert.fail() } = await client.call("Campaign", request);
+        assert.ok(leader.rev > (tokens.at(-1) ?? 0n));
+        tokens.push(leader.rev);
+        assert.equal((await client.call("Leader", request)).kv?.createRevision, leader.rev);
+        assert.equal(tokens.at(-1), leader.rev);
+        await client.call("Resign", { leader });
+      }
+    };
+    const move = async (): Promise<void> => {
+      for (const shard of [1, 2, 0]) {
+        await store.move("l/", shard);
+        await eventually("the lock is taken there", () => Number(tokens.at(-1)) % 16 === shard);
+      }
+    };
+    const moving = move().finally(() => {
+      isMoving = false;
+    });
+    await Promise.all([moving, ...[...SHARDS, ...SHARDS].map(contend)]);
+  },
+);
 
 scenario("a shard that is down stalls only its own watches on a stream", async () => {
   using client = grpc(1);

@@ -40,37 +40,47 @@ async function http(shard: number, path: string, init: RequestInit = {}): Promis
   return await fetch(`${address}${path}`, { ...init, headers: { ...init.headers, authorization } });
 }
 
-scenario("a node of any shard serves any key, and a write's revision modulo 16 is the number of the key's shard", async () => {
-  for (const via of SHARDS) {
-    for (const [owner, key] of ["a/1", "b/1", "c/1"].entries()) {
-      assert.equal((await store.via(via).put(key, `${via}`)).revision % 16, owner);
-      for (const other of SHARDS) assert.equal((await store.via(other).get(key))?.text(), `${via}`);
+scenario(
+  "a node of any shard serves any key, and a write's revision modulo 16 is the number of the key's shard",
+  async () => {
+    for (const via of SHARDS) {
+      for (const [owner, key] of ["a/1", "b/1", "c/1"].entries()) {
+        assert.equal((await store.via(via).put(key, `${via}`)).revision % 16, owner);
+        for (const other of SHARDS)
+          assert.equal((await store.via(other).get(key))?.text(), `${via}`);
+      }
     }
-  }
-});
+  },
+);
 
-scenario("a paginated list across shards reads one consistent revision, and supports counts and delimiters", async () => {
-  const pages = store.via(1).pages({ pageSize: 1, count: true });
-  const { value: page } = await pages.next();
-  assert.equal(page?.count, 3);
-  await store.via(0).put("c/2", "later");
-  const rest = (await collect(pages)).map(({ entries }) => entries.map((one) => one.keyText()));
-  assert.deepEqual(rest, [["b/1"], ["c/1"]]);
-  const [grouped] = await collect(store.via(2).pages({ delimiter: "/" }));
-  assert.deepEqual(
-    grouped?.prefixes.map((one) => Buffer.from(one).toString()),
-    ["a/", "b/", "c/"],
-  );
-});
+scenario(
+  "a paginated list across shards reads one consistent revision, and supports counts and delimiters",
+  async () => {
+    const pages = store.via(1).pages({ pageSize: 1, count: true });
+    const { value: page } = await pages.next();
+    assert.equal(page?.count, 3);
+    await store.via(0).put("c/2", "later");
+    const rest = (await collect(pages)).map(({ entries }) => entries.map((one) => one.keyText()));
+    assert.deepEqual(rest, [["b/1"], ["c/1"]]);
+    const [grouped] = await collect(store.via(2).pages({ delimiter: "/" }));
+    assert.deepEqual(
+      grouped?.prefixes.map((one) => Buffer.from(one).toString()),
+      ["a/", "b/", "c/"],
+    );
+  },
+);
 
-scenario("an atomic request that spans two key partitions is rejected, even if both are on the same shard", async () => {
-  const puts = ["b1/k", "b2/k"].map((key) => ({ type: "put", key, value: "" }) as const);
-  const rejection = { code: "CROSS_PARTITION", message: /"b1\/" and "b2\/"/ };
-  await assert.rejects(store.via(0).batch(puts), rejection);
-  await assert.rejects(store.via(1).txn({ do: puts }), rejection);
-  await assert.rejects(store.via(2).deleteRange({ prefix: "b" }), { code: "CROSS_PARTITION" });
-  assert.deepEqual(await listed(store.via(0), { prefix: "b" }), ["b/1=2"]);
-});
+scenario(
+  "an atomic request that spans two key partitions is rejected, even if both are on the same shard",
+  async () => {
+    const puts = ["b1/k", "b2/k"].map((key) => ({ type: "put", key, value: "" }) as const);
+    const rejection = { code: "CROSS_PARTITION", message: /"b1\/" and "b2\/"/ };
+    await assert.rejects(store.via(0).batch(puts), rejection);
+    await assert.rejects(store.via(1).txn({ do: puts }), rejection);
+    await assert.rejects(store.via(2).deleteRange({ prefix: "b" }), { code: "CROSS_PARTITION" });
+    assert.deepEqual(await listed(store.via(0), { prefix: "b" }), ["b/1=2"]);
+  },
+);
 
 scenario("a range that moves there and back keeps its records and its whole history", async () => {
   const client = store.via(2);
@@ -129,33 +139,39 @@ scenario("watches get each write once and in order while a range keeps moving", 
     );
 });
 
-scenario("a lease's keys are deleted from all shards when the lease is revoked or expires", async () => {
-  const keys = ["a/leased", "b/leased", "l/leased"];
-  const lease = await store.via(1).lease({ ttlMs: 60_000 });
-  for (const key of keys) await store.via(2).put(key, "", { lease: lease.id });
-  await store.move("l/", 2);
-  await lease.revoke();
-  for (const key of keys) assert.equal(await store.via(0).get(key), null);
-  assert.equal((await http(2, "/v1/kv/b/short?ttl=1000", { method: "PUT" })).status, 201);
-  await eventually("the key expires", async () => (await store.via(0).get("b/short")) === null);
-});
+scenario(
+  "a lease's keys are deleted from all shards when the lease is revoked or expires",
+  async () => {
+    const keys = ["a/leased", "b/leased", "l/leased"];
+    const lease = await store.via(1).lease({ ttlMs: 60_000 });
+    for (const key of keys) await store.via(2).put(key, "", { lease: lease.id });
+    await store.move("l/", 2);
+    await lease.revoke();
+    for (const key of keys) assert.equal(await store.via(0).get(key), null);
+    assert.equal((await http(2, "/v1/kv/b/short?ttl=1000", { method: "PUT" })).status, 201);
+    await eventually("the key expires", async () => (await store.via(0).get("b/short")) === null);
+  },
+);
 
-scenario("invalid partition prefixes, and range moves that split a partition or name an unknown shard, are rejected", async () => {
-  const { admin } = store.via(1);
-  const invalid = (message: RegExp) => ({ code: "SHARDING_INVALID", message });
-  await assert.rejects(
-    admin.moveRange({ prefix: "a/1", shard: 1 }),
-    invalid(/cut the partition "a\/"/),
-  );
-  await assert.rejects(admin.moveRange({ prefix: "a/", shard: 3 }), invalid(/no shard 3/));
-  await assert.rejects(store.configure(3, { prefixes: [] }), invalid(/at least one prefix/));
-  await assert.rejects(store.configure(3, { prefixes: ["", "a/b/"] }), invalid(/would cut/));
-  const namesake = { ...(await store.addressOf(0)), clusterId: "f".repeat(32) };
-  const shards = [await store.addressOf(1), await store.addressOf(2), namesake];
-  await assert.rejects(store.configure(3, { shards }), invalid(/two nodes are called/));
-  await assert.rejects(admin.cancelMove(), { code: "SHARDING_CONFLICT" });
-  assert.partialDeepStrictEqual(await admin.shards(), { prefixes: [""], settled: true });
-});
+scenario(
+  "invalid partition prefixes, and range moves that split a partition or name an unknown shard, are rejected",
+  async () => {
+    const { admin } = store.via(1);
+    const invalid = (message: RegExp) => ({ code: "SHARDING_INVALID", message });
+    await assert.rejects(
+      admin.moveRange({ prefix: "a/1", shard: 1 }),
+      invalid(/cut the partition "a\/"/),
+    );
+    await assert.rejects(admin.moveRange({ prefix: "a/", shard: 3 }), invalid(/no shard 3/));
+    await assert.rejects(store.configure(3, { prefixes: [] }), invalid(/at least one prefix/));
+    await assert.rejects(store.configure(3, { prefixes: ["", "a/b/"] }), invalid(/would cut/));
+    const namesake = { ...(await store.addressOf(0)), clusterId: "f".repeat(32) };
+    const shards = [await store.addressOf(1), await store.addressOf(2), namesake];
+    await assert.rejects(store.configure(3, { shards }), invalid(/two nodes are called/));
+    await assert.rejects(admin.cancelMove(), { code: "SHARDING_CONFLICT" });
+    assert.partialDeepStrictEqual(await admin.shards(), { prefixes: [""], settled: true });
+  },
+);
 
 scenario("a write that reaches its shard after its deadline has no effect", async () => {
   await store.move("late/", 1);

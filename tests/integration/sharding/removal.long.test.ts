@@ -37,16 +37,19 @@ async function startWatch() {
   return { sees, [Symbol.dispose]: () => stop.abort() };
 }
 
-scenario("a node keeps serving its clients while its shard is removed from the store and added again", async () => {
-  using watch = await startWatch();
-  await store.configure(1, { retainMs: 1000 });
-  await watch.sees("b/removed");
-  await viaRemoved().delete("b/first");
-  await store.configure(2);
-  await store.move("b/", 1);
-  await watch.sees("b/returned");
-  assert.equal(await viaRemoved().get("b/first"), null);
-});
+scenario(
+  "a node keeps serving its clients while its shard is removed from the store and added again",
+  async () => {
+    using watch = await startWatch();
+    await store.configure(1, { retainMs: 1000 });
+    await watch.sees("b/removed");
+    await viaRemoved().delete("b/first");
+    await store.configure(2);
+    await store.move("b/", 1);
+    await watch.sees("b/returned");
+    assert.equal(await viaRemoved().get("b/first"), null);
+  },
+);
 
 scenario("a node of a removed shard keeps reporting the store's current revision", async () => {
   await store.configure(1);

@@ -99,15 +99,18 @@ scenario("an invalid or forbidden request changes no partition", async () => {
   assert.deepEqual(await entries(), []);
 });
 
-scenario("a quota counts all keys of a batch that spans shards, but doesn't count overwritten keys as new", async () => {
-  const write = (...keys: readonly string[]) => store.via(0).batch(puts(...keys), SPLIT);
-  await assert.rejects(write("p/qa", "p/qb", "p/qc", "p/qd"), { code: "QUOTA_EXCEEDED" });
-  await write("p/qa", "p/qb", "p/qc");
-  await eventually("the quota is full", async () => {
-    return (await store.via(0).admin.accessRules()).quotas[0]?.used.keys === 3;
-  });
-  await write("p/qa", "p/qb", "p/qc");
-});
+scenario(
+  "a quota counts all keys of a batch that spans shards, but doesn't count overwritten keys as new",
+  async () => {
+    const write = (...keys: readonly string[]) => store.via(0).batch(puts(...keys), SPLIT);
+    await assert.rejects(write("p/qa", "p/qb", "p/qc", "p/qd"), { code: "QUOTA_EXCEEDED" });
+    await write("p/qa", "p/qb", "p/qc");
+    await eventually("the quota is full", async () => {
+      return (await store.via(0).admin.accessRules()).quotas[0]?.used.keys === 3;
+    });
+    await write("p/qa", "p/qb", "p/qc");
+  },
+);
 
 scenario("a quota holds for writes that alternate between shards without a pause", async () => {
   const full = { code: "QUOTA_EXCEEDED" };
@@ -176,25 +179,31 @@ scenario(
   },
 );
 
-scenario("kv copy-etcd splits transactions that span shards, and preserves the order of the keys' create revisions", async (t) => {
-  const { source, copy } = await prepareMove(store.shard(0), t);
-  // Shard 0 writes more often, so its revisions run ahead.
-  const keys = Array.from({ length: 60 }, (_, at) => `p/${at % 4 === 3 ? "b" : "a"}${at}`);
-  for (const key of keys) await source.write(put(key));
-  await source.write(put("p/x"), put("p/b"), put("z"));
-  assert.match(await copy().exits(0), /because the target is sharded.*63 keys are the same/s);
-  const copied = (await entries()).sort((a, b) => a.createRevision - b.createRevision);
-  assert.deepEqual(
-    copied.slice(0, keys.length).map((one) => one.keyText()),
-    keys,
-  );
-});
+scenario(
+  "kv copy-etcd splits transactions that span shards, and preserves the order of the keys' create revisions",
+  async (t) => {
+    const { source, copy } = await prepareMove(store.shard(0), t);
+    // Shard 0 writes more often, so its revisions run ahead.
+    const keys = Array.from({ length: 60 }, (_, at) => `p/${at % 4 === 3 ? "b" : "a"}${at}`);
+    for (const key of keys) await source.write(put(key));
+    await source.write(put("p/x"), put("p/b"), put("z"));
+    assert.match(await copy().exits(0), /because the target is sharded.*63 keys are the same/s);
+    const copied = (await entries()).sort((a, b) => a.createRevision - b.createRevision);
+    assert.deepEqual(
+      copied.slice(0, keys.length).map((one) => one.keyText()),
+      keys,
+    );
+  },
+);
 
-scenario("a non-atomic batch across shards writes nothing if one of its shards is already known to be down", async () => {
-  const client = store.via(0);
-  await store.nodes[1]?.kill();
-  await eventually("it's down", async () => !(await client.admin.shards()).shards[1]?.available);
-  await assert.rejects(client.batch(puts("p/a", "p/b"), SPLIT), { code: "SHARD_UNAVAILABLE" });
-  assert.equal(await client.get("p/a"), null);
-  assert.equal((await client.batch(puts("p/a", "p/c"), SPLIT)).puts, 2);
-});
+scenario(
+  "a non-atomic batch across shards writes nothing if one of its shards is already known to be down",
+  async () => {
+    const client = store.via(0);
+    await store.nodes[1]?.kill();
+    await eventually("it's down", async () => !(await client.admin.shards()).shards[1]?.available);
+    await assert.rejects(client.batch(puts("p/a", "p/b"), SPLIT), { code: "SHARD_UNAVAILABLE" });
+    assert.equal(await client.get("p/a"), null);
+    assert.equal((await client.batch(puts("p/a", "p/c"), SPLIT)).puts, 2);
+  },
+);

@@ -61,29 +61,33 @@ function puts(prefix: string, count: number) {
   );
 }
 
-scenario("a key quota counts the keys on all shards, and counts keys that are moving between shards only once", {}, async (store) => {
-  const policiesFile = join(store.shard(0).directory, "policies.json");
-  writeSecretly(policiesFile, { policies: [], quotas: [{ prefix: "", keys: 110 }] });
-  await restart(store, { auth: { policiesFile } });
-  for (const prefix of ["a/", "b/"]) await store.via(0).batch(puts(prefix, 50));
-  const write = async (): Promise<void> => {
-    for (const via of [0, 1])
-      await store
-        .via(via)
-        .put("c/k", "")
-        .then(() => store.via(via).delete("c/k"));
-  };
-  await underWrites(write, async () => {
-    for (const shard of [0, 1, 0, 1, 0, 1]) await store.move("b/", shard);
-  });
-  for (const client of [store.via(0), store.via(1)]) {
-    await eventually(
-      "it has the usage",
-      async () => (await client.admin.accessRules()).quotas[0]?.used.keys === 100,
-    );
-    await assert.rejects(client.batch(puts("d/", 11)), { code: "QUOTA_EXCEEDED" });
-  }
-});
+scenario(
+  "a key quota counts the keys on all shards, and counts keys that are moving between shards only once",
+  {},
+  async (store) => {
+    const policiesFile = join(store.shard(0).directory, "policies.json");
+    writeSecretly(policiesFile, { policies: [], quotas: [{ prefix: "", keys: 110 }] });
+    await restart(store, { auth: { policiesFile } });
+    for (const prefix of ["a/", "b/"]) await store.via(0).batch(puts(prefix, 50));
+    const write = async (): Promise<void> => {
+      for (const via of [0, 1])
+        await store
+          .via(via)
+          .put("c/k", "")
+          .then(() => store.via(via).delete("c/k"));
+    };
+    await underWrites(write, async () => {
+      for (const shard of [0, 1, 0, 1, 0, 1]) await store.move("b/", shard);
+    });
+    for (const client of [store.via(0), store.via(1)]) {
+      await eventually(
+        "it has the usage",
+        async () => (await client.admin.accessRules()).quotas[0]?.used.keys === 100,
+      );
+      await assert.rejects(client.batch(puts("d/", 11)), { code: "QUOTA_EXCEEDED" });
+    }
+  },
+);
 
 const rotation = {
   timeouts: { requestDefaultMs: 5000, requestMaxMs: 5000 },

@@ -320,7 +320,9 @@ test("the chart's permissions cover the actions that only a running store trigge
   );
 });
 
-test("the operator's RBAC rules from the Helm chart let it create the volume claim and the pod for a restore", { timeout: 60_000 }, async () => {
+test("the operator's RBAC rules from the Helm chart let it create the volume claim and the pod for a restore", {
+  timeout: 60_000,
+}, async () => {
   const metadata = { name: "restored", namespace };
   const labels = { "kvcluster.io/cluster": key.name };
   const size = { requests: { storage: "1Gi" } };

@@ -209,12 +209,20 @@ for (const [name, shards, promote] of [
 ] as const) {
   const options = { timeout: 900_000 };
   let store: ShardedStore;
-  test(`${name}: after a store's namespace is deleted, applying the same manifest restores it from backups`, options, async (context) => {
-    store = await loseNamespace(context, shards);
-  });
-  test(`${name}: a point-in-time restore brings back the keys that a range delete removed`, options, async () => {
-    store = await undoDelete(store, shards);
-  });
+  test(
+    `${name}: after a store's namespace is deleted, applying the same manifest restores it from backups`,
+    options,
+    async (context) => {
+      store = await loseNamespace(context, shards);
+    },
+  );
+  test(
+    `${name}: a point-in-time restore brings back the keys that a range delete removed`,
+    options,
+    async () => {
+      store = await undoDelete(store, shards);
+    },
+  );
   test(`${name}: the scheduled job that test-restores the store's backups succeeds`, options, () =>
     runRestoreTest(store),
   );
@@ -223,8 +231,10 @@ for (const [name, shards, promote] of [
       breakCredentials(store),
     );
   }
-  test(`${name}: a standby cluster replaces the primary when its promotion mode is set to ${promote}`, options, () =>
-    switchOver(store, shards, promote),
+  test(
+    `${name}: a standby cluster replaces the primary when its promotion mode is set to ${promote}`,
+    options,
+    () => switchOver(store, shards, promote),
   );
 }
 

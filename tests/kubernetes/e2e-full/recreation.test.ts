@@ -52,7 +52,9 @@ test("recreating the StatefulSet after a rollout restart doesn't restart the pod
 });
 
 for (const cascade of ["orphan", "background", "foreground"]) {
-  test(`a KVCluster that is deleted with --cascade=${cascade} and recreated keeps its data, cluster ID and certificates`, { timeout: 480_000 }, async () => {
+  test(`a KVCluster that is deleted with --cascade=${cascade} and recreated keeps its data, cluster ID and certificates`, {
+    timeout: 480_000,
+  }, async () => {
     const application = await stage().startShell(store, `application-${cascade}`);
     assert.equal((await application.curl("-X PUT -d kept", `/v1/kv/load/${cascade}`)).status, 201);
     const before = await store.status();

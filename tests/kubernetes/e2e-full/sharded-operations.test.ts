@@ -35,18 +35,22 @@ async function podUids(): Promise<readonly string[]> {
   return (await store.pods()).map(({ metadata }) => metadata.uid).sort();
 }
 
-test("the sharding dry run lists, in the status, a client whose requests would fail once the store is sharded", options, async () => {
-  const shell = await stage().startShell(store.parent, "shell");
-  const deleteAll = () => shell.curl("-X DELETE", "/v1/kv?prefix=load/");
-  assert.equal((await deleteAll()).status, 200);
-  const listed = async () =>
-    (await store.parent.status()).sharding?.dryRun?.clients[0] ?? new NotYet("no client");
-  assert.match((await becomes("it's listed", listed, patience)).subject, /:load$/);
+test(
+  "the sharding dry run lists, in the status, a client whose requests would fail once the store is sharded",
+  options,
+  async () => {
+    const shell = await stage().startShell(store.parent, "shell");
+    const deleteAll = () => shell.curl("-X DELETE", "/v1/kv?prefix=load/");
+    assert.equal((await deleteAll()).status, 200);
+    const listed = async () =>
+      (await store.parent.status()).sharding?.dryRun?.clients[0] ?? new NotYet("no client");
+    assert.match((await becomes("it's listed", listed, patience)).subject, /:load$/);
 
-  await store.reshard(3);
-  assert.match((await deleteAll()).body, /CROSS_PARTITION/);
-  assert.match(await store.kubectl("get", "kvc", "store"), /SHARDS.*\n.* 3\/3 /);
-});
+    await store.reshard(3);
+    assert.match((await deleteAll()).body, /CROSS_PARTITION/);
+    assert.match(await store.kubectl("get", "kvc", "store"), /SHARDS.*\n.* 3\/3 /);
+  },
+);
 
 test("editing and deleting a shard's KVCluster restarts no pod", options, async () => {
   const before = await podUids();
@@ -62,26 +66,30 @@ test("editing and deleting a shard's KVCluster restarts no pod", options, async 
   assert.doesNotMatch(JSON.stringify((await edited.resource()).spec), /where/);
 });
 
-test("all shards scale up and grow their volumes under load, and each shard's leader ends up on its own machine", options, async () => {
-  const { failures } = await store.underLoad(async () => {
-    const tls = { certificateLifetime: "24h" };
-    await store.change({ replicas: 3, storage: { size: "600Mi" }, tls });
-    const areSpread = async (): Promise<true | NotYet> => {
-      const nodes = (await store.parent.status()).sharding?.shards.flatMap(
-        (one) => one.leaderNode ?? [],
-      );
-      return new Set(nodes).size === 3 || new NotYet(String(nodes));
-    };
-    await becomes("each leader has its own machine", areSpread, patience);
-  });
-  assert.deepEqual(failures, []);
-  const sizes = await store.kubectl("get", "pvc", "-o=jsonpath={..requests.storage}");
-  assert.deepEqual(sizes.split(" "), Array(9).fill("600Mi"));
-  const places = (await store.pods()).map(
-    ({ metadata, spec }) => `${metadata.labels?.["kvcluster.io/shard"]} ${spec.nodeName}`,
-  );
-  assert.equal(new Set(places).size, 9);
-});
+test(
+  "all shards scale up and grow their volumes under load, and each shard's leader ends up on its own machine",
+  options,
+  async () => {
+    const { failures } = await store.underLoad(async () => {
+      const tls = { certificateLifetime: "24h" };
+      await store.change({ replicas: 3, storage: { size: "600Mi" }, tls });
+      const areSpread = async (): Promise<true | NotYet> => {
+        const nodes = (await store.parent.status()).sharding?.shards.flatMap(
+          (one) => one.leaderNode ?? [],
+        );
+        return new Set(nodes).size === 3 || new NotYet(String(nodes));
+      };
+      await becomes("each leader has its own machine", areSpread, patience);
+    });
+    assert.deepEqual(failures, []);
+    const sizes = await store.kubectl("get", "pvc", "-o=jsonpath={..requests.storage}");
+    assert.deepEqual(sizes.split(" "), Array(9).fill("600Mi"));
+    const places = (await store.pods()).map(
+      ({ metadata, spec }) => `${metadata.labels?.["kvcluster.io/shard"]} ${spec.nodeName}`,
+    );
+    assert.equal(new Set(places).size, 9);
+  },
+);
 
 for (const [number, name] of ["store", "store-s1"].entries()) {
   test(`shard ${number} recovers its quorum while the others serve`, options, async () => {

@@ -62,7 +62,9 @@ test("the status reports an outage from a crashing sidecar, and names the contai
   assert.match(message, /container log-shipper/);
 });
 
-test("removing a crashing sidecar from the spec makes the store Ready again", { timeout: 420_000 }, async () => {
+test("removing a crashing sidecar from the spec makes the store Ready again", {
+  timeout: 420_000,
+}, async () => {
   const claims = (await store.claims()).map(({ metadata }) => metadata.uid);
   await store.change({ podTemplate: { containers: null } });
   const seen = await becomes(

@@ -107,7 +107,9 @@ async function memberIds(): Promise<readonly number[] | undefined> {
   return (await store.status()).members?.map(({ nodeId }) => nodeId);
 }
 
-test("setting a nonexistent storage class blocks the migration, and leaves all members and volumes unchanged", { timeout: 480_000 }, async () => {
+test("setting a nonexistent storage class blocks the migration, and leaves all members and volumes unchanged", {
+  timeout: 480_000,
+}, async () => {
   const [members, before] = [await memberIds(), await classes()];
   await store.change({ storage: { storageClassName: "no-such-class" } });
   await becomes(

@@ -78,7 +78,7 @@ for (const [needsLeader, text] of [
   });
 }
 
-test("a node without a leader rejects even a serializable read if the client sent etcd's \"hasleader\" metadata", async () => {
+test('a node without a leader rejects even a serializable read if the client sent etcd\'s "hasleader" metadata', async () => {
   await using etcd = await makeEtcd();
   etcd.node.memory.hasLeader = false;
   const get = (call: TestEtcd["call"]) =>

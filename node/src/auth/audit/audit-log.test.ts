@@ -193,7 +193,7 @@ test("in `block` mode, a client that floods the audit log is rejected before oth
   assert.equal(requestsIn(entriesOf(disk.text)), 7 + 7 + 10_000 + 2);
 });
 
-test("even in \"drop\" mode, a write waits for room in the audit queue as long as the audit log's disk works", async () => {
+test('even in "drop" mode, a write waits for room in the audit queue as long as the audit log\'s disk works', async () => {
   using audit = makeAudit();
   const { disk, output } = makeDisk();
   disk.isFull = false;

@@ -20,7 +20,7 @@ export interface AuditOutput {
   readonly end: { readonly sealed: AuditPosition; readonly unsealed: Uint8Array };
   /** If the audit log was truncated, the position that it had reached before; otherwise null. */
   readonly missing: AuditPosition | null;
-  /** Whether the audit file must be rotated. Logged reads and rejections don't count for it. */
+  /** Whether the audit file must be rotated. Reads and rejections have their own size limits. */
   readonly isFull: boolean;
   /** Returns the bytes that the current file has left for lines about reads, or rejections. */
   roomFor(extra: AuditExtra): number;

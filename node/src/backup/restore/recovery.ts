@@ -64,7 +64,7 @@ export class NewestData implements SalvageSource {
   /** Whether to add archived entries to the member's data. False after a state hash mismatch. */
   #mayExtend = true;
 
-  /** Recovers a shard. @param survivor a member that has data, or else the shard's cluster ID */
+  /** @param survivor a member with the shard's data, or its cluster ID to use only the archive */
   constructor(survivor: StoppedMember | string, archive: RecoveryArchive) {
     this.#clusterId = typeof survivor === "string" ? survivor : survivor.identity.clusterId;
     this.#member = typeof survivor === "string" ? null : survivor;

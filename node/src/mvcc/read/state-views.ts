@@ -67,7 +67,7 @@ export class StateViews {
     return corrupt(this.engine.path, `a value that can be read at revision ${revision} is missing`);
   }
 
-  /** Decodes the store's stats. For readers of retained history, lowers the compact revision. */
+  /** Decodes the store's stats. Internal readers also see compacted revisions not yet deleted. */
   statsOf(row: Uint8Array | undefined): StateStats {
     if (row === undefined) return blankStats();
     const stats = decodeRow({ path: this.engine.path, key: STATS_KEY }, row, decodeStats);

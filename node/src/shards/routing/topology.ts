@@ -246,7 +246,7 @@ export class Topology {
     return found;
   }
 
-  /** Returns a key's ownership periods, each with the shard that has it or received it next. */
+  /** Lists the periods in which shards owned a key. For a past one, `holder` is the next owner. */
   #tenuresOf(key: string): readonly (Tenure & { readonly holder: number })[] {
     const tenures = this.shards.flatMap((shard) => {
       const { owned, past } = stateOf(shard);

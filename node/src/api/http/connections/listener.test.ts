@@ -111,33 +111,37 @@ test(
   },
 );
 
-test("a large upload that is pipelined behind an unread response doesn't break the TLS connection", BOUNDED, async (t) => {
-  const certificate = await issue(ca);
-  await using api = await makeApiWith([], { current: () => certificate, start: () => undefined });
-  const upload = "x".repeat(300_000);
-  const server = createListener(api.server.setup, (request, response) => {
-    // The response exceeds the kernel's buffers, so it can't drain until the client reads.
-    if (request.method === "GET") response.end(Buffer.alloc(32 * 1_048_576));
-    else request.resume().once("end", () => response.end("uploaded"));
-  });
-  const errors: Error[] = [];
-  server.on("clientError", (error, socket) => {
-    errors.push(error);
-    socket.destroy();
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  t.after(() => server.close());
-  const { port } = server.address() as AddressInfo;
-  const socket = connect({ host: "127.0.0.1", port, ca: ca.cert });
-  socket.write("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
-  await once(server, "request");
-  const head = `PUT / HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: ${upload.length}`;
-  socket.write(`${head}\r\n\r\n${upload}`);
-  await once(server, "request");
-  let last = "";
-  for await (const chunk of socket) last = `${last}${chunk.subarray(-8)}`.slice(-8);
-  assert.deepEqual([errors, last], [[], "uploaded"]);
-});
+test(
+  "a large upload that is pipelined behind an unread response doesn't break the TLS connection",
+  BOUNDED,
+  async (t) => {
+    const certificate = await issue(ca);
+    await using api = await makeApiWith([], { current: () => certificate, start: () => undefined });
+    const upload = "x".repeat(300_000);
+    const server = createListener(api.server.setup, (request, response) => {
+      // The response exceeds the kernel's buffers, so it can't drain until the client reads.
+      if (request.method === "GET") response.end(Buffer.alloc(32 * 1_048_576));
+      else request.resume().once("end", () => response.end("uploaded"));
+    });
+    const errors: Error[] = [];
+    server.on("clientError", (error, socket) => {
+      errors.push(error);
+      socket.destroy();
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close());
+    const { port } = server.address() as AddressInfo;
+    const socket = connect({ host: "127.0.0.1", port, ca: ca.cert });
+    socket.write("GET / HTTP/1.1\r\nHost: x\r\n\r\n");
+    await once(server, "request");
+    const head = `PUT / HTTP/1.1\r\nHost: x\r\nConnection: close\r\nContent-Length: ${upload.length}`;
+    socket.write(`${head}\r\n\r\n${upload}`);
+    await once(server, "request");
+    let last = "";
+    for await (const chunk of socket) last = `${last}${chunk.subarray(-8)}`.slice(-8);
+    assert.deepEqual([errors, last], [[], "uploaded"]);
+  },
+);
 
 interface Undrained extends AsyncDisposable {
   /** The client's socket, which doesn't read until it's resumed. */
@@ -198,19 +202,23 @@ async function connectUndrained(scheme: "http" | "https"): Promise<Undrained> {
 }
 
 for (const scheme of ["http", "https"] as const) {
-  test(`over ${scheme}, the server stops parsing pipelined requests while the client isn't reading the responses`, BOUNDED, async () => {
-    await using connection = await connectUndrained(scheme);
-    const { client, parsed, errors } = connection;
-    // The requests fit in one TLS record, and their responses exceed the socket's high-water mark.
-    const count = 3 * REQUESTS_AHEAD_MAX;
-    await connection.send(LIVEZ.repeat(count));
-    await until(() => parsed() === count || errors.length > 0);
-    await connection.send(LIVEZ);
-    assert.deepEqual([errors, parsed()], [[], count]);
-    client.resume();
-    await until(() => parsed() > count || client.destroyed);
-    assert.deepEqual([errors, parsed()], [[], count + 1]);
-  });
+  test(
+    `over ${scheme}, the server stops parsing pipelined requests while the client isn't reading the responses`,
+    BOUNDED,
+    async () => {
+      await using connection = await connectUndrained(scheme);
+      const { client, parsed, errors } = connection;
+      // The requests fit in one TLS record, and their responses exceed the socket's high-water mark.
+      const count = 3 * REQUESTS_AHEAD_MAX;
+      await connection.send(LIVEZ.repeat(count));
+      await until(() => parsed() === count || errors.length > 0);
+      await connection.send(LIVEZ);
+      assert.deepEqual([errors, parsed()], [[], count]);
+      client.resume();
+      await until(() => parsed() > count || client.destroyed);
+      assert.deepEqual([errors, parsed()], [[], count + 1]);
+    },
+  );
 
   for (const [expect, status] of [
     ["100-continue", 401],

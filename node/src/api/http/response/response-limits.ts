@@ -11,7 +11,7 @@ import { abortHttp1, HEADERS_MAX, hasTooManyHeaders } from "../../../tls/index.t
 
 /** Size up to which a response reserves no memory. The connection limit bounds such responses. */
 const SMALL_BYTES = 65_536;
-/** Memory for the objects of a request and its response, with a short body. */
+/** Estimated memory of one HTTP request and its response, including a short response body. */
 const EXCHANGE_BYTES = 8192;
 /** Memory of a header's name or value, in addition to its text. */
 const HEADER_STRING_BYTES = 48;

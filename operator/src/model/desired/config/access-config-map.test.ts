@@ -40,7 +40,7 @@ test("a token issuer stays in the nodes' ConfigMap even if a restarted operator 
   assert.deepEqual(knownIssuer(settled(inputs, { issuer })), issuer);
 });
 
-test("old service account signing keys are removed only after keys were fetched for every issuer that nodes trust", () => {
+test("service account signing keys that the API server no longer lists are kept while the list may be incomplete", () => {
   const other = ["https://other.example"];
   const both = { ...issuer, issuers: [...issuer.issuers, ...other], jwks: '{"keys":[7,8]}' };
   const inputs = inputsWith({}, { issuer: both });

@@ -203,7 +203,7 @@ test("a disabled ServiceMonitor is deleted, unless its CRD is gone too", () => {
   assert.deepEqual(plan(off, { ...base, children, capabilities }), []);
 });
 
-test("generated Secrets and volume claims have the KVCluster as their owner exactly if whenDeleted is \"Delete\"", () => {
+test('generated Secrets and volume claims have the KVCluster as their owner exactly if whenDeleted is "Delete"', () => {
   const retention = { whenDeleted: "Delete" };
   const dropping = inputsWith({ storage: { retention } });
   const kept = { ...settled(plain, { claims: [claim()] }), cluster: dropping.cluster };
