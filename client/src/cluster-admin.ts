@@ -387,7 +387,8 @@ export class ClusterAdmin {
    * Asks each shard to upload all writes so far to the backup archive, and to verify that by
    * listing the archive. The flush is done once the backup status has `isFlushing: false`.
    *
-   * @example await client.admin.flushBackup();
+   * @example
+   * await client.admin.flushBackup();
    */
   async flushBackup(options: CallOptions = {}): Promise<BackupStatus> {
     return decodeBackupStatus(await this.#post("/v1/backup/flush", null, options));
