@@ -90,7 +90,6 @@ export const authBugs: readonly Mutant[] = [
       {
         file: "auth/tokens/signature.ts",
         find:
-          "  // jsonwebtoken throws a TypeError if an ECDSA signature has the wrong length.\n" +
           "  if (token.signature.length !== signatureBytes(key.algorithm, key.key)) " +
           "return false;\n",
         replace:

@@ -11,8 +11,8 @@ export const storageBugs: readonly Mutant[] = [
     edits: [
       {
         file: "storage/log/segment.ts",
-        find: "    this.#file.sync();\n  }\n\n  /** @param done",
-        replace: "  }\n\n  /** @param done",
+        find: "    this.#file.sync();\n  }\n",
+        replace: "  }\n",
       },
       {
         file: "storage/log/segment.ts",
