@@ -20,7 +20,7 @@ export const apiServerPolicies: string = JSON.stringify({
   ],
 });
 
-interface Setup {
+interface Options {
   readonly endpoints: readonly string[];
   readonly storeCaFile: string;
   /** The API server's server and client certificate. Its config files are written beside it. */
@@ -43,22 +43,22 @@ export class ApiServer implements Disposable {
   readonly #logFile: string;
   readonly #child: ChildProcess;
 
-  private constructor(setup: Setup, port: number) {
-    const { endpoints, certFile, keyFile, path = process.env["PATH"] } = setup;
+  private constructor(options: Options, port: number) {
+    const { endpoints, certFile, keyFile, path = process.env["PATH"] } = options;
     const add = (name: string, text: string): string => {
       const file = join(dirname(certFile), `${port}-${name}`);
       writeFileSync(file, text, { mode: 0o600 });
       return file;
     };
     this.url = `https://127.0.0.1:${port}`;
-    this.#ca = readFileSync(setup.caFile);
+    this.#ca = readFileSync(options.caFile);
     this.#logFile = add("kube-apiserver.log", "");
     const accounts = generateKeyPairSync("ec", { namedCurve: "P-256" }).privateKey;
     const key = add("accounts.pem", `${accounts.export({ type: "sec1", format: "pem" })}`);
     const tokens = add("tokens.csv", `${this.token},admin,1,system:masters\n`);
     const flags = {
       "etcd-servers": endpoints.map((endpoint) => `https://${endpoint}`).join(","),
-      "etcd-cafile": setup.storeCaFile,
+      "etcd-cafile": options.storeCaFile,
       "etcd-certfile": certFile,
       "etcd-keyfile": keyFile,
       "secure-port": port,
@@ -82,8 +82,8 @@ export class ApiServer implements Disposable {
   }
 
   /** Starts kube-apiserver, and waits until it's ready and has created its namespaces. */
-  static async start(setup: Setup, port: number): Promise<ApiServer> {
-    const server = new ApiServer(setup, port);
+  static async start(options: Options, port: number): Promise<ApiServer> {
+    const server = new ApiServer(options, port);
     const namespaces = ["default", "kube-public"].map((name) => `/api/v1/namespaces/${name}`);
     try {
       await once(server.#child, "spawn");

@@ -47,7 +47,7 @@ export interface Call {
   readonly accept?: readonly number[];
 }
 
-export interface RequesterParts {
+export interface RequesterOptions {
   readonly dispatcher: Dispatcher;
   readonly picker: Picker;
   readonly tokens: TokenSource;
@@ -82,13 +82,13 @@ type Step =
 const LAST_WRITE_MS = 20;
 
 export class Requester {
-  readonly #parts: RequesterParts;
+  readonly #parts: RequesterOptions;
   readonly #budget: RetryBudget;
   readonly #closing = new AbortController();
   #calls = 0;
   #clusterId: string | null = null;
 
-  constructor(parts: RequesterParts) {
+  constructor(parts: RequesterOptions) {
     this.#parts = parts;
     this.#budget = new RetryBudget(parts.limits);
   }

@@ -15,7 +15,7 @@ const STARTING_MS = 15_000;
 const STATUS = { timeoutMs: 3_000 } as const;
 const POLL_MS = { running: 2_000, stopping: 100 } as const;
 
-interface WatchParts extends Pick<RecoveryParts, "directory" | "print" | "signal"> {
+interface WatchOptions extends Pick<RecoveryParts, "directory" | "print" | "signal"> {
   /** The client, which the archive watch closes when it ends. */
   readonly client: Pick<KVStoreClient, "close"> & {
     readonly admin: Pick<KVStoreClient["admin"], "backupStatus" | "flushBackup">;
@@ -23,19 +23,19 @@ interface WatchParts extends Pick<RecoveryParts, "directory" | "print" | "signal
 }
 
 export class ArchiveWatch {
-  readonly #parts: WatchParts;
+  readonly #options: WatchOptions;
   #watching: Promise<unknown> = Promise.resolve();
   /** The last backup status that was printed, without the server's varying error message. */
   #shown = "";
   #startedAtMs = 0;
 
-  constructor(parts: WatchParts) {
-    this.#parts = parts;
+  constructor(options: WatchOptions) {
+    this.#options = options;
   }
 
   /** Starts monitoring until the signal fires. Resolves after the first report. */
   async start(): Promise<void> {
-    const { signal } = this.#parts;
+    const { signal } = this.#options;
     this.#startedAtMs = performance.now();
     await this.#report();
     const forever = { everyMs: POLL_MS.running, withinMs: Number.POSITIVE_INFINITY, signal };
@@ -44,21 +44,21 @@ export class ArchiveWatch {
 
   /** Archives the last writes. Call it after the signal has fired, and before the nodes stop. */
   async finish(): Promise<void> {
-    const { client, print } = this.#parts;
+    const { client, print } = this.#options;
     const flushed = this.#watching.then(() => this.#flush());
     print(await flushed.catch((error: unknown) => incomplete(messageOf(error))));
     await client.close();
   }
 
   #record(status: BackupStatus): BackupStatus {
-    const { directory } = this.#parts;
+    const { directory } = this.#options;
     const { timeline } = status;
     if (timeline !== directory.record.timeline) directory.update({ timeline });
     return status;
   }
 
   async #report(): Promise<null> {
-    const { client, directory, print } = this.#parts;
+    const { client, directory, print } = this.#options;
     const status = await client.admin.backupStatus(STATUS).catch((error: unknown) => {
       // Ignore a failed status request, as when a shard has no leader. The screen shows that.
       if (error instanceof KVClientError) return null;
@@ -83,7 +83,7 @@ export class ArchiveWatch {
    * doesn't finish a first full backup, advance idle shards, or check for lost objects.
    */
   async #flush(): Promise<string> {
-    const { admin } = this.#parts.client;
+    const { admin } = this.#options.client;
     const revision = revisionOf(await admin.flushBackup(STATUS));
     const check = async (): Promise<string | null> => {
       const status = this.#record(await admin.backupStatus(STATUS));

@@ -8,7 +8,7 @@ import { sendJson, sendProblem } from "./balancer/responses.ts";
 
 export const SIGN_IN_PATH = "/balancer/sign-in";
 
-export interface ConsoleSignInParts {
+export interface ConsoleSignInOptions {
   readonly mintToken: () => Promise<string>;
   /** Called after a sign-in code was used, since the next browser needs a new link. */
   readonly onUsed: () => void;
@@ -33,11 +33,11 @@ async function readCode(request: IncomingMessage): Promise<Buffer> {
 }
 
 export class ConsoleSignIn {
-  readonly #parts: ConsoleSignInParts;
+  readonly #options: ConsoleSignInOptions;
   #code = randomBytes(CODE_BYTES);
 
-  constructor(parts: ConsoleSignInParts) {
-    this.#parts = parts;
+  constructor(options: ConsoleSignInOptions) {
+    this.#options = options;
   }
 
   /** Returns the current sign-in link. @param address base URL of the balancer */
@@ -54,7 +54,7 @@ export class ConsoleSignIn {
       return;
     }
     this.#code = randomBytes(CODE_BYTES);
-    sendJson(response, 200, { token: await this.#parts.mintToken() });
-    this.#parts.onUsed();
+    sendJson(response, 200, { token: await this.#options.mintToken() });
+    this.#options.onUsed();
   }
 }

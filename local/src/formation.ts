@@ -65,7 +65,7 @@ export interface FormationNode {
   startOver(): Promise<void>;
 }
 
-export interface FormationParts {
+export interface FormationOptions {
   /** Returns all running nodes, including former members. */
   readonly running: () => readonly FormationNode[];
   /** IDs of the nodes that should end up as members. */
@@ -114,17 +114,17 @@ const transientReasons: ReadonlySet<string> = new Set([
 ]);
 
 export class Formation {
-  readonly #parts: FormationParts;
+  readonly #options: FormationOptions;
   #clusterId: string | null;
 
-  constructor(parts: FormationParts) {
-    this.#parts = parts;
-    this.#clusterId = parts.clusterId;
+  constructor(options: FormationOptions) {
+    this.#options = options;
+    this.#clusterId = options.clusterId;
   }
 
   /** Forms the cluster. @throws LaunchError with the reason if it isn't ready in time */
   async settle(): Promise<void> {
-    const { limits, signal } = this.#parts;
+    const { limits, signal } = this.#options;
     await this.#waitForResponses();
     let why = "";
     const outcome = await poll(
@@ -167,12 +167,12 @@ export class Formation {
 
   /** Waits until all nodes respond, ready or not. If one exits first, the error has its log. */
   async #waitForResponses(): Promise<void> {
-    const { limits, signal } = this.#parts;
+    const { limits, signal } = this.#options;
     let silent: readonly ObservedNode[] = [];
     const outcome = await poll(
       async () => {
-        const dead = this.#parts.running().find((process) => !process.isRunning);
-        if (dead !== undefined && this.#parts.deadIsFatal)
+        const dead = this.#options.running().find((process) => !process.isRunning);
+        if (dead !== undefined && this.#options.deadIsFatal)
           throw dead.explainFailure("did not start");
         silent = (await this.#observe()).filter(
           ({ phase }) => phase === null || phase === "starting",
@@ -187,7 +187,7 @@ export class Formation {
   }
 
   async #observe(): Promise<readonly ObservedNode[]> {
-    return await Promise.all(this.#parts.running().map((process) => this.#observeNode(process)));
+    return await Promise.all(this.#options.running().map((process) => this.#observeNode(process)));
   }
 
   async #observeNode(process: FormationNode): Promise<ObservedNode> {
@@ -225,7 +225,7 @@ export class Formation {
 
   /** Handles the case that no node is a member: the first start, or all data was wiped. */
   async #begin(seen: readonly ObservedNode[]): Promise<Step> {
-    const [first] = seen.filter(({ process }) => this.#parts.wanted.has(process.node.id));
+    const [first] = seen.filter(({ process }) => this.#options.wanted.has(process.node.id));
     if (first === undefined || first.phase !== "blank") return waitFor("nodes are starting");
     if (seen.some(({ phase }) => phase !== "blank")) return waitFor("nodes are starting");
     if (this.#clusterId !== null) {
@@ -234,11 +234,11 @@ export class Formation {
         `the data of every node${shard ? ` of shard ${shard}` : ""} is gone, ` +
           `although cluster ${this.#clusterId} was created here.\n` +
           "Put the node directories back if you still have them.\n" +
-          this.#parts.adviseWithoutData(),
+          this.#options.adviseWithoutData(),
       );
     }
     const { node } = first.process;
-    this.#parts.print(`Bootstrapping a new cluster on ${node.name}`);
+    this.#options.print(`Bootstrapping a new cluster on ${node.name}`);
     const identity = await this.#at(node, (client) => client.admin.bootstrap());
     this.#rememberCluster(identity.clusterId);
     return done;
@@ -252,7 +252,7 @@ export class Formation {
       );
     }
     this.#clusterId = clusterId;
-    this.#parts.onBootstrapped(clusterId);
+    this.#options.onBootstrapped(clusterId);
   }
 
   /** Corrects the first difference between the actual and the desired members. */
@@ -261,10 +261,10 @@ export class Formation {
     via: LocalNode,
     cluster: ClusterStatus,
   ): Promise<Step> {
-    const { wanted } = this.#parts;
+    const { wanted } = this.#options;
     const former = seen.find(({ phase }) => phase === "removed");
     if (former !== undefined && wanted.has(former.process.node.id)) {
-      this.#parts.print(
+      this.#options.print(
         `${former.process.node.name} was removed earlier; adding it as a new member`,
       );
       await former.process.startOver();
@@ -286,7 +286,7 @@ export class Formation {
   async #admit(node: LocalNode, via: LocalNode, cluster: ClusterStatus): Promise<Step> {
     const old = cluster.members.find(({ name }) => name === node.name);
     if (old !== undefined) {
-      this.#parts.print(
+      this.#options.print(
         `${node.name} (member ${old.id}) has lost its data: removing the member, ` +
           "then adding the node as a new one",
       );
@@ -301,7 +301,7 @@ export class Formation {
     const added = await this.#at(via, (client) => client.admin.addMember(body));
     const { clusterId, nodeId, members } = added;
     await this.#at(node, (client) => client.admin.join({ clusterId, nodeId, members }));
-    this.#parts.print(`${node.name} joined the cluster`);
+    this.#options.print(`${node.name} joined the cluster`);
     return done;
   }
 
@@ -309,13 +309,13 @@ export class Formation {
   async #remove(extra: ClusterMember, via: LocalNode, cluster: ClusterStatus): Promise<Step> {
     if (cluster.leader?.id === extra.id) {
       const successor = cluster.members.find(({ id, role }) => id !== extra.id && role === "voter");
-      this.#parts.print(
+      this.#options.print(
         `${extra.name} is the leader; transferring to ${successor?.name ?? "another voter"}`,
       );
       await this.#at(via, (client) => client.admin.transferLeader(successor?.id ?? null));
       return done;
     }
-    this.#parts.print(`Removing ${extra.name} (member ${extra.id})`);
+    this.#options.print(`Removing ${extra.name} (member ${extra.id})`);
     await this.#at(via, (client) => client.admin.removeMember(extra.id));
     return done;
   }
@@ -339,13 +339,13 @@ export class Formation {
   #judgeMembers(seen: readonly ObservedNode[], cluster: ClusterStatus): Step {
     const learner = cluster.members.find(({ role }) => role === "learner");
     if (learner !== undefined) return waitFor(`${learner.name} is still catching up`);
-    const waiting = seen.filter(isWanted(this.#parts.wanted)).filter(({ isReady }) => !isReady);
+    const waiting = seen.filter(isWanted(this.#options.wanted)).filter(({ isReady }) => !isReady);
     if (waiting.length > 0) return waitFor(reasonsOf(waiting));
     return { type: "settled" };
   }
 
   async #at<T>(node: LocalNode, task: (client: KVStoreClient) => Promise<T>): Promise<T> {
-    const { auth, limits, signal } = this.#parts;
+    const { auth, limits, signal } = this.#options;
     const client = new KVStoreClient({
       endpoints: node.clientAddress,
       auth,

@@ -39,14 +39,14 @@ const TOKEN_SUBJECT = "local-admin";
 /** Lifetime of a browser's token for the console: one working day. */
 const CONSOLE_TOKEN_TTL_SECONDS = 12 * 3_600;
 
-export interface LauncherParts {
+export interface LauncherOptions {
   readonly settings: LaunchSettings;
   readonly env: NodeJS.ProcessEnv;
   readonly print: (line: string) => void;
 }
 
 export class Launcher {
-  readonly #parts: LauncherParts;
+  readonly #options: LauncherOptions;
   readonly #stopping = new AbortController();
   readonly #processes = new Map<string, NodeProcess>();
   #directory: ClusterDirectory | null = null;
@@ -59,7 +59,7 @@ export class Launcher {
   #etcdConnections = 0;
   readonly #signIn = new ConsoleSignIn({
     mintToken: () => this.#mintToken(CONSOLE_TOKEN_TTL_SECONDS),
-    onUsed: () => this.#parts.print(`New link: ${this.consoleLink}`),
+    onUsed: () => this.#options.print(`New link: ${this.consoleLink}`),
   });
   #balancer: Balancer | null = null;
   #archiveWatch: ArchiveWatch | null = null;
@@ -69,8 +69,8 @@ export class Launcher {
   #starting: Promise<void> = Promise.resolve();
   #forming: Promise<void> = Promise.resolve();
 
-  constructor(parts: LauncherParts) {
-    this.#parts = parts;
+  constructor(options: LauncherOptions) {
+    this.#options = options;
   }
 
   /** Base URL of the balancer. */
@@ -121,7 +121,7 @@ export class Launcher {
   }
 
   async #start(): Promise<void> {
-    const { settings, print } = this.#parts;
+    const { settings, print } = this.#options;
     const directory = openClusterDirectory(settings, NODES_DEFAULT);
     this.#directory = directory;
     this.#isNew = directory.record.clusterId === null && settings.restoreFile === null;
@@ -161,14 +161,14 @@ export class Launcher {
   #countShards(restored: number): void {
     const directory = this.#openDirectory;
     const stored = Math.max(restored, directory.record.shards);
-    const wanted = this.#parts.settings.shards ?? stored;
+    const wanted = this.#options.settings.shards ?? stored;
     const present = (directory.shardNumbers().at(-1) ?? 0) + 1;
     this.#shards = { wanted, known: Math.max(wanted, present, stored) };
   }
 
   /** Checks the ports, and renews the token and the certificates. */
   async #prepareNodes(directory: ClusterDirectory): Promise<void> {
-    const { settings } = this.#parts;
+    const { settings } = this.#options;
     const nodes = this.#allNodesToRun();
     const ports = neededPorts(settings, nodes);
     assertDistinct(ports);
@@ -191,7 +191,7 @@ export class Launcher {
 
   /** Starts the other shards and the balancer, which serves while data moves between shards. */
   async #startShards(directory: ClusterDirectory): Promise<void> {
-    const { settings, print } = this.#parts;
+    const { settings, print } = this.#options;
     const { known } = this.#shards;
     const endpoints = describeNode(settings, 1).clientAddress;
     const client = new KVStoreClient({ endpoints, auth: { tokenFile: this.tokenFile } });
@@ -240,7 +240,7 @@ export class Launcher {
     await Promise.all(processes.map((process) => process.stop()));
     for (const { node } of processes) this.#processes.delete(node.name);
     this.#openDirectory.deleteShard(shard);
-    this.#parts.print(`Removed shard ${shard} and its directory`);
+    this.#options.print(`Removed shard ${shard} and its directory`);
   }
 
   /** The nodes, with the results of the balancer's latest health checks. */
@@ -293,12 +293,12 @@ export class Launcher {
 
   #adviseWithoutData(): string {
     const { record, secrets } = this.#openDirectory;
-    return adviseWithoutData({ settings: this.#parts.settings, record, secrets });
+    return adviseWithoutData({ settings: this.#options.settings, record, secrets });
   }
 
   /** Puts a backup into the first node; the others join it and receive its state. */
   async #restore(directory: ClusterDirectory, shards: number): Promise<void> {
-    const { settings, env, print } = this.#parts;
+    const { settings, env, print } = this.#options;
     const { restoreFile } = settings;
     if (restoreFile === null) return;
     if (directory.record.clusterId !== null) throw hasCluster(directory, "RESTORE");
@@ -335,7 +335,7 @@ export class Launcher {
   }
 
   get #recoveryParts(): RecoveryParts {
-    return { ...this.#parts, directory: this.#openDirectory, signal: this.#stopping.signal };
+    return { ...this.#options, directory: this.#openDirectory, signal: this.#stopping.signal };
   }
 
   get #openDirectory(): ClusterDirectory {
@@ -352,7 +352,9 @@ export class Launcher {
     const directory = this.#openDirectory;
     const former = directory.record.clusterId === null ? [] : directory.nodeIds(shard);
     const ids = [...new Set([...this.#wanted, ...former])].sort((a, b) => a - b);
-    return ids.map((id) => describeNode(this.#parts.settings, id, this.#isSharded ? shard : null));
+    return ids.map((id) =>
+      describeNode(this.#options.settings, id, this.#isSharded ? shard : null),
+    );
   }
 
   #allNodesToRun(): readonly LocalNode[] {
@@ -369,7 +371,7 @@ export class Launcher {
 
   #assertPeerPorts(directory: ClusterDirectory): void {
     const { peerPortBase, clusterId } = directory.record;
-    const wanted = this.#parts.settings.peerPortBase;
+    const wanted = this.#options.settings.peerPortBase;
     if (clusterId === null || peerPortBase === wanted) return;
     throw new LaunchError(
       `the nodes in ${directory.path} use peer ports from PEER_PORT_BASE=${peerPortBase}, ` +
@@ -378,7 +380,7 @@ export class Launcher {
   }
 
   #startNodes(nodes: readonly LocalNode[]): void {
-    const { print } = this.#parts;
+    const { print } = this.#options;
     const env = withArchive(this.#recoveryParts);
     for (const node of nodes) {
       const process = new NodeProcess(node, {
@@ -401,9 +403,10 @@ export class Launcher {
       try {
         await this.#formation(shard ?? 0, { deadIsFatal: false }).settle();
         const seconds = ((performance.now() - diedAtMs) / 1_000).toFixed(1);
-        if (!this.#stopping.signal.aborted) this.#parts.print(`${name} is back after ${seconds} s`);
+        if (!this.#stopping.signal.aborted)
+          this.#options.print(`${name} is back after ${seconds} s`);
       } catch (error) {
-        this.#parts.print(messageOf(error));
+        this.#options.print(messageOf(error));
       }
     });
   }
@@ -420,7 +423,7 @@ export class Launcher {
         else this.#clusterIds.set(shard, clusterId);
       },
       adviseWithoutData: () => this.#adviseWithoutData(),
-      print: this.#parts.print,
+      print: this.#options.print,
       deadIsFatal,
       limits: defaultFormationLimits,
       signal: this.#stopping.signal,
@@ -452,11 +455,11 @@ export class Launcher {
 
   #setAside(node: LocalNode): void {
     const target = this.#openDirectory.setAside(node);
-    this.#parts.print(`Moved the directory of ${node.name} to ${target}. You can delete it`);
+    this.#options.print(`Moved the directory of ${node.name} to ${target}. You can delete it`);
   }
 
   async #startBalancer(): Promise<void> {
-    const { settings } = this.#parts;
+    const { settings } = this.#options;
     const nodes = this.nodes.map((node) => node.clientAddress);
     const balancer = new Balancer({
       host: LOCAL_HOST,
@@ -506,7 +509,7 @@ export class Launcher {
 
   #renewTokenLater(): void {
     this.#renewToken().catch((error: unknown) => {
-      this.#parts.print(`Couldn't renew the token: ${messageOf(error)}`);
+      this.#options.print(`Couldn't renew the token: ${messageOf(error)}`);
     });
   }
 }

@@ -160,7 +160,7 @@ export const defaultNodeProcessLimits: NodeProcessLimits = {
   stopGraceMs: 15_000,
 };
 
-export interface NodeProcessParts {
+export interface NodeProcessOptions {
   readonly secrets: SecretFiles;
   readonly env: NodeJS.ProcessEnv;
   readonly limits: NodeProcessLimits;
@@ -181,7 +181,7 @@ export function nodeCommand(name: "main" | "backup-tool"): readonly string[] {
 
 export class NodeProcess {
   readonly node: LocalNode;
-  readonly #parts: NodeProcessParts;
+  readonly #options: NodeProcessOptions;
   #child: ChildProcess | null = null;
   #exited: Promise<void> = Promise.resolve();
   #isStopping = false;
@@ -191,9 +191,9 @@ export class NodeProcess {
   #lastExit: string | null = null;
   #diedAtMs = 0;
 
-  constructor(node: LocalNode, parts: NodeProcessParts) {
+  constructor(node: LocalNode, options: NodeProcessOptions) {
     this.node = node;
-    this.#parts = parts;
+    this.#options = options;
   }
 
   get pid(): number | null {
@@ -212,12 +212,12 @@ export class NodeProcess {
   /** Starts the process, without waiting until the node serves requests. */
   start(): void {
     const { node } = this;
-    writeNodeConfig(node, this.#parts.secrets);
+    writeNodeConfig(node, this.#options.secrets);
     const log = openLog(node.logFile);
     const child = spawn(process.execPath, [...nodeCommand("main"), "--config", node.configFile], {
       stdio: ["ignore", log, log],
       detached: true,
-      env: nodeEnvironment(this.#parts.env),
+      env: nodeEnvironment(this.#options.env),
     });
     closeSync(log);
     this.#isStopping = false;
@@ -238,7 +238,7 @@ export class NodeProcess {
     try {
       writePrivateFile(pidFile, `${pid}\n`);
     } catch (error) {
-      this.#parts.print(
+      this.#options.print(
         `${pidFile} of ${name} (process ${pid}) can't be written: ${messageOf(error)}`,
       );
     }
@@ -260,10 +260,10 @@ export class NodeProcess {
     this.#restartTimer = null;
     const child = this.#child;
     if (child === null) return;
-    const { stopGraceMs } = this.#parts.limits;
+    const { stopGraceMs } = this.#options.limits;
     child.kill("SIGTERM");
     const force = setTimeout(() => {
-      this.#parts.print(
+      this.#options.print(
         `${this.node.name} did not stop within ${stopGraceMs / 1_000} s; killing it`,
       );
       child.kill("SIGKILL");
@@ -283,7 +283,7 @@ export class NodeProcess {
   }
 
   #restartSoon(what: string): void {
-    const { limits, print } = this.#parts;
+    const { limits, print } = this.#options;
     const livedMs = performance.now() - this.#startedAtMs;
     this.#deathsInARow = livedMs > limits.restartForgottenMs ? 1 : this.#deathsInARow + 1;
     const exponent = Math.min(this.#deathsInARow - 1, 16);
@@ -303,6 +303,6 @@ export class NodeProcess {
       this.#restartSoon(`can't be started (${messageOf(error)})`);
       return;
     }
-    this.#parts.onRestarted(this.node);
+    this.#options.onRestarted(this.node);
   }
 }

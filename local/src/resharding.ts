@@ -13,7 +13,7 @@ const POLL_MS = 200;
 /** Time without progress after which the user gets a hint. The store keeps serving. */
 const STALL_MS = 60_000;
 
-export interface ReshardingParts {
+export interface ReshardingOptions {
   /** A client of just one node of shard 0, so that the shard map's version never decreases. */
   readonly client: KVStoreClient;
   readonly print: (line: string) => void;
@@ -22,10 +22,10 @@ export interface ReshardingParts {
 
 /** Changes the number of shards. Every method throws LaunchError on failure or interruption. */
 export class Resharding {
-  readonly #parts: ReshardingParts;
+  readonly #parts: ReshardingOptions;
   #declaredVersion = 0;
 
-  constructor(parts: ReshardingParts) {
+  constructor(parts: ReshardingOptions) {
     this.#parts = parts;
   }
 

@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { headers } from "@kvcluster/protocol";
 import { request as httpRequest } from "undici";
 
-export interface SampleParts {
+export interface SampleOptions {
   readonly address: string;
   readonly token: string;
   readonly print: (line: string) => void;
@@ -38,17 +38,17 @@ function base64(text: string): string {
 }
 
 class SampleRun {
-  readonly #parts: SampleParts;
+  readonly #options: SampleOptions;
   /** A random prefix that no other client uses. */
   readonly prefix = `sample-${randomBytes(6).toString("hex")}/`;
   unexpected = 0;
 
-  constructor(parts: SampleParts) {
-    this.#parts = parts;
+  constructor(options: SampleOptions) {
+    this.#options = options;
   }
 
   async send(request: SampleRequest): Promise<SampleResponse> {
-    const { address, token, print } = this.#parts;
+    const { address, token, print } = this.#options;
     const response = await httpRequest(`${address}${request.path}`, {
       method: request.method,
       headers: { ...request.headers, authorization: `Bearer ${token}` },
@@ -94,8 +94,8 @@ function summary(status: number, body: string): string {
 }
 
 /** Runs the sample operations. @returns the number of unexpected responses */
-export async function runSamples(parts: SampleParts): Promise<number> {
-  const run = new SampleRun(parts);
+export async function runSamples(options: SampleOptions): Promise<number> {
+  const run = new SampleRun(options);
   await runSingleKeys(run);
   await runManyKeys(run);
   return run.unexpected;

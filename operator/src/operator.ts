@@ -29,11 +29,11 @@ import {
 } from "./kube/index.ts";
 import { StoreMembers } from "./members/index.ts";
 import { plan } from "./model/index.ts";
-import { type ReconcileParts, reconcile } from "./reconcile/index.ts";
+import { type ReconcileOptions, reconcile } from "./reconcile/index.ts";
 import { version } from "./version.ts";
 import { whileLeading } from "./while-leading.ts";
 
-export interface OperatorParts {
+export interface OperatorOptions {
   readonly settings: OperatorSettings;
   readonly log: Logger;
   /** The connection to the API server. It records its responses in the operator's metrics. */
@@ -68,17 +68,20 @@ export function createMetrics(view: OperatorView): OperatorMetrics {
 }
 
 /** Runs the operator until `signal` aborts or it can't continue. @throws if a part has a bug */
-export async function runOperator(parts: OperatorParts, signal: AbortSignal): Promise<OperatorEnd> {
-  const { settings, log, metrics, view } = parts;
-  const health = createHealth(parts);
+export async function runOperator(
+  options: OperatorOptions,
+  signal: AbortSignal,
+): Promise<OperatorEnd> {
+  const { settings, log, metrics, view } = options;
+  const health = createHealth(options);
   const port = await health.listen(settings.httpPort);
   log.info({ port, version, watchNamespaces: settings.watchNamespaces }, "starting the operator");
   const life = new AbortController();
   const all = AbortSignal.any([signal, life.signal]);
   try {
-    const error = await untilCrdIsKnown(parts, signal);
+    const error = await untilCrdIsKnown(options, signal);
     if (error !== null) return { type: "crdRejected", error };
-    const work = new Work(parts);
+    const work = new Work(options);
     view.caches = work.caches;
     const watched = Promise.all([work.caches.run(all), work.issuer.run(all)]);
     const ended = work.lead(signal).finally(() => life.abort());
@@ -93,7 +96,7 @@ export async function runOperator(parts: OperatorParts, signal: AbortSignal): Pr
 
 /** Checks the CRD once the API server responds. Returns null if it's valid or `signal` aborts. */
 async function untilCrdIsKnown(
-  { connection, log }: OperatorParts,
+  { connection, log }: OperatorOptions,
   signal: AbortSignal,
 ): Promise<CrdError | null> {
   while (!signal.aborted) {
@@ -122,13 +125,13 @@ interface Term {
 class Work {
   readonly caches: Caches;
   readonly issuer: TokenIssuer;
-  readonly #parts: OperatorParts;
+  readonly #options: OperatorOptions;
   readonly #identity: string;
   #controller: Controller | null = null;
 
-  constructor(parts: OperatorParts) {
-    const { connection, settings, log } = parts;
-    this.#parts = parts;
+  constructor(options: OperatorOptions) {
+    const { connection, settings, log } = options;
+    this.#options = options;
     this.#identity = `${settings.podName}_${randomUUID()}`;
     this.caches = new Caches({
       connection,
@@ -136,7 +139,7 @@ class Work {
       random: Math.random,
       watchNamespaces: settings.watchNamespaces,
       onChange: (key) => this.#controller?.add(key),
-      hooks: watchHooks(parts),
+      hooks: watchHooks(options),
       onDiscoveryFailure: (error) => warn(log, error, "API discovery failed"),
     });
     this.issuer = new TokenIssuer({
@@ -149,7 +152,7 @@ class Work {
 
   /** Waits for the caches and the Lease, then reconciles until `signal` aborts or it's lost. */
   async lead(signal: AbortSignal): Promise<OperatorEnd> {
-    const { connection, settings, log } = this.#parts;
+    const { connection, settings, log } = this.#options;
     await this.caches.waitForSync(signal);
     if (signal.aborted) return { type: "stopped" };
     log.info({}, "caches are synced");
@@ -174,13 +177,13 @@ class Work {
   }
 
   async #work({ leading, shutdown, held, isLeader }: Term): Promise<void> {
-    const { settings, log, metrics, view } = this.#parts;
+    const { settings, log, metrics, view } = this.#options;
     const queue = new WorkQueue({ clock: systemClock, random: Math.random });
     await using members = new StoreMembers();
     const over = new AbortController();
     const { kube, ...rest } = this.#passParts(AbortSignal.any([held, over.signal]));
     const mayWrite = (): boolean => !over.signal.aborted && isLeader();
-    const passes: ReconcileParts = { ...rest, ...whileLeading({ kube, members }, mayWrite) };
+    const passes: ReconcileOptions = { ...rest, ...whileLeading({ kube, members }, mayWrite) };
     const controller = new Controller({
       reconcile: (key) => reconcile(passes, key),
       clock: systemClock,
@@ -202,9 +205,9 @@ class Work {
   }
 
   /** Creates the dependencies of one reconcile. @param signal cancels its API server requests */
-  #passParts(signal: AbortSignal): Omit<ReconcileParts, "members"> {
-    const { settings, log } = this.#parts;
-    const connection = this.#parts.connection.within(signal);
+  #passParts(signal: AbortSignal): Omit<ReconcileOptions, "members"> {
+    const { settings, log } = this.#options;
+    const connection = this.#options.connection.within(signal);
     const { caches, issuer } = this;
     const instance = this.#identity;
     const events = new EventRecorder({
@@ -231,14 +234,14 @@ class Work {
   /** Resolves when running reconciles must be dropped: at the stop timeout, or on a lost Lease. */
   async #overdue(leading: AbortSignal, shutdown: AbortSignal): Promise<void> {
     if (!leading.aborted) await once(leading, "abort");
-    const { settings, log } = this.#parts;
+    const { settings, log } = this.#options;
     if (!shutdown.aborted) return;
     await sleep(settings.stopSeconds * 1_000, undefined, { ref: false });
     log.warn({ seconds: settings.stopSeconds }, "abandoning running reconciliations");
   }
 }
 
-function createHealth({ view, metrics }: OperatorParts): HealthServer {
+function createHealth({ view, metrics }: OperatorOptions): HealthServer {
   const synced = () => ({
     name: "synced",
     error: view.caches?.hasSynced === true ? null : "the caches haven't synced yet",
@@ -260,7 +263,7 @@ function createHealth({ view, metrics }: OperatorParts): HealthServer {
   });
 }
 
-function watchHooks({ metrics, log }: OperatorParts): ReflectorHooks {
+function watchHooks({ metrics, log }: OperatorOptions): ReflectorHooks {
   return {
     onListed: (kind, reason, objects) => {
       metrics.noteRelist(kind, reason);

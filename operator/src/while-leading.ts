@@ -1,5 +1,5 @@
 /** Wraps the operator's clients so that writes fail once it has lost the leader election Lease. */
-import type { KubePort, MembersPort, ReconcileParts } from "./reconcile/index.ts";
+import type { KubePort, MembersPort, ReconcileOptions } from "./reconcile/index.ts";
 
 class LeaseLostError extends Error {
   override readonly name = "LeaseLostError";
@@ -8,7 +8,7 @@ class LeaseLostError extends Error {
 
 /** Wraps the ports to reject writes without the Lease. @param mayWrite called before each write */
 export function whileLeading(
-  { kube, members }: Pick<ReconcileParts, "kube" | "members">,
+  { kube, members }: Pick<ReconcileOptions, "kube" | "members">,
   mayWrite: () => boolean,
 ): { readonly kube: KubePort; readonly members: MembersPort } {
   const guarded = async <T>(write: () => Promise<T>): Promise<T> => {

@@ -4,7 +4,7 @@
  */
 import type { Command } from "commander";
 import { actionOf, type Task } from "../session.ts";
-import type { ShellParts } from "../shell/shell.ts";
+import type { ShellOptions } from "../shell/shell.ts";
 import type { CliStreams } from "../streams.ts";
 
 export function lazily<Flags>(load: () => Promise<Task<Flags>>): Task<Flags> {
@@ -132,10 +132,14 @@ export function addImportEtcdCommand(snapshot: Command, streams: CliStreams): vo
     .action(actionOf(streams, run));
 }
 
-export function addShellCommand(program: Command, streams: CliStreams, parts: ShellParts): void {
+export function addShellCommand(
+  program: Command,
+  streams: CliStreams,
+  options: ShellOptions,
+): void {
   const shell: Task<object> = async (session) => {
     const { runShell } = await import("../shell/shell.ts");
-    await runShell(session, parts);
+    await runShell(session, options);
   };
   program
     .command("shell")

@@ -8,7 +8,7 @@ import { createServer, type IncomingMessage, request, type ServerResponse } from
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
 
-export interface ConsoleParts {
+export interface ConsoleOptions {
   /** Opens a connection to an available node. */
   readonly connect: () => Promise<Socket>;
   readonly createToken: () => Promise<string>;
@@ -22,20 +22,20 @@ const CODE_BYTES = 24;
 const BODY_BYTES_MAX = 1_024;
 
 export class ConsoleServer implements AsyncDisposable {
-  readonly #parts: ConsoleParts;
+  readonly #options: ConsoleOptions;
   readonly #server = createServer((incoming, response) => {
     this.#respond(incoming, response).catch((error: unknown) => fail(response, error));
   });
   #code = randomBytes(CODE_BYTES);
 
-  constructor(parts: ConsoleParts) {
-    this.#parts = parts;
+  constructor(options: ConsoleOptions) {
+    this.#options = options;
   }
 
   async open(): Promise<void> {
     this.#server.listen(0, "127.0.0.1");
     await once(this.#server, "listening");
-    this.#parts.onLink(this.#link);
+    this.#options.onLink(this.#link);
   }
 
   get #link(): string {
@@ -53,12 +53,12 @@ export class ConsoleServer implements AsyncDisposable {
       return sendJson(response, 401, { status: 401, code: "TOKEN_INVALID", detail });
     }
     this.#code = randomBytes(CODE_BYTES);
-    sendJson(response, 200, { token: await this.#parts.createToken() });
-    this.#parts.onLink(this.#link);
+    sendJson(response, 200, { token: await this.#options.createToken() });
+    this.#options.onLink(this.#link);
   }
 
   async #passOn(incoming: IncomingMessage, response: ServerResponse): Promise<void> {
-    const socket = await this.#parts.connect();
+    const socket = await this.#options.connect();
     const { method, url, headers } = incoming;
     const upstream = request({
       ...(method === undefined ? {} : { method }),

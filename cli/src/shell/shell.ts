@@ -14,7 +14,7 @@ import { wordsOf } from "./words.ts";
 type Create = (streams: CliStreams, isJson?: boolean) => Command;
 
 /** The functions that run a `kv` command. They're injected, as the shell is a command too. */
-export interface ShellParts {
+export interface ShellOptions {
   readonly create: Create;
   readonly run: (args: readonly string[], streams: CliStreams, create: Create) => Promise<number>;
 }
@@ -52,13 +52,13 @@ function noInput(): Readable {
 class Shell {
   readonly #streams: CliStreams;
   #flags: GlobalFlags;
-  readonly #parts: ShellParts;
+  readonly #options: ShellOptions;
 
-  constructor({ streams, flags }: Session, parts: ShellParts) {
+  constructor({ streams, flags }: Session, options: ShellOptions) {
     const { context: _ofKubectl, ...others } = flags;
     this.#streams = streams;
     this.#flags = flags.reached === undefined ? flags : others;
-    this.#parts = parts;
+    this.#options = options;
     this.#keepContext();
   }
 
@@ -107,11 +107,11 @@ class Shell {
     const args = words[0] === "kv" ? words.slice(1) : words;
     if (args.length === 0) return exitCodes.ok;
     const streams = { ...this.#streams, stdin: noInput(), shell };
-    return await this.#parts.run(args, streams, (own, isJson) => this.#create(own, isJson));
+    return await this.#options.run(args, streams, (own, isJson) => this.#create(own, isJson));
   }
 
   #create(streams: CliStreams, isJson?: boolean): Command {
-    const program = this.#parts.create(streams, isJson);
+    const program = this.#options.create(streams, isJson);
     program.hook("preAction", (_program, command) => {
       const flags = inherited(this.#flags, program.opts<GlobalFlags>());
       for (const [name, value] of Object.entries(flags)) program.setOptionValue(name, value);
@@ -176,10 +176,10 @@ async function runLines(session: Session, shell: Shell): Promise<void> {
   }
 }
 
-export async function runShell(session: Session, parts: ShellParts): Promise<void> {
+export async function runShell(session: Session, options: ShellOptions): Promise<void> {
   const { shell: outer, stdin } = session.streams;
   if (outer !== undefined) throw new UsageError("this is kv shell already");
-  const shell = new Shell(session, parts);
+  const shell = new Shell(session, options);
   const isInteractive = stdin.isTTY === true && session.isTerminal;
   await (isInteractive ? runPrompt(session, shell) : runLines(session, shell));
 }

@@ -19,7 +19,7 @@ export interface NodeHealth {
   readonly outcome: ProbeOutcome;
 }
 
-export interface HealthCheckerParts {
+export interface HealthCheckerOptions {
   readonly picker: Picker;
   readonly limits: BalancerLimits;
   /** Called when a node is unresponsive, so that its pending requests can be ended. */
@@ -36,15 +36,15 @@ interface Checked {
 const notYet: ProbeOutcome = { type: "unreachable", reason: "not checked yet" };
 
 export class HealthChecker {
-  readonly #parts: HealthCheckerParts;
+  readonly #options: HealthCheckerOptions;
   /** Health checks have their own pool, so that they don't queue behind a busy node's requests. */
   readonly #agent: Agent = createAgent(checkConnections, {});
   readonly #nodes = new Map<string, Checked>();
   #timer: NodeJS.Timeout | null = null;
 
-  constructor(parts: HealthCheckerParts) {
-    this.#parts = parts;
-    for (const url of parts.picker.urls) {
+  constructor(options: HealthCheckerOptions) {
+    this.#options = options;
+    for (const url of options.picker.urls) {
       const checked = { outcome: notYet, silentChecks: 0, respondedBefore: 0, checking: null };
       this.#nodes.set(url, checked);
     }
@@ -53,7 +53,7 @@ export class HealthChecker {
   /** Checks every node once, then again at each interval. */
   async start(): Promise<void> {
     await Promise.all([...this.#nodes.keys()].map((url) => this.checkNow(url)));
-    this.#timer = setInterval(() => this.#checkAll(), this.#parts.limits.checkIntervalMs);
+    this.#timer = setInterval(() => this.#checkAll(), this.#options.limits.checkIntervalMs);
   }
 
   /** Stops the health checks, and resolves when none is running. */
@@ -88,7 +88,7 @@ export class HealthChecker {
   }
 
   async #check(url: string, node: Checked): Promise<void> {
-    const { picker, limits, onSilent } = this.#parts;
+    const { picker, limits, onSilent } = this.#options;
     const startedMs = performance.now();
     const outcome = await probeReadiness(this.#agent, url, limits.checkTimeoutMs);
     const isSilent =
@@ -108,7 +108,7 @@ export class HealthChecker {
 
   /** Reports whether the node has responded to any request since the previous check. */
   #hasResponded(url: string, node: Checked): boolean {
-    const view = this.#parts.picker.view().find((endpoint) => endpoint.url === url);
+    const view = this.#options.picker.view().find((endpoint) => endpoint.url === url);
     const responded = view?.responded ?? 0;
     const hasResponded = responded > node.respondedBefore;
     node.respondedBefore = responded;

@@ -30,7 +30,7 @@ export interface ProxyCounters {
 }
 
 /** The state and dependencies that all proxied requests share. */
-export interface ProxyParts {
+export interface ProxyOptions {
   readonly dispatcher: Dispatcher;
   readonly picker: Picker;
   /** The nodes that belong to shards other than shard 0. */
@@ -59,7 +59,7 @@ const passedMethods: readonly Dispatcher.HttpMethod[] = [
 export class ProxiedRequest implements AttemptOwner {
   readonly response: ServerResponse;
   readonly #request: IncomingMessage;
-  readonly #parts: ProxyParts;
+  readonly #options: ProxyOptions;
   readonly #kind: RequestKind;
   readonly #startedMs = performance.now();
   /** An upper bound on how long the request waited before the balancer read it. */
@@ -71,19 +71,19 @@ export class ProxiedRequest implements AttemptOwner {
   #body: RequestBody | null = null;
   #attempt: Attempt | null = null;
 
-  constructor(request: IncomingMessage, response: ServerResponse, parts: ProxyParts) {
+  constructor(request: IncomingMessage, response: ServerResponse, options: ProxyOptions) {
     this.#request = request;
     this.response = response;
-    this.#parts = parts;
-    this.#waitedMs = parts.arrivals.waitedMs(this.#startedMs);
+    this.#options = options;
+    this.#waitedMs = options.arrivals.waitedMs(this.#startedMs);
     this.#kind = safeMethods.has(request.method ?? "") ? "read" : "write";
     this.#isAboutCluster = isAboutCluster(request.url ?? "");
-    this.#avoided = new Set(this.#isAboutCluster ? parts.otherShards : null);
+    this.#avoided = new Set(this.#isAboutCluster ? options.otherShards : null);
   }
 
   start(): void {
     this.response.once("close", () => this.#onClientClosed());
-    takeBody(this.#request, this.#parts.limits.bufferedBodyBytesMax, (body) => {
+    takeBody(this.#request, this.#options.limits.bufferedBodyBytesMax, (body) => {
       this.#body = body;
       this.#tryNext();
     });
@@ -91,16 +91,16 @@ export class ProxiedRequest implements AttemptOwner {
 
   /** Bytes of a node's error response to buffer: 0 unless another node could be tried. */
   get problemBytesMax(): number {
-    return this.#mayTryElsewhere() && this.#isYoung() ? this.#parts.limits.problemBytesMax : 0;
+    return this.#mayTryElsewhere() && this.#isYoung() ? this.#options.limits.problemBytesMax : 0;
   }
 
   attemptEnded(attempt: Attempt, end: AttemptEnd): void {
     this.#forget(attempt);
     const failure = toFailure(end);
-    if (end.type === "failed") this.#parts.onSuspect(attempt.picked.url);
+    if (end.type === "failed") this.#options.onSuspect(attempt.picked.url);
     const verdict = judge(this.#kind, failure);
-    if (verdict === "retry" && this.#mayTryElsewhere() && this.#parts.budget.withdraw()) {
-      this.#parts.counters.retried += 1;
+    if (verdict === "retry" && this.#mayTryElsewhere() && this.#options.budget.withdraw()) {
+      this.#options.counters.retried += 1;
       this.#tryNext();
     } else if (end.type === "rejected") {
       end.relay();
@@ -111,7 +111,7 @@ export class ProxiedRequest implements AttemptOwner {
 
   /** Triggers a health check of a node that is closing its connection, as it may be stopping. */
   connectionEnds(attempt: Attempt): void {
-    this.#parts.onSuspect(attempt.picked.url);
+    this.#options.onSuspect(attempt.picked.url);
   }
 
   responseEnded(attempt: Attempt): void {
@@ -120,16 +120,16 @@ export class ProxiedRequest implements AttemptOwner {
 
   /** Whether the request should go to the leader: writes, and reads about the cluster. */
   #prefersLeader(): boolean {
-    if (this.#parts.picker.hasSeveralLeaders && !this.#isAboutCluster) return false;
+    if (this.#options.picker.hasSeveralLeaders && !this.#isAboutCluster) return false;
     return this.#kind === "write" || this.#request.url?.startsWith("/v1/cluster") === true;
   }
 
   #isYoung(): boolean {
-    return performance.now() - this.#startedMs < this.#parts.limits.retryWindowMs;
+    return performance.now() - this.#startedMs < this.#options.limits.retryWindowMs;
   }
 
   #mayTryElsewhere(): boolean {
-    const { picker, limits } = this.#parts;
+    const { picker, limits } = this.#options;
     return (
       this.#attempts < limits.attemptsMax &&
       this.#body?.canSend() === true &&
@@ -138,7 +138,7 @@ export class ProxiedRequest implements AttemptOwner {
   }
 
   #tryNext(): void {
-    const { picker, dispatcher, counters } = this.#parts;
+    const { picker, dispatcher, counters } = this.#options;
     if (picker.bestHealth() === "unreachable") {
       counters.rejectedNoNode += 1;
       this.#respond("NO_NODE", "no node is reachable");
@@ -173,21 +173,21 @@ export class ProxiedRequest implements AttemptOwner {
   }
 
   #remember(attempt: Attempt): void {
-    const { underWay } = this.#parts;
+    const { underWay } = this.#options;
     const here = underWay.get(attempt.picked.url) ?? new Set();
     here.add(attempt);
     underWay.set(attempt.picked.url, here);
   }
 
   #forget(attempt: Attempt): void {
-    this.#parts.underWay.get(attempt.picked.url)?.delete(attempt);
+    this.#options.underWay.get(attempt.picked.url)?.delete(attempt);
     if (this.#attempt === attempt) this.#attempt = null;
   }
 
   #onClientClosed(): void {
     const attempt = this.#attempt;
     if (attempt === null) return;
-    this.#parts.counters.clientsGone += 1;
+    this.#options.counters.clientsGone += 1;
     this.#forget(attempt);
     attempt.abandon();
   }
@@ -195,7 +195,7 @@ export class ProxiedRequest implements AttemptOwner {
   #respondToFailure(isUnknown: boolean, end: Extract<AttemptEnd, { type: "failed" }>): void {
     const why = end.error.message;
     if (isUnknown) {
-      this.#parts.counters.outcomeUnknown += 1;
+      this.#options.counters.outcomeUnknown += 1;
       this.#respond("OUTCOME_UNKNOWN", `the request was sent, then: ${why}`);
     } else if (end.sent) {
       this.#respond("NODE_LOST", `the node stopped responding: ${why}`);

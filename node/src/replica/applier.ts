@@ -8,7 +8,7 @@ import type { Applied, StateSummary, Storage } from "./ports.ts";
 /** Maximum number of apply requests in flight. More would only queue in storage. */
 const APPLIES_IN_FLIGHT_MAX = 4;
 
-export interface ApplierPorts {
+export interface ApplierOptions {
   readonly storage: Pick<Storage, "apply">;
   /**
    * Reports whether storage is installing a snapshot. No entries are applied meanwhile, since that
@@ -19,15 +19,15 @@ export interface ApplierPorts {
 }
 
 export class Applier {
-  readonly #ports: ApplierPorts;
+  readonly #options: ApplierOptions;
   #summary: StateSummary;
   #requested: LogIndex;
   #wanted: LogIndex;
   #inFlight = 0;
   #entriesApplied = 0;
 
-  constructor(summary: StateSummary, ports: ApplierPorts) {
-    this.#ports = ports;
+  constructor(summary: StateSummary, options: ApplierOptions) {
+    this.#options = options;
     this.#summary = summary;
     this.#requested = summary.appliedIndex;
     this.#wanted = summary.appliedIndex;
@@ -44,10 +44,10 @@ export class Applier {
   request(commitIndex: LogIndex): void {
     if (commitIndex > this.#wanted) this.#wanted = commitIndex;
     if (this.#wanted <= this.#requested || this.#inFlight >= APPLIES_IN_FLIGHT_MAX) return;
-    if (this.#ports.paused()) return;
+    if (this.#options.paused()) return;
     this.#requested = this.#wanted;
     this.#inFlight += 1;
-    this.#ports.storage.apply(this.#requested, (applied) => this.#completed(applied));
+    this.#options.storage.apply(this.#requested, (applied) => this.#completed(applied));
   }
 
   /** Continues from a snapshot that has replaced the state. */
@@ -66,7 +66,7 @@ export class Applier {
     this.#inFlight -= 1;
     this.#entriesApplied += applied.summary.appliedIndex - this.#summary.appliedIndex;
     this.#summary = applied.summary;
-    this.#ports.applied(applied);
+    this.#options.applied(applied);
     this.request(this.#wanted);
   }
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { at, node, summaryAt, term } from "../../testing/replica/replica.ts";
 import { type Command, toRevision } from "../kv/index.ts";
 import type { RaftStatus } from "../raft/index.ts";
-import { Housekeeping, type HousekeepingPorts } from "./housekeeping.ts";
+import { Housekeeping, type HousekeepingOptions } from "./housekeeping.ts";
 import type { StateSummary, StorageStats } from "./ports.ts";
 
 const limits = {
@@ -37,7 +37,7 @@ function createBench() {
     endTrim: () => {},
     endProposal: (_ok: boolean) => {},
   };
-  const ports: HousekeepingPorts = {
+  const ports: HousekeepingOptions = {
     storage: {
       compactLog: (index, done) => {
         world.trims.push(index);

@@ -4,7 +4,7 @@
  */
 import { type Command, revisionStride, toRevision } from "../kv/index.ts";
 import type { LogIndex, NodeId, Term } from "../raft/index.ts";
-import { HashCheck, type HashCheckPorts } from "./checks/hash-check.ts";
+import { HashCheck, type HashCheckOptions } from "./checks/hash-check.ts";
 import type { StateSummary, Storage } from "./ports.ts";
 import {
   CatchingUp,
@@ -24,7 +24,7 @@ export interface HousekeepingLimits extends TrimLimits {
   readonly historyGraceMs: number;
 }
 
-export interface HousekeepingPorts extends HashCheckPorts {
+export interface HousekeepingOptions extends HashCheckOptions {
   readonly storage: Pick<Storage, "compactLog" | "excess" | "hashAt" | "retainHistory" | "stats">;
   /** Reports whether the disk has space. It's false while the disk is almost full. */
   hasSpace(): boolean;
@@ -78,7 +78,7 @@ class Chore {
 export class Housekeeping {
   readonly hashCheck: HashCheck;
   readonly #limits: HousekeepingLimits;
-  readonly #ports: HousekeepingPorts;
+  readonly #options: HousekeepingOptions;
   readonly #hashCheckChore: Chore;
   readonly #historyCheck: Chore;
   readonly #historySizeCheck: Chore;
@@ -90,11 +90,11 @@ export class Housekeeping {
   /** A compaction whose old revisions stay on disk until a grace period for readers ends. */
   #compaction: { readonly revision: number; readonly seenMs: number; dueMs: number } | null = null;
 
-  constructor(limits: HousekeepingLimits, ports: HousekeepingPorts) {
+  constructor(limits: HousekeepingLimits, options: HousekeepingOptions) {
     this.#limits = limits;
-    this.#ports = ports;
-    this.hashCheck = new HashCheck(ports);
-    const nowMs = ports.monotonicMs();
+    this.#options = options;
+    this.hashCheck = new HashCheck(options);
+    const nowMs = options.monotonicMs();
     this.#hashCheckChore = new Chore(limits.hashCheckMs, nowMs);
     this.#historyCheck = new Chore(limits.historyCheckMs, nowMs);
     this.#historySizeCheck = new Chore(HISTORY_SIZE_CHECK_MS, nowMs);
@@ -115,15 +115,15 @@ export class Housekeeping {
 
   /** Records that a follower has installed a snapshot, and needs the log after it. */
   snapshotDelivered(to: NodeId): void {
-    this.#catchingUp.begin(to, this.#ports.monotonicMs());
+    this.#catchingUp.begin(to, this.#options.monotonicMs());
   }
 
   tick(): void {
     this.#trim();
     this.#releaseHistory();
     this.hashCheck.tick();
-    if (this.#ports.status().role !== "leader") return;
-    const nowMs = this.#ports.monotonicMs();
+    if (this.#options.status().role !== "leader") return;
+    const nowMs = this.#options.monotonicMs();
     if (this.#hashCheckChore.isDue(nowMs)) this.#checkHash(nowMs);
     if (this.#historyCheck.isDue(nowMs)) this.#compactHistory(nowMs);
     if (this.#historySizeCheck.isDue(nowMs)) this.#shrinkHistory(nowMs);
@@ -131,24 +131,24 @@ export class Housekeeping {
   }
 
   #trim(): void {
-    if (this.#trimming || this.#ports.isInstalling()) return;
-    const status = this.#ports.status();
-    const { logIndex, catchUpIndex } = this.#ports.storage.excess();
+    if (this.#trimming || this.#options.isInstalling()) return;
+    const status = this.#options.status();
+    const { logIndex, catchUpIndex } = this.#options.storage.excess();
     const target = trimTarget(this.#limits, {
       status,
-      appliedIndex: this.#ports.state().appliedIndex,
-      archivedIndex: this.#ports.archivedIndex?.(),
-      snapshotInFlight: this.#ports.snapshotInFlight(),
-      catchingUp: this.#catchingUp.followers(status, this.#ports.monotonicMs()),
-      isSnapshotCostly: this.#ports.hasSpace() && isSnapshotCostly(this.#ports.storage.stats()),
+      appliedIndex: this.#options.state().appliedIndex,
+      archivedIndex: this.#options.archivedIndex?.(),
+      snapshotInFlight: this.#options.snapshotInFlight(),
+      catchingUp: this.#catchingUp.followers(status, this.#options.monotonicMs()),
+      isSnapshotCostly: this.#options.hasSpace() && isSnapshotCostly(this.#options.storage.stats()),
       excessIndex: logIndex,
       catchUpIndex,
     });
     if (target === null) return;
     this.#trimming = true;
-    this.#ports.storage.compactLog(target, (at) => {
+    this.#options.storage.compactLog(target, (at) => {
       this.#trimming = false;
-      this.#ports.compacted(at);
+      this.#options.compacted(at);
     });
   }
 
@@ -157,21 +157,21 @@ export class Housekeeping {
     if (this.#compaction === null || revision >= this.#compaction.revision) return;
     const { historyGraceMs } = this.#limits;
     const latestMs = this.#compaction.seenMs + GRACE_PERIODS_MAX * historyGraceMs;
-    this.#compaction.dueMs = Math.min(latestMs, this.#ports.monotonicMs() + historyGraceMs);
+    this.#compaction.dueMs = Math.min(latestMs, this.#options.monotonicMs() + historyGraceMs);
   }
 
   /** Lets storage delete compacted history after a grace period, or at once if space is low. */
   #releaseHistory(): void {
-    const { compactRevision } = this.#ports.state();
+    const { compactRevision } = this.#options.state();
     if (compactRevision === this.#retainedRevision) return;
-    const { storage } = this.#ports;
-    const nowMs = this.#ports.monotonicMs();
+    const { storage } = this.#options;
+    const nowMs = this.#options.monotonicMs();
     this.#compaction ??= {
       revision: compactRevision,
       seenMs: nowMs,
       dueMs: nowMs + this.#limits.historyGraceMs,
     };
-    const isUrgent = this.#retainedRevision === null || !this.#ports.hasSpace();
+    const isUrgent = this.#retainedRevision === null || !this.#options.hasSpace();
     const revision = Math.max(
       this.#retainedRevision ?? 0,
       nowMs >= this.#compaction.dueMs ? this.#compaction.revision : 0,
@@ -183,31 +183,31 @@ export class Housekeeping {
   }
 
   #checkHash(nowMs: number): void {
-    const { checkpoint } = this.#ports.state();
+    const { checkpoint } = this.#options.state();
     if (checkpoint === null || checkpoint.index <= this.hashCheck.decidedIndex) return;
     this.#hashCheckChore.begin(nowMs, this.hashCheck.begin(checkpoint.index));
   }
 
   #compactHistory(nowMs: number): void {
-    const { revision, compactRevision, settings } = this.#ports.state();
+    const { revision, compactRevision, settings } = this.#options.state();
     const { historyKeptRevisions } = this.#limits;
     const target = revision - historyKeptRevisions * revisionStride(settings);
     if (historyKeptRevisions === 0 || target <= compactRevision) return;
     const command: Command = { type: "compact", revision: toRevision(target) };
-    this.#historyCheck.begin(nowMs, this.#ports.propose(command));
+    this.#historyCheck.begin(nowMs, this.#options.propose(command));
   }
 
   /** Compacts the history when it has too many bytes, even if it has few enough revisions. */
   #shrinkHistory(nowMs: number): void {
-    const { historyRevision } = this.#ports.storage.excess();
-    if (historyRevision <= this.#ports.state().compactRevision) return;
+    const { historyRevision } = this.#options.storage.excess();
+    if (historyRevision <= this.#options.state().compactRevision) return;
     const command: Command = { type: "compact", revision: toRevision(historyRevision) };
-    this.#historySizeCheck.begin(nowMs, this.#ports.propose(command));
+    this.#historySizeCheck.begin(nowMs, this.#options.propose(command));
   }
 
   /** Transfers leadership if the disk stalls, since a leader that can't write delays everyone. */
   #transferIfDiskStalls(nowMs: number): void {
-    if (this.#ports.oldestWriteMs() < this.#limits.diskStallMs) return;
-    this.#handOver.begin(nowMs, this.#ports.handOver());
+    if (this.#options.oldestWriteMs() < this.#limits.diskStallMs) return;
+    this.#handOver.begin(nowMs, this.#options.handOver());
   }
 }

@@ -18,7 +18,7 @@ import type { PeerMessage } from "./ports.ts";
 import type { AdminRequests } from "./requests/admin-requests.ts";
 import type { Forwarding } from "./requests/forwarding.ts";
 
-export interface PeerIntakePorts {
+export interface PeerIntakeOptions {
   readonly forwarding: Forwarding;
   readonly admin: AdminRequests;
   readonly leases: LeaseRequests;
@@ -42,26 +42,26 @@ function isMember({ configuration: { members }, leader }: RaftStatus, nodeId: No
 }
 
 export class PeerIntake {
-  readonly #ports: PeerIntakePorts;
+  readonly #options: PeerIntakeOptions;
 
-  constructor(ports: PeerIntakePorts) {
-    this.#ports = ports;
+  constructor(options: PeerIntakeOptions) {
+    this.#options = options;
   }
 
   /** Handles a broken connection to a peer. */
   unreachable(nodeId: NodeId): void {
-    this.#ports.agreement.forget(nodeId);
-    this.#ports.input({ type: "unreachable", nodeId });
+    this.#options.agreement.forget(nodeId);
+    this.#options.input({ type: "unreachable", nodeId });
   }
 
   /** Handles a peer's message. @throws DecodeError if it's invalid, which closes the connection */
   receive(from: NodeId, message: PeerMessage): void {
-    const { forwarding, admin, agreement } = this.#ports;
-    const status = this.#ports.status();
+    const { forwarding, admin, agreement } = this.#options;
+    const status = this.#options.status();
     if (message.type === "raft") {
       const problem = whyImpossible(status, message.message);
       if (problem !== null) throw new DecodeError(problem);
-      this.#ports.offer(message.message);
+      this.#options.offer(message.message);
       return;
     }
     if (!isMember(status, from)) {
@@ -72,7 +72,7 @@ export class PeerIntake {
     switch (message.type) {
       case "forward":
         for (const input of forwarding.receive(from, message)) {
-          this.#ports.input(input);
+          this.#options.input(input);
         }
         return;
       case "forwardRejected":
@@ -80,27 +80,27 @@ export class PeerIntake {
         return;
       case "leaderClock":
         forwarding.heardClock(message);
-        this.#ports.schedule();
+        this.#options.schedule();
         return;
       case "hashRequest":
       case "hashReport":
-        this.#ports.hashCheck.receive(from, message);
+        this.#options.hashCheck.receive(from, message);
         return;
       case "announcement":
         agreement.receive(from, message.announcement);
         return;
       case "leaseRequest":
-        this.#ports.leases.receive(from, message);
+        this.#options.leases.receive(from, message);
         return;
       case "leaseResponse":
-        this.#ports.leases.responded(message);
+        this.#options.leases.responded(message);
         return;
       case "adminRequest":
-        this.#ports.input(admin.receive(from, message.requestId, message.request));
+        this.#options.input(admin.receive(from, message.requestId, message.request));
         return;
       case "adminResponse":
-        admin.responded(message.requestId, message.outcome, this.#ports.appliedIndex());
-        this.#ports.schedule();
+        admin.responded(message.requestId, message.outcome, this.#options.appliedIndex());
+        this.#options.schedule();
         return;
     }
   }

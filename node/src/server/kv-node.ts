@@ -34,7 +34,7 @@ import {
   type WriteGuard,
 } from "../replica/index.ts";
 import type { PeerQueries, ShardAccess } from "../service/index.ts";
-import { type QuotaUsage, Shards, type ShardsSetup } from "../shards/index.ts";
+import { type QuotaUsage, Shards, type ShardsOptions } from "../shards/index.ts";
 import {
   type DataDir,
   type OpenedStorage,
@@ -143,7 +143,7 @@ export class NodeUsage implements UsageMeter {
   }
 }
 
-export interface KvNodeSetup {
+export interface KvNodeOptions {
   readonly config: Config;
   readonly directory: DataDir;
   readonly peerSecrets: () => readonly Uint8Array[];
@@ -213,15 +213,15 @@ export class KvNode implements NodeService {
       this.#loginsHandler = handler;
     },
   };
-  #adminHandler: ShardsSetup["admin"];
-  #loginsHandler: ShardsSetup["logins"];
-  #localPort: ShardsSetup["port"] = () => {
+  #adminHandler: ShardsOptions["admin"];
+  #loginsHandler: ShardsOptions["logins"];
+  #localPort: ShardsOptions["port"] = () => {
     throw new ReplicaError("STARTING", "this node serves no routed calls");
   };
   /** Set if the configured shard number contradicts the data. The node then only replicates. */
   #shardMismatch: string | null = null;
   #onQuery: QueryHandler = () => Promise.reject(new Error("this node serves no queries"));
-  readonly #setup: KvNodeSetup;
+  readonly #setup: KvNodeOptions;
   readonly #allowances: DiskAllowances;
   #running: Running | null = null;
   #isStarting = false;
@@ -231,7 +231,7 @@ export class KvNode implements NodeService {
   /** Why the node has stopped serving. Its process keeps running. */
   #halted: { readonly phase: HaltedPhase; readonly reason: string } | null = null;
 
-  constructor(setup: KvNodeSetup) {
+  constructor(setup: KvNodeOptions) {
     this.#setup = setup;
     this.#allowances = new DiskAllowances(setup.runtime);
     this.name = setup.config.name;
@@ -538,7 +538,7 @@ export class KvNode implements NodeService {
   }
 
   #createShards(
-    parts: Pick<ShardsSetup, "clusterId" | "network" | "driver">,
+    parts: Pick<ShardsOptions, "clusterId" | "network" | "driver">,
     monitor: DiskMonitor,
   ): Shards | null {
     const { config, runtime, log, keys, usage } = this.#setup;

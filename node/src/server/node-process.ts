@@ -248,7 +248,7 @@ async function serveReason(
 
 async function closeServers({ api, etcd, metrics }: Servers): Promise<void> {
   await Promise.all([api.close(), etcd?.close()]);
-  api.setup.service.logins.stop();
+  api.options.service.logins.stop();
   await metrics.close();
 }
 
@@ -386,8 +386,8 @@ async function stopAll(parts: Parts & { readonly log: Logger }, servers: Servers
     log.warn({ err: error }, "couldn't transfer leadership");
   }
   await Promise.all([servers.api.close(), servers.etcd?.close()]);
-  await servers.api.setup.service.locks.idle();
-  servers.api.setup.service.logins.stop();
+  await servers.api.options.service.locks.idle();
+  servers.api.options.service.logins.stop();
   await parts.stopSavingLogins();
   await node.close();
   await servers.metrics.close();

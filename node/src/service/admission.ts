@@ -66,7 +66,7 @@ export interface CallSource {
   evict(): void;
 }
 
-export interface AdmissionPorts {
+export interface AdmissionOptions {
   readonly gate: Gate;
   readonly clients: Clients;
   readonly connections: Connections;
@@ -102,9 +102,9 @@ function isRejection({ code }: ApiError): boolean {
 export class Admission {
   readonly #shared: Shared;
 
-  constructor(ports: AdmissionPorts) {
+  constructor(options: AdmissionOptions) {
     this.#shared = {
-      ...ports,
+      ...options,
       evictable: new Groups(),
       large: new Set(),
       withoutOwner: new Set(),
@@ -124,7 +124,7 @@ export class Admission {
   }
 }
 
-interface Shared extends AdmissionPorts {
+interface Shared extends AdmissionOptions {
   /** The calls of anonymous or permissionless clients that hold memory, by address. */
   readonly evictable: Groups<AdmittedCall>;
   /** The anonymous or permissionless calls that use more memory than a login, oldest first. */

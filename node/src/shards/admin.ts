@@ -17,7 +17,7 @@ import { type Deadline, ReplicaError, sleep, tolerate } from "../replica/index.t
 import { hasSpaceFor, RANGES_MAX } from "./balancing/balancer.ts";
 import { BOUND_LENGTH_MAX } from "./balancing/census.ts";
 import { sizeIn, survey } from "./balancing/survey.ts";
-import type { ShardsSetup } from "./ports.ts";
+import type { ShardsOptions } from "./ports.ts";
 import { readPlan } from "./recovery.ts";
 import { describePartition } from "./routing/routed-replica.ts";
 import { stateOf, type Topology } from "./routing/topology.ts";
@@ -93,11 +93,11 @@ export function checkPrefixes(prefixes: readonly string[]): void {
 
 /** Every method can throw ReplicaError SHARDING_INVALID, SHARDING_CONFLICT or SHARD_UNAVAILABLE. */
 export class ShardAdmin {
-  readonly #setup: ShardsSetup;
+  readonly #options: ShardsOptions;
   readonly #topology: Topology;
 
-  constructor(setup: ShardsSetup, topology: Topology) {
-    this.#setup = setup;
+  constructor(options: ShardsOptions, topology: Topology) {
+    this.#options = options;
     this.#topology = topology;
   }
 
@@ -152,7 +152,7 @@ export class ShardAdmin {
    */
   async recover(addresses: readonly Address[], deadlineMs: number): Promise<void> {
     checkNames(addresses);
-    const { runtime } = this.#setup;
+    const { runtime } = this.#options;
     const deadline = this.#topology.deadline(deadlineMs);
     const connections = addresses.map((address, number) => this.#connect(address, number));
     const shards = connections.map(({ shard }) => shard);
@@ -203,7 +203,10 @@ export class ShardAdmin {
     // Warn now about key ranges that lost keys: after the shards are reset, nothing shows them.
     for (const { start, end } of plan.incomplete) {
       const range = { start: quote(start), end: quote(end) };
-      this.#setup.log.warn(range, "no shard has all keys of this range: check it against a backup");
+      this.#options.log.warn(
+        range,
+        "no shard has all keys of this range: check it against a backup",
+      );
     }
     for (const { shard, step } of plan.steps) {
       if ((await shards[shard]?.step(step, deadline))?.type === "failed") break;
@@ -292,14 +295,14 @@ export class ShardAdmin {
    * takes only a moment because the shard is empty. It doesn't wait if the archive is failing.
    */
   async #awaitFullBackup(shard: ShardClient, deadline: Deadline): Promise<void> {
-    if (this.#setup.driver().status().state.settings.archive === undefined) return;
+    if (this.#options.driver().status().state.settings.archive === undefined) return;
     const patience = this.#topology.deadline(deadline.leftMs / 2);
     while (!patience.hasPassed) {
       const report = await shard.callLeader("backup", "status", patience).catch(tolerate);
       if (report === null) return;
       const { isEnabled, isRestorable, problems } = JSON.parse(report).status;
       if (!isEnabled || isRestorable || problems.length > 0) return;
-      await sleep(this.#setup.runtime, TICK_MS);
+      await sleep(this.#options.runtime, TICK_MS);
     }
   }
 
@@ -307,8 +310,8 @@ export class ShardAdmin {
   #connect(entry: Address, number: number): { readonly shard: ShardClient; close(): void } {
     const { clusterId } = entry;
     const onState = (): void => undefined;
-    const shard = new ShardClient(this.#setup, { number, clusterId, local: null, onState });
-    const stop = this.#setup.runtime.every(TICK_MS, () => shard.tick());
+    const shard = new ShardClient(this.#options, { number, clusterId, local: null, onState });
+    const stop = this.#options.runtime.every(TICK_MS, () => shard.tick());
     shard.connect(entry);
     const close = (): void => {
       stop();

@@ -14,7 +14,7 @@ import {
 import { CensusTaker } from "./balancing/census.ts";
 import { LoadMeter } from "./balancing/load.ts";
 import { readBatch } from "./moves/read-batch.ts";
-import type { QuotaUsage, ShardsSetup } from "./ports.ts";
+import type { QuotaUsage, ShardsOptions } from "./ports.ts";
 import { type Handlers, REPORT_MS, type Report, type RequestOf } from "./rpc/calls.ts";
 import { OpenSnapshots } from "./snapshots/open-snapshots.ts";
 import { Signal } from "./tasks.ts";
@@ -28,7 +28,7 @@ const GET_AT_BYTES_MAX = 256 * 1024;
 export class Host {
   readonly handlers: Handlers;
   readonly snapshots: OpenSnapshots;
-  readonly #setup: ShardsSetup;
+  readonly #options: ShardsOptions;
   readonly #applied = new Signal();
   readonly #scanEnded = new Signal();
   #scans = 0;
@@ -36,16 +36,16 @@ export class Host {
   #advancedAtMs = Number.NEGATIVE_INFINITY;
   #wantedRevision = 0;
 
-  constructor(setup: ShardsSetup) {
-    this.#setup = setup;
-    const port = (): ReplicaPort => setup.port(null);
-    const load = new LoadMeter(setup.runtime);
-    const census = new CensusTaker(setup);
-    this.snapshots = new OpenSnapshots(setup);
+  constructor(options: ShardsOptions) {
+    this.#options = options;
+    const port = (): ReplicaPort => options.port(null);
+    const load = new LoadMeter(options.runtime);
+    const census = new CensusTaker(options);
+    this.snapshots = new OpenSnapshots(options);
     this.handlers = {
       propose: ({ command, writer }, deadlineMs) => {
         if (writer !== null) load.record(() => keysRead(command)[0]);
-        return setup.port(writer).propose(command, deadlineMs);
+        return options.port(writer).propose(command, deadlineMs);
       },
       readBarrier: (_, deadlineMs) =>
         port()
@@ -76,7 +76,7 @@ export class Host {
       idempotencyRecord: (number) => port().idempotencyRecord(number),
       readBatch: async (request, deadlineMs) => {
         await port().readBarrier(deadlineMs);
-        return await readBatch(port(), setup.driver().reader, request);
+        return await readBatch(port(), options.driver().reader, request);
       },
       census: () => census.take(),
       load: async () => load.recent(),
@@ -87,10 +87,10 @@ export class Host {
       openSnapshot: (pause) => this.snapshots.open(pause),
       readSnapshot: (request) => this.snapshots.read(request),
       closeSnapshot: async (pause) => this.snapshots.close(pause),
-      backup: setup.backup ?? rejectAdmin,
-      logins: async (cursor) => setup.logins?.(cursor) ?? (await rejectAdmin()),
-      adminRead: setup.admin ?? rejectAdmin,
-      adminChange: setup.admin ?? rejectAdmin,
+      backup: options.backup ?? rejectAdmin,
+      logins: async (cursor) => options.logins?.(cursor) ?? (await rejectAdmin()),
+      adminRead: options.admin ?? rejectAdmin,
+      adminChange: options.admin ?? rejectAdmin,
     };
   }
 
@@ -100,19 +100,19 @@ export class Host {
   }
 
   members(): readonly ShardMember[] {
-    const { members } = this.#setup.driver().status().raft.configuration;
+    const { members } = this.#options.driver().status().raft.configuration;
     return members.map(({ name, peerAddress }) => ({ name, peerAddress }));
   }
 
   role(): Report["role"] {
-    const { raft, corrupt, removed } = this.#setup.driver().status();
+    const { raft, corrupt, removed } = this.#options.driver().status();
     if (raft.leader === null || corrupt || removed) return "leaderless";
     return raft.role === "leader" ? "leader" : "follower";
   }
 
   report(role: Report["role"]): Omit<Report, "reaches"> {
-    const { shard, keys } = this.#setup;
-    const { raft, state } = this.#setup.driver().status();
+    const { shard, keys } = this.#options;
+    const { raft, state } = this.#options.driver().status();
     const { sealingKey, reencryption } = state.settings;
     const isCompacted =
       reencryption?.next === null && state.compactRevision >= reencryption.revision;
@@ -125,7 +125,7 @@ export class Host {
       sealingKey,
       decidedMove: state.settings.sharding?.decided.move ?? 0,
       isReencrypted: isCompacted || keys.olderKeys.length === 0,
-      freeBytes: Math.max(0, Math.floor(this.#setup.freeBytes())),
+      freeBytes: Math.max(0, Math.floor(this.#options.freeBytes())),
       usage: role === "leader" ? this.usage().filter((one) => one.keys > 0) : [],
     };
   }
@@ -135,12 +135,12 @@ export class Host {
    * The result is too low if some of those records lie outside the quota's prefix.
    */
   usage(): readonly QuotaUsage[] {
-    const state = this.#setup.driver().status().state.settings.sharding;
-    if (state === undefined) return this.#setup.usage();
+    const state = this.#options.driver().status().state.settings.sharding;
+    if (state === undefined) return this.#options.usage();
     const { incoming, garbage, owned } = state;
     const foreign = incoming === null ? garbage : [...garbage, { ...incoming.move, ...incoming }];
-    if (foreign.length === 0) return this.#setup.usage();
-    return this.#setup.usage().map(({ prefix, keys, bytes }) => {
+    if (foreign.length === 0) return this.#options.usage();
+    return this.#options.usage().map(({ prefix, keys, bytes }) => {
       const interval = prefixInterval(prefix);
       if (clip(owned, interval).length === 0) return { prefix, keys: 0, bytes: 0 };
       const copies = foreign.filter((one) => overlaps(one, interval));
@@ -153,16 +153,16 @@ export class Host {
   }
 
   get #revision(): number {
-    return this.#setup.driver().status().state.revision;
+    return this.#options.driver().status().state.revision;
   }
 
   async #scan(request: ScanRequest): Promise<ScanResult> {
     // Exempt key counts from the limit on concurrent scans, because they hold only one row.
-    if (request.limit <= 1 && request.keysOnly) return await this.#setup.port(null).scan(request);
+    if (request.limit <= 1 && request.keysOnly) return await this.#options.port(null).scan(request);
     while (this.#scans >= SCANS_MAX) await this.#scanEnded.wait();
     this.#scans += 1;
     try {
-      return await this.#setup.port(null).scan(request);
+      return await this.#options.port(null).scan(request);
     } finally {
       this.#scans -= 1;
       this.#scanEnded.notify();
@@ -181,12 +181,12 @@ export class Host {
   }
 
   async #proposeAdvance(deadlineMs: number): Promise<void> {
-    const { runtime } = this.#setup;
+    const { runtime } = this.#options;
     const waitMs = this.#advancedAtMs + ADVANCE_MS - runtime.monotonicMs();
     if (waitMs > 0) await sleep(runtime, waitMs);
     this.#advancedAtMs = runtime.monotonicMs();
     const step = { type: "advance", revision: this.#wantedRevision } as const;
-    const result = await this.#setup
+    const result = await this.#options
       .port(null)
       .propose({ type: "shard", step }, deadlineMs)
       .catch(tolerate);
@@ -196,7 +196,7 @@ export class Host {
   }
 
   async #awaitRevision(revision: number): Promise<null> {
-    const deadline = new Deadline(this.#setup.runtime, REPORT_MS.leader);
+    const deadline = new Deadline(this.#options.runtime, REPORT_MS.leader);
     while (this.#revision <= revision && !deadline.hasPassed) await this.#applied.wait();
     return null;
   }

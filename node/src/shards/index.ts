@@ -16,7 +16,7 @@ export type {
   RenewalPage,
   ShardAddress,
   ShardNetwork,
-  ShardsSetup,
+  ShardsOptions,
 } from "./ports.ts";
 export type { DryRunClient } from "./routing/dry-run.ts";
 export { Feed } from "./routing/feed.ts";

@@ -65,7 +65,7 @@ export interface RenewalPage {
   readonly hasMore: boolean;
 }
 
-export interface ShardsSetup {
+export interface ShardsOptions {
   /** The number of this node's shard. */
   readonly shard: number;
   readonly clusterId: string;

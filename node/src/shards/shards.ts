@@ -14,7 +14,7 @@ import type { Hotspot } from "./balancing/balancer.ts";
 import { Coordinator } from "./balancing/coordinator.ts";
 import { Host } from "./host.ts";
 import { Mover } from "./moves/mover.ts";
-import type { ShardsSetup } from "./ports.ts";
+import type { ShardsOptions } from "./ports.ts";
 import { DryRun } from "./routing/dry-run.ts";
 import { ShardedLeases } from "./routing/leases.ts";
 import { Reads } from "./routing/reads.ts";
@@ -45,7 +45,7 @@ export interface UsageRefresh {
 }
 
 export class Shards implements Router, OtherShards {
-  readonly setup: ShardsSetup;
+  readonly options: ShardsOptions;
   readonly topology: Topology;
   readonly reads: Reads;
   readonly leases: ShardedLeases;
@@ -63,25 +63,25 @@ export class Shards implements Router, OtherShards {
   #isLeaving = false;
 
   /** Creates the sharding components. They don't use the local replica until `start`. */
-  constructor(setup: ShardsSetup) {
-    this.setup = setup;
-    this.#host = new Host(setup);
-    this.#server = new ShardServer(setup, this.#host.handlers);
-    this.topology = new Topology(setup, this.#host);
+  constructor(options: ShardsOptions) {
+    this.options = options;
+    this.#host = new Host(options);
+    this.#server = new ShardServer(options, this.#host.handlers);
+    this.topology = new Topology(options, this.#host);
     this.reads = new Reads(this.topology);
     this.leases = new ShardedLeases(this.topology, this.reads);
-    this.dryRun = new DryRun(setup);
-    this.admin = new ShardAdmin(setup, this.topology);
-    this.backups = new Backups(setup, this.topology);
-    this.#coordinator = new Coordinator(setup, this.topology);
+    this.dryRun = new DryRun(options);
+    this.admin = new ShardAdmin(options, this.topology);
+    this.backups = new Backups(options, this.topology);
+    this.#coordinator = new Coordinator(options, this.topology);
   }
 
   start(): void {
-    const { runtime, network, shard } = this.setup;
+    const { runtime, network, shard } = this.options;
     network.serve((channel) => this.#server.accept(channel));
     this.#stopTicks = runtime.every(TICK_MS, () => this.#tick());
     this.#tick();
-    const mover = new Mover(this.setup, this.topology);
+    const mover = new Mover(this.options, this.topology);
     const { topology } = this;
     const steps = [() => mover.stepOwn(), () => mover.stepAsTarget()];
     steps.push(() => this.backups.endOverduePause());
@@ -94,7 +94,7 @@ export class Shards implements Router, OtherShards {
 
   /** Before shutdown, sends other nodes elsewhere and waits up to `waitMs` for their writes. */
   async leave(waitMs: number): Promise<void> {
-    const { runtime } = this.setup;
+    const { runtime } = this.options;
     this.#isLeaving = true;
     this.#publish();
     await sleep(runtime, TICK_MS);
@@ -116,7 +116,7 @@ export class Shards implements Router, OtherShards {
   onApplied(): void {
     this.#usage = null;
     this.#host.wake();
-    const { sharding } = this.setup.driver().status().state.settings;
+    const { sharding } = this.options.driver().status().state.settings;
     if (sharding === this.#applied && this.topology.own.position.index > 0) return;
     this.#applied = sharding;
     this.#publish();
@@ -134,7 +134,7 @@ export class Shards implements Router, OtherShards {
   async askHome<Report>(action: string): Promise<Report | null> {
     const { topology } = this;
     topology.connect();
-    if (this.setup.shard === 0 || topology.isDetached) return null;
+    if (this.options.shard === 0 || topology.isDetached) return null;
     const deadline = topology.deadline(BACKGROUND_MS);
     return JSON.parse(await topology.home.callLeader("backup", action, deadline));
   }
@@ -144,7 +144,7 @@ export class Shards implements Router, OtherShards {
     const { topology } = this;
     topology.connect();
     const deadline = topology.deadline(BACKGROUND_MS);
-    const others = this.setup.shard === 0 ? this.#others : [];
+    const others = this.options.shard === 0 ? this.#others : [];
     const reports = others.map((shard) => shard.callLeader("backup", action, deadline));
     return (await Promise.all(reports)).map((report) => JSON.parse(report));
   }
@@ -219,7 +219,7 @@ export class Shards implements Router, OtherShards {
   }
 
   needOlderKeys(): boolean {
-    const { sealingKey } = this.setup.driver().status().state.settings;
+    const { sealingKey } = this.options.driver().status().state.settings;
     const isDone = ({ report }: ShardClient): boolean =>
       report?.isReencrypted === true && isSameKey(report.sealingKey, sealingKey);
     // Keep old encryption keys until this shard has joined and all others have re-encrypted.
@@ -246,7 +246,7 @@ export class Shards implements Router, OtherShards {
   #publish(): void {
     const { own } = this.topology;
     try {
-      if (this.setup.driver().status().state.appliedIndex > own.position.index) own.refresh();
+      if (this.options.driver().status().state.appliedIndex > own.position.index) own.refresh();
     } catch (error) {
       // Ignore the error: storage has already reported the damage, and the node is halting.
       tolerate(error);
@@ -254,7 +254,7 @@ export class Shards implements Router, OtherShards {
     if (this.#stopTicks === null) return;
     const role = this.#isLeaving ? "leaderless" : this.#host.role();
     const milestone = role === "leader" ? milestoneOf(stateOf(own)) : "";
-    const atMs = this.setup.runtime.monotonicMs();
+    const atMs = this.options.runtime.monotonicMs();
     const last = this.#published;
     const isNews = last?.role !== role || last.milestone !== milestone;
     if (!isNews && atMs - last.atMs < REPORT_MS[role === "leader" ? role : "other"]) return;
@@ -281,9 +281,9 @@ export class Shards implements Router, OtherShards {
       } catch (error) {
         tolerate(error);
         const problem = String(error);
-        if (problem !== lastProblem) this.setup.log.warn({ problem }, "a sharding step failed");
+        if (problem !== lastProblem) this.options.log.warn({ problem }, "a sharding step failed");
         lastProblem = problem;
-        await sleep(this.setup.runtime, TICK_MS);
+        await sleep(this.options.runtime, TICK_MS);
       }
     }
   }

@@ -49,7 +49,7 @@ import { checkAgreement, finishInstall, toRestore } from "./recovery.ts";
 import type { StateDirectories } from "./snapshots.ts";
 import { Installation, OpenSnapshots } from "./snapshots.ts";
 
-export interface LogAndStateSetup {
+export interface LogAndStateOptions {
   readonly files: Files;
   /** The data directory. */
   readonly root: string;
@@ -66,7 +66,7 @@ export interface LogAndStateSetup {
 export class LogAndState {
   readonly log: SegmentedLog;
   readonly snapshots: OpenSnapshots;
-  readonly #setup: LogAndStateSetup;
+  readonly #setup: LogAndStateOptions;
   readonly #member: string;
   readonly #record: MemberRecord;
   readonly #corruption: CorruptionRecord;
@@ -78,7 +78,7 @@ export class LogAndState {
   #keepHistoryFrom = Number.POSITIVE_INFINITY;
   #compactedIndex: number;
 
-  private constructor(setup: LogAndStateSetup, engine: Engine, current: CurrentState) {
+  private constructor(setup: LogAndStateOptions, engine: Engine, current: CurrentState) {
     this.#setup = setup;
     this.snapshots = new OpenSnapshots(setup.states);
     this.#member = `${setup.root}/${MEMBER_DIRECTORY}`;
@@ -105,7 +105,7 @@ export class LogAndState {
    * Opens the Raft log and the key-value state on disk. Errors of the storage engine go to the
    * error handler of `setup.states`. All other errors are thrown.
    */
-  static open(setup: LogAndStateSetup, done: (core: LogAndState) => void): void {
+  static open(setup: LogAndStateOptions, done: (core: LogAndState) => void): void {
     const current = readCurrent(setup.files, `${setup.root}/${MEMBER_DIRECTORY}`);
     for (const name of setup.states.list()) {
       if (name === current.state) continue;

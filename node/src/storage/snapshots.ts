@@ -26,7 +26,7 @@ export interface StateDirectories {
   freeBytes(): number;
 }
 
-export interface InstallationSetup {
+export interface InstallationOptions {
   readonly states: Pick<StateDirectories, "freeBytes">;
   /** Free disk space that a snapshot install must leave. */
   readonly freeBytesMin: number;
@@ -50,14 +50,14 @@ export class Installation implements InstallationTarget {
   readonly engine: Engine;
   readonly state: string;
   readonly metadata: SnapshotMetadata;
-  readonly #setup: InstallationSetup;
+  readonly #options: InstallationOptions;
   readonly #import: SnapshotImport;
 
-  constructor(setup: InstallationSetup, { engine, state, metadata }: InstallationTarget) {
+  constructor(options: InstallationOptions, { engine, state, metadata }: InstallationTarget) {
     this.engine = engine;
     this.state = state;
     this.metadata = metadata;
-    this.#setup = setup;
+    this.#options = options;
     this.#import = new SnapshotImport(engine, metadata);
   }
 
@@ -74,7 +74,7 @@ export class Installation implements InstallationTarget {
   }
 
   #ifItFits<T>(act: () => T): T | null {
-    const { states, freeBytesMin, onNotice } = this.#setup;
+    const { states, freeBytesMin, onNotice } = this.#options;
     const freeBytes = states.freeBytes();
     let problem = `${freeBytes} bytes are free, ${freeBytesMin} are reserved`;
     if (freeBytes >= freeBytesMin) {

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { auditExtras } from "@kvcluster/protocol";
 import { checkAuditFiles } from "../../../cli/src/commands/audit-files.ts";
-import type { AuditFileSetup } from "../../src/auth/audit/audit-file.ts";
-import { AuditLog, type AuditLogSetup } from "../../src/auth/audit/audit-log.ts";
+import type { AuditFileOptions } from "../../src/auth/audit/audit-file.ts";
+import { AuditLog, type AuditLogOptions } from "../../src/auth/audit/audit-log.ts";
 import type { AuditOutput } from "../../src/auth/audit/chain-writer.ts";
 import { openAuditFiles } from "../../src/auth/audit/open-audit.ts";
 import type { Actor, AuditEntry } from "../../src/service/index.ts";
@@ -50,10 +50,10 @@ export interface TestAudit extends Disposable {
   readonly path: string;
   /** Errors that were logged. */
   readonly errors: string[];
-  open(file?: Partial<AuditFileSetup>, log?: Partial<AuditLogSetup>): Promise<AuditLog>;
-  make(output: AuditOutput, log?: Partial<AuditLogSetup>): AuditLog;
+  open(file?: Partial<AuditFileOptions>, log?: Partial<AuditLogOptions>): Promise<AuditLog>;
+  make(output: AuditOutput, log?: Partial<AuditLogOptions>): AuditLog;
   /** Opens a log, records puts of these keys, and closes it. */
-  write(keys: readonly string[], file?: Partial<AuditFileSetup>): Promise<void>;
+  write(keys: readonly string[], file?: Partial<AuditFileOptions>): Promise<void>;
   text(): string;
   /** Lists the audit log's files, excluding those of the overflow logs. */
   files(): readonly string[];

@@ -16,7 +16,7 @@ export interface Log {
   debug(fields: object, message: string): void;
 }
 
-export interface ControllerParts {
+export interface ControllerOptions {
   readonly reconcile: (key: ClusterKey) => Promise<ReconcileResult>;
   readonly queue: WorkQueue;
   readonly clock: KubeClock;
@@ -27,22 +27,22 @@ export interface ControllerParts {
 }
 
 export class Controller {
-  readonly #parts: ControllerParts;
+  readonly #options: ControllerOptions;
   /** Clusters that existed at their last reconcile, so that a deletion is logged only once. */
   readonly #present = new Set<string>();
 
-  constructor(parts: ControllerParts) {
-    this.#parts = parts;
+  constructor(options: ControllerOptions) {
+    this.#options = options;
   }
 
   /** Queues a cluster after a change to it or to one of its children. */
   add(key: ClusterKey): void {
-    this.#parts.queue.add(textOf(key));
+    this.#options.queue.add(textOf(key));
   }
 
   /** Runs the workers until `signal` aborts, then waits for running reconciles. */
   async run(signal: AbortSignal): Promise<void> {
-    const { queue, workers } = this.#parts;
+    const { queue, workers } = this.#options;
     const stop = (): void => queue.shutDown();
     if (signal.aborted) stop();
     signal.addEventListener("abort", stop, { once: true });
@@ -51,7 +51,7 @@ export class Controller {
   }
 
   async #work(): Promise<void> {
-    const { queue } = this.#parts;
+    const { queue } = this.#options;
     for (;;) {
       const text = await queue.take();
       if (text === null) return;
@@ -64,7 +64,7 @@ export class Controller {
   }
 
   async #reconcile(key: ClusterKey): Promise<void> {
-    const { reconcile, clock, metrics, log } = this.#parts;
+    const { reconcile, clock, metrics, log } = this.#options;
     const startedAt = clock.monotonic();
     const took = (): number => clock.monotonic() - startedAt;
     try {
@@ -82,7 +82,7 @@ export class Controller {
   }
 
   #forget(key: ClusterKey, tookMs: number): void {
-    const { queue, metrics, log } = this.#parts;
+    const { queue, metrics, log } = this.#options;
     queue.forget(textOf(key));
     metrics.noteReconcile("gone", tookMs);
     metrics.forgetCluster(key);
@@ -97,7 +97,7 @@ export class Controller {
     result: Extract<ReconcileResult, { readonly type: "reconciled" }>,
     tookMs: number,
   ): void {
-    const { queue, clock, metrics, log, resyncMs } = this.#parts;
+    const { queue, clock, metrics, log, resyncMs } = this.#options;
     const { done, failures, status, requeueAfterMs, retryAfterMs } = result;
     this.#present.add(textOf(key));
     const hasFailed = failures.length > 0;
@@ -121,7 +121,7 @@ export class Controller {
   }
 
   #reportFailure(key: ClusterKey, { attempted, code, message, cause }: Failure): void {
-    const { metrics, log } = this.#parts;
+    const { metrics, log } = this.#options;
     metrics.noteFailure(code);
     const fields = { ...key, code, attempted };
     // An error without a known code is a bug, so log its stack.
@@ -131,7 +131,7 @@ export class Controller {
 
   /** Schedules a reconcile retry with backoff, but no later than the next periodic resync. */
   #retry(key: ClusterKey): void {
-    const { queue, metrics, resyncMs } = this.#parts;
+    const { queue, metrics, resyncMs } = this.#options;
     metrics.noteRetry();
     queue.addRateLimited(textOf(key));
     queue.addAfter(textOf(key), resyncMs);

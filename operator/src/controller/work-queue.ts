@@ -49,7 +49,7 @@ export const defaultWorkQueueSettings: WorkQueueSettings = {
   retries: { perSecond: 10, burst: 100 },
 };
 
-export interface WorkQueueParts {
+export interface WorkQueueOptions {
   readonly clock: KubeClock;
   /** Returns a random number from 0 to 1, for jitter. */
   readonly random: () => number;
@@ -76,7 +76,7 @@ export class WorkQueue {
   readonly #takers: ((key: string | null) => void)[] = [];
   #isShutDown = false;
 
-  constructor({ clock, random, settings }: WorkQueueParts) {
+  constructor({ clock, random, settings }: WorkQueueOptions) {
     this.#clock = clock;
     this.#random = random;
     this.#settings = settings ?? defaultWorkQueueSettings;

@@ -6,7 +6,7 @@ import { type Attempts, describeAction, type Failure } from "./failure.ts";
 import type { KubePort, MembersPort, StoreAccess } from "./ports.ts";
 import type { StatusWriter } from "./status-writer.ts";
 
-export interface ActionRunnerParts {
+export interface ActionRunnerOptions {
   readonly kube: KubePort;
   readonly members: MembersPort;
   readonly decision: Decision;
@@ -15,7 +15,7 @@ export interface ActionRunnerParts {
 }
 
 export class ActionRunner {
-  readonly #parts: ActionRunnerParts;
+  readonly #options: ActionRunnerOptions;
   readonly #tried = new Set<string>();
   readonly #done: string[] = [];
   /** The failures that didn't stop the pass. */
@@ -24,8 +24,8 @@ export class ActionRunner {
   #held: Held = "nothing";
   #hasChangedMuch = false;
 
-  constructor(parts: ActionRunnerParts) {
-    this.#parts = parts;
+  constructor(options: ActionRunnerOptions) {
+    this.#options = options;
   }
 
   /** Short descriptions of the executed actions, in order. */
@@ -58,7 +58,7 @@ export class ActionRunner {
       if (this.remaining([action]).length === 0) continue;
       this.#tried.add(actionKey(action));
       const what = describeAction(action);
-      const failure = await this.#parts.attempts.make(what, () => this.#execute(action, access));
+      const failure = await this.#options.attempts.make(what, () => this.#execute(action, access));
       if (failure !== null) {
         this.#hold(action, failure);
         continue;
@@ -70,7 +70,7 @@ export class ActionRunner {
   }
 
   #hold(action: Action, failure: Failure): void {
-    const held = heldBy(this.#parts.decision.cluster.metadata.name, action, failure.code);
+    const held = heldBy(this.#options.decision.cluster.metadata.name, action, failure.code);
     if (held !== "nothing") this.#held = held;
     if (held !== "everything") this.#nonBlocking.add(failure);
   }
@@ -79,11 +79,11 @@ export class ActionRunner {
     if (isStoreAction(action)) return await this.#askStore(action, known(access));
     if (action.type === "deleteClaim") await this.#proveNoMember(action.member, known(access));
     if (lasting.has(action.type)) this.#hasChangedMuch = true;
-    await this.#parts.kube.execute(this.#parts.decision.cluster, action);
+    await this.#options.kube.execute(this.#options.decision.cluster, action);
   }
 
   async #askStore(action: StoreAction, access: StoreAccess): Promise<void> {
-    const { members, decision, writer } = this.#parts;
+    const { members, decision, writer } = this.#options;
     // Count the replacement in the status before removing the member, so a crash never misses one.
     // If the KVCluster was deleted, that write fails and ends the reconcile.
     if (action.type === "removeMember" && action.isReplacement) await writer.publish();
@@ -95,7 +95,7 @@ export class ActionRunner {
 
   /** Confirms that a node isn't a member. @throws if it is, or if the store can't confirm it */
   async #proveNoMember(member: string, access: StoreAccess): Promise<void> {
-    const { members, decision } = this.#parts;
+    const { members, decision } = this.#options;
     if ((await members.confirmMembers(decision.cluster, access)).has(member)) {
       throw new Error(`${member} is a member of the store: its volume claim must stay`);
     }

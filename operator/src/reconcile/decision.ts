@@ -3,17 +3,17 @@ import type { EventIntent, KVCluster, NodeView, Observed, Plan } from "../model/
 import { isStoreAction } from "./action-kinds.ts";
 import { ClusterLost, describeAction } from "./failure.ts";
 import { isManagedBy } from "./operator-class.ts";
-import type { KubeView, ReconcileParts } from "./ports.ts";
+import type { KubeView, ReconcileOptions } from "./ports.ts";
 
 export class Decision {
-  readonly #parts: ReconcileParts;
+  readonly #options: ReconcileOptions;
   #cluster: KVCluster;
   #observed: Observed | null = null;
   #plan: Plan | null = null;
   #events: readonly EventIntent[] = [];
 
-  constructor(parts: ReconcileParts, cluster: KVCluster) {
-    this.#parts = parts;
+  constructor(options: ReconcileOptions, cluster: KVCluster) {
+    this.#options = options;
     this.#cluster = cluster;
   }
 
@@ -32,7 +32,7 @@ export class Decision {
   }
 
   make(view: KubeView, nodes: readonly NodeView[]): Plan {
-    const plan = this.#planOn({ ...view, nodes, now: this.#parts.clock.now() });
+    const plan = this.#planOn({ ...view, nodes, now: this.#options.clock.now() });
     assertOneStoreAction(plan);
     this.#events = [...plan.statusEvents, ...plan.events];
     return plan;
@@ -47,7 +47,7 @@ export class Decision {
 
   /** Reads the cluster again. @throws ClusterLost */
   async refresh(): Promise<KVCluster> {
-    const { kube, operatorClass } = this.#parts;
+    const { kube, operatorClass } = this.#options;
     const { metadata } = this.#cluster;
     const found = await kube.cluster(metadata, "fresh");
     if (found === null || found.metadata.uid !== metadata.uid) throw new ClusterLost();
@@ -66,7 +66,7 @@ export class Decision {
 
   #planOn(observed: Observed): Plan {
     this.#observed = observed;
-    this.#plan = this.#parts.plan(observed, this.#parts.defaults);
+    this.#plan = this.#options.plan(observed, this.#options.defaults);
     return this.#plan;
   }
 }

@@ -10,7 +10,7 @@ export type {
   NodeAccess,
   Planner,
   ReadMode,
-  ReconcileParts,
+  ReconcileOptions,
   StoreAccess,
   StoreResult,
 } from "./ports.ts";

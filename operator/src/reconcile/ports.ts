@@ -119,7 +119,7 @@ export interface Clock {
 export type Planner = (observed: Observed, defaults: OperatorDefaults) => Plan;
 
 /** The ports and settings that `reconcile` needs. */
-export interface ReconcileParts {
+export interface ReconcileOptions {
   readonly kube: KubePort;
   readonly members: MembersPort;
   readonly clock: Clock;

@@ -20,7 +20,7 @@ import { ActionRunner } from "./action-runner.ts";
 import { Decision } from "./decision.ts";
 import { Attempts, ClusterLost, type Failure, isRejection } from "./failure.ts";
 import { isManagedBy, otherOperatorEvent } from "./operator-class.ts";
-import type { ClusterKey, KubeView, ReconcileParts, StoreAccess } from "./ports.ts";
+import type { ClusterKey, KubeView, ReconcileOptions, StoreAccess } from "./ports.ts";
 import { StatusWriter } from "./status-writer.ts";
 
 /** The outcome of a pass, from which the controller schedules the next one. */
@@ -45,19 +45,22 @@ export type ReconcileResult =
     };
 
 /** Runs one reconcile pass. It never throws: errors are returned as failures in the result. */
-export async function reconcile(parts: ReconcileParts, key: ClusterKey): Promise<ReconcileResult> {
-  const cluster = await parts.kube.cluster(key);
+export async function reconcile(
+  options: ReconcileOptions,
+  key: ClusterKey,
+): Promise<ReconcileResult> {
+  const cluster = await options.kube.cluster(key);
   if (cluster === null || cluster.metadata.deletionTimestamp !== undefined) {
-    parts.members.forget(key);
+    options.members.forget(key);
     return { type: "gone" };
   }
-  if (!isManagedBy(parts.operatorClass, cluster)) {
-    parts.members.forget(key);
-    const event = otherOperatorEvent(parts.operatorClass, cluster);
-    if (event !== null) await parts.kube.recordEvent(cluster, event);
+  if (!isManagedBy(options.operatorClass, cluster)) {
+    options.members.forget(key);
+    const event = otherOperatorEvent(options.operatorClass, cluster);
+    if (event !== null) await options.kube.recordEvent(cluster, event);
     return { type: "gone" };
   }
-  return await new Pass(parts, cluster).run();
+  return await new Pass(options, cluster).run();
 }
 
 /** Delay until the next pass after an irreversible action. */
@@ -67,17 +70,17 @@ const REQUEUE_AFTER_CHANGE_MS = 1_000;
 const RETRY_REJECTION_MS = 5_000;
 
 export class Pass {
-  readonly #parts: ReconcileParts;
+  readonly #options: ReconcileOptions;
   readonly #attempts = new Attempts();
   readonly #decision: Decision;
   readonly #writer: StatusWriter;
   readonly #runner: ActionRunner;
 
-  constructor(parts: ReconcileParts, cluster: KVCluster) {
-    const { kube, members, clock, operatorClass } = parts;
+  constructor(options: ReconcileOptions, cluster: KVCluster) {
+    const { kube, members, clock, operatorClass } = options;
     const attempts = this.#attempts;
-    const decision = new Decision(parts, cluster);
-    this.#parts = parts;
+    const decision = new Decision(options, cluster);
+    this.#options = options;
     this.#decision = decision;
     this.#writer = new StatusWriter({ kube, clock, operatorClass, decision, attempts });
     this.#runner = new ActionRunner({ kube, members, decision, attempts, writer: this.#writer });
@@ -100,7 +103,7 @@ export class Pass {
   async #work(): Promise<void> {
     const decision = this.#decision;
     const runner = this.#runner;
-    const seen = await this.#parts.kube.observe(decision.cluster);
+    const seen = await this.#options.kube.observe(decision.cluster);
     const repairs = decision.make(seen, []).actions.filter(isRepair);
     await runner.execute(repairs, null);
     const access = await this.#askNodes(seen);
@@ -112,7 +115,7 @@ export class Pass {
 
   async #workOnFreshRead(seen: KubeView, access: StoreAccess): Promise<void> {
     const cluster = await this.#decision.refresh();
-    const now = await this.#parts.kube.observe(cluster, "fresh");
+    const now = await this.#options.kube.observe(cluster, "fresh");
     const nodes = access.nodes.filter((node) => isSamePod(node, seen, now));
     const { actions } = this.#decision.make(now, nodes);
     await this.#runner.execute(actions, { ...access, pods: now.pods, nodes });
@@ -124,7 +127,7 @@ export class Pass {
    * @returns null if the whole query failed. An unreachable node is a normal result.
    */
   async #askNodes(view: KubeView): Promise<StoreAccess | null> {
-    const { kube, members } = this.#parts;
+    const { kube, members } = this.#options;
     const { cluster } = this.#decision;
     const known = { pods: view.pods, caCerts: trustedCaCerts(view) };
     let access: StoreAccess = { ...known, nodes: [], secret: new Uint8Array() };

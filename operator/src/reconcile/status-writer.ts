@@ -24,16 +24,16 @@ import {
   isRejection,
   REJECTED_EVICTION_CODE,
 } from "./failure.ts";
-import type { ReconcileParts } from "./ports.ts";
+import type { ReconcileOptions } from "./ports.ts";
 
-export interface StatusWriterParts extends Pick<ReconcileParts, "kube" | "clock"> {
+export interface StatusWriterOptions extends Pick<ReconcileOptions, "kube" | "clock"> {
   readonly operatorClass: string;
   readonly decision: Decision;
   readonly attempts: Attempts;
 }
 
 export class StatusWriter {
-  readonly #parts: StatusWriterParts;
+  readonly #options: StatusWriterOptions;
   /** The cluster ID of the store that this pass has bootstrapped. */
   #newClusterId: string | undefined;
   /** The status that this pass wrote last, and the version of the resource that it was for. */
@@ -41,13 +41,13 @@ export class StatusWriter {
   /** Events that this pass has recorded. It may write the status more than once. */
   readonly #recorded = new Set<string>();
 
-  constructor(parts: StatusWriterParts) {
-    this.#parts = parts;
+  constructor(options: StatusWriterOptions) {
+    this.#options = options;
   }
 
   /** Records this operator's class before any change. If two operators race, one has a conflict. */
   async claim(): Promise<void> {
-    const { decision, operatorClass } = this.#parts;
+    const { decision, operatorClass } = this.#options;
     const { spec, status = {} } = decision.cluster;
     if (spec.operatorClass !== undefined || status.operatorClass !== undefined) return;
     await this.#put({ ...status, operatorClass });
@@ -59,7 +59,7 @@ export class StatusWriter {
 
   /** Returns the computed status, whether or not it can be written. */
   status(): KVClusterStatus {
-    const { decision, attempts, clock, operatorClass } = this.#parts;
+    const { decision, attempts, clock, operatorClass } = this.#options;
     const { metadata, status: live = {} } = decision.cluster;
     const planned = decision.plan?.status;
     // Keep the cluster ID in the status, because it prevents a second bootstrap. It's replaced only
@@ -85,14 +85,14 @@ export class StatusWriter {
   async publish(): Promise<void> {
     await this.#recordEvents();
     if (await this.#write()) return;
-    await this.#parts.decision.renew();
+    await this.#options.decision.renew();
     await this.#recordEvents();
     if (!(await this.#write())) throw new Error("the resource changed twice during the write");
   }
 
   /** Writes the status. Returns false if the resource has changed since it was read. */
   async #write(): Promise<boolean> {
-    const { cluster } = this.#parts.decision;
+    const { cluster } = this.#options.decision;
     const written = this.#written?.cluster === cluster ? this.#written.status : cluster.status;
     const status = this.status();
     if (canonicalJson(status) === canonicalJson(written ?? {})) return true;
@@ -106,14 +106,14 @@ export class StatusWriter {
   }
 
   async #put(status: KVClusterStatus): Promise<void> {
-    const { kube, decision } = this.#parts;
+    const { kube, decision } = this.#options;
     const { cluster } = decision;
     await kube.writeStatus(cluster, status);
     this.#written = { cluster, status };
   }
 
   async #recordEvents(): Promise<void> {
-    const { kube, decision, attempts } = this.#parts;
+    const { kube, decision, attempts } = this.#options;
     for (const event of withRejections(decision.events, attempts.failures)) {
       const key = JSON.stringify(event);
       if (this.#recorded.has(key)) continue;

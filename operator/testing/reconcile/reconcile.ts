@@ -17,7 +17,7 @@ import type {
   KubePort,
   KubeView,
   MembersPort,
-  ReconcileParts,
+  ReconcileOptions,
   StoreResult,
 } from "../../src/reconcile/ports.ts";
 import { type ReconcileResult, reconcile } from "../../src/reconcile/reconcile.ts";
@@ -178,7 +178,7 @@ export class Ports implements KubePort, MembersPort {
 
 export type Planned = Partial<Plan> & { readonly actions: readonly Action[] };
 
-export function partsOf(ports: Ports, plan: (observed: Observed) => Planned): ReconcileParts {
+export function partsOf(ports: Ports, plan: (observed: Observed) => Planned): ReconcileOptions {
   return {
     kube: ports,
     members: ports,

@@ -301,7 +301,7 @@ for (const [name, makeToken] of goodTokens) {
     for (const route of routes) {
       // Use a separate server, because bootstrap, join, drain and remove really take effect.
       await using matrix = await makeMatrix();
-      const { watches } = matrix.server.setup.service;
+      const { watches } = matrix.server.options.service;
       const { verb, request } = sampleOf(route);
       let isResponded = false;
       const responding = matrix.send(request, makeToken(verb)).finally(() => {

@@ -34,7 +34,7 @@ export interface Host {
 
 const HERE: Host = { enter: [], clientHost: "127.0.0.1", peerHost: "127.0.0.1" };
 
-export interface NodeSetup {
+export interface NodeOptions {
   readonly name: string;
   /** The directory for the node's configuration, its log and, by default, its data. */
   readonly directory: string;
@@ -76,7 +76,7 @@ export class TestNode {
   readonly name: string;
   readonly dataDir: string;
   readonly logFile: string;
-  readonly #setup: NodeSetup;
+  readonly #options: NodeOptions;
   readonly #host: Host;
   readonly #ports: { readonly http: number; readonly peer: number; readonly metrics: number };
   readonly #advertised: string;
@@ -88,28 +88,28 @@ export class TestNode {
 
   /** Sets up a test node. `advertised` is its address for peers, if not its listen address. */
   constructor(
-    setup: NodeSetup,
+    options: NodeOptions,
     ports: readonly [number, number, number],
     advertised: string | null = null,
   ) {
-    this.#setup = setup;
-    this.#host = setup.host ?? HERE;
-    this.name = setup.name;
-    this.dataDir = setup.dataDir ?? join(setup.directory, "data");
-    this.logFile = join(setup.directory, "log");
+    this.#options = options;
+    this.#host = options.host ?? HERE;
+    this.name = options.name;
+    this.dataDir = options.dataDir ?? join(options.directory, "data");
+    this.logFile = join(options.directory, "log");
     this.#ports = { http: ports[0], peer: ports[1], metrics: ports[2] };
     this.#advertised = advertised ?? this.#peerListener;
-    mkdirSync(setup.directory, { recursive: true });
+    mkdirSync(options.directory, { recursive: true });
   }
 
-  static async make(setup: NodeSetup): Promise<TestNode> {
+  static async make(options: NodeOptions): Promise<TestNode> {
     const [http, peer, metrics] = [await choosePort(), await choosePort(), await choosePort()];
-    const advertised = await setup.layPeerLink?.(`127.0.0.1:${peer}`);
-    return new TestNode(setup, [http, peer, metrics], advertised);
+    const advertised = await options.layPeerLink?.(`127.0.0.1:${peer}`);
+    return new TestNode(options, [http, peer, metrics], advertised);
   }
 
   get clientAddress(): string {
-    const scheme = this.#setup.settings["tls"] === undefined ? "http" : "https";
+    const scheme = this.#options.settings["tls"] === undefined ? "http" : "https";
     return `${scheme}://${this.#host.clientHost}:${this.#ports.http}`;
   }
   get peerAddress(): string {
@@ -120,13 +120,13 @@ export class TestNode {
   }
   /** The `host:port` at which etcd clients reach the node. */
   get etcdAddress(): string {
-    return String(this.#setup.settings["listen"]?.["etcd"]);
+    return String(this.#options.settings["listen"]?.["etcd"]);
   }
   get configFile(): string {
-    return join(this.#setup.directory, "config.json");
+    return join(this.#options.directory, "config.json");
   }
   get keyRing(): string {
-    return this.#setup.secrets.keyRing;
+    return this.#options.secrets.keyRing;
   }
   get isRunning(): boolean {
     return this.#child !== null;
@@ -139,7 +139,7 @@ export class TestNode {
    * Starts the node. @param settings additional settings, for this start only
    * @param program the program of another release, for this start only
    */
-  start(settings: Settings = {}, program: string = this.#setup.program ?? shippedProgram): void {
+  start(settings: Settings = {}, program: string = this.#options.program ?? shippedProgram): void {
     assert.ok(this.#child === null, `${this.name} runs already`);
     const { configFile } = this;
     const { sections, tuning } = splitTuning(this.#sections(settings));
@@ -150,7 +150,7 @@ export class TestNode {
     node.push(`--${TUNING_FLAG}`, JSON.stringify(tuning));
     const [command = "", ...args] = [...this.#host.enter, ...node];
     const child = spawn(command, args, {
-      env: { ...inherited(), ...this.#setup.environment },
+      env: { ...inherited(), ...this.#options.environment },
       stdio: ["ignore", log, log],
     });
     closeSync(log);
@@ -220,7 +220,7 @@ export class TestNode {
   }
 
   #sections(more: Settings): Settings {
-    const { secrets, settings, peerTls: tls } = this.#setup;
+    const { secrets, settings, peerTls: tls } = this.#options;
     const own: Settings = {
       listen: {
         http: `${this.#host.clientHost}:${this.#ports.http}`,

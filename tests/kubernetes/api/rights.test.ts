@@ -24,7 +24,7 @@ import { type KubeAction, plan } from "../../../operator/src/model/index.ts";
 import {
   type KubePort,
   type MembersPort,
-  type ReconcileParts,
+  type ReconcileOptions,
   reconcile,
 } from "../../../operator/src/reconcile/index.ts";
 import { deleteDefinitions, run } from "../harness/kube.test-kit.ts";
@@ -154,7 +154,7 @@ async function settle(): Promise<void> {
     operatorNamespace: namespace,
     operatorLabels: {},
   };
-  const parts: ReconcileParts = {
+  const parts: ReconcileOptions = {
     ...{ kube: port, members: silent, plan, defaults, operatorClass: "test" },
     clock: { now: Date.now },
   };

@@ -10,7 +10,7 @@ import { PROPERTIES, Restores, type Truth } from "./restores.test-kit.ts";
 
 const LATEST = { type: "latest" } as const;
 
-interface AuditorSetup {
+interface AuditorOptions {
   readonly truth: Truth;
   readonly bucket: Bucket;
   readonly graceMs: number;
@@ -20,7 +20,7 @@ interface AuditorSetup {
 
 export class Auditor {
   readonly #world: Surroundings;
-  readonly #setup: AuditorSetup;
+  readonly #options: AuditorOptions;
   readonly #restores: Restores;
   /** When each moved key range left its old shard, by the revision of the handover. */
   readonly #releases = new Map<number, number>();
@@ -29,11 +29,11 @@ export class Auditor {
   /** A simulated restore that has listed the archive, and downloads it at the next check. */
   #running: { readonly store: StoreCatalog; readonly endsAtUs: number } | null = null;
 
-  constructor(world: Surroundings, setup: AuditorSetup) {
-    const { contents } = setup.bucket;
+  constructor(world: Surroundings, options: AuditorOptions) {
+    const { contents } = options.bucket;
     this.#world = world;
-    this.#setup = setup;
-    this.#restores = new Restores(world, setup.truth, contents);
+    this.#options = options;
+    this.#restores = new Restores(world, options.truth, contents);
     this.#standby = { timelines: new world.system.archive.Timelines(contents), states: new Map() };
   }
 
@@ -53,7 +53,7 @@ export class Auditor {
     await this.#standby.timelines.read(store);
     if (random.chance(0.5) && !system.archive.endsInGap(store))
       await this.#restores.check(store, LATEST, this.#standby.states);
-    const endsAtUs = queue.nowUs + this.#setup.graceMs * 1000 - 2 * LATE_US_MAX;
+    const endsAtUs = queue.nowUs + this.#options.graceMs * 1000 - 2 * LATE_US_MAX;
     if (random.chance(0.3)) this.#running = { store, endsAtUs };
   }
 
@@ -93,14 +93,14 @@ export class Auditor {
         durationMs: 0,
         error: "",
       } as const;
-      await this.#setup.bucket.contents.put(markerPath(catalog.directory, marker), NO_BYTES);
+      await this.#options.bucket.contents.put(markerPath(catalog.directory, marker), NO_BYTES);
     }
   }
 
   /** Describes what the archive hasn't caught up with. The result is empty if there is no lag. */
   async findLag(): Promise<string> {
     const { endsInGap, summarize } = this.#world.system.archive;
-    const { truth } = this.#setup;
+    const { truth } = this.#options;
     const [store, status] = [await this.#list(), this.#status()];
     if (store === null || endsInGap(store)) return "a full backup";
     const written = Math.max(
@@ -124,13 +124,15 @@ export class Auditor {
   }
 
   async #list(): Promise<StoreCatalog | null> {
-    const timelines = new this.#world.system.archive.Timelines(this.#setup.bucket.contents);
-    const { length } = await this.#world.system.archive.listTimelines(this.#setup.bucket.contents);
+    const timelines = new this.#world.system.archive.Timelines(this.#options.bucket.contents);
+    const { length } = await this.#world.system.archive.listTimelines(
+      this.#options.bucket.contents,
+    );
     return length === 0 ? null : await timelines.select(null, LATEST);
   }
 
   #status(): BackupStatus | null {
-    const reports = this.#setup.reports();
+    const reports = this.#options.reports();
     const [home, ...others] = reports.filter((one) => one !== null);
     return home && !reports.includes(null)
       ? this.#world.system.archive.combineReports(home, others)
@@ -141,7 +143,7 @@ export class Auditor {
   #pick({ from, to }: RestorablePeriod): RestoreTarget {
     const { random } = this.#world;
     const { includes } = this.#world.system.archive;
-    for (const { log } of this.#setup.truth.shards) {
+    for (const { log } of this.#options.truth.shards) {
       const { until, atMs = 0 } = log.model.settings.sharding?.decided ?? {};
       if (until) this.#releases.set(until, atMs);
     }
@@ -185,9 +187,9 @@ export class Auditor {
   }
 
   #checkKeys({ home }: StoreCatalog): void {
-    const needed = this.#setup.reports()[0]?.status.keysNeeded;
+    const needed = this.#options.reports()[0]?.status.keysNeeded;
     for (const id of this.#restores.usedKeys) {
-      const isStored = this.#setup.bucket.contents.objects.has(`${home.directory}/keys/${id}`);
+      const isStored = this.#options.bucket.contents.objects.has(`${home.directory}/keys/${id}`);
       assertProperty(
         isStored && needed?.includes(id) !== false,
         PROPERTIES.keys,
@@ -199,7 +201,7 @@ export class Auditor {
   }
 
   async #checkComplete(store: StoreCatalog, property: string): Promise<void> {
-    const { truth } = this.#setup;
+    const { truth } = this.#options;
     const records = await this.#restores.check(store, LATEST);
     for (const key of truth.keys())
       assertProperty(

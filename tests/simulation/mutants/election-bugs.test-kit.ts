@@ -168,9 +168,9 @@ export const electionBugs: readonly Mutant[] = [
     edits: [
       {
         file: "replica/snapshots/sender.ts",
-        find: "    if (this.#ports.leadingTerm() !== term) ended(false);\n    else this",
+        find: "    if (this.#options.leadingTerm() !== term) ended(false);\n    else this",
         replace:
-          "    const now = this.#ports.leadingTerm() ?? ((term + 1) as Term);\n" +
+          "    const now = this.#options.leadingTerm() ?? ((term + 1) as Term);\n" +
           "    if (now < term) ended(false);\n    else this",
       },
       {

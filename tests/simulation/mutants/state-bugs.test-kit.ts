@@ -175,10 +175,10 @@ export const stateBugs: readonly Mutant[] = [
     edits: [
       {
         file: "replica/checks/hash-check.ts",
-        find: 'this.#ports.propose({ type: "verifyHash", index, hash: majority })',
+        find: 'this.#options.propose({ type: "verifyHash", index, hash: majority })',
         replace:
-          'this.#ports.propose({\n      type: "verifyHash",\n      index,\n' +
-          "      hash: round.reports.get(this.#ports.self)?.hash ?? majority,\n    })",
+          'this.#options.propose({\n      type: "verifyHash",\n      index,\n' +
+          "      hash: round.reports.get(this.#options.self)?.hash ?? majority,\n    })",
       },
     ],
     caughtBy: byUnit(

@@ -202,7 +202,7 @@ export class Requests {
    * Like service/watch/shard-feeds.ts, it adds a shard only when the topology reports a move.
    */
   async watch(shards: Shards, forMs: number): Promise<void> {
-    const { topology, setup } = shards;
+    const { topology, options: setup } = shards;
     const { system, coverage } = this.#world;
     const range = this.#random.pick(RANGES);
     const [deadline, last] = [topology.deadline(forMs), this.#oracle.latest(range)];

@@ -36,7 +36,7 @@ import type { Found } from "../simulator/machine.test-kit.ts";
 import type { KvModule } from "../system.test-kit.ts";
 import { KEYS, type Oracle, PROPERTIES, requestIdOf } from "./oracle.test-kit.ts";
 
-export interface ShardModelSetup {
+export interface ShardModelOptions {
   readonly shard: number;
   readonly kv: KvModule;
   readonly oracle: Oracle;
@@ -74,7 +74,7 @@ export class ShardModel implements StateView, EffectSink {
   readonly replaceValue: () => never = unused;
   readonly resumeRevision: () => never = unused;
   readonly addEvent: () => never = unused;
-  readonly #setup: ShardModelSetup;
+  readonly #options: ShardModelOptions;
   readonly #records = new Map<string, KvRecord>();
   readonly #writes: { index: number; key: string; record: KvRecord | undefined }[] = [];
   readonly #leases = new Map<bigint, Omit<StoredLease, "keyBytes">>();
@@ -85,8 +85,8 @@ export class ShardModel implements StateView, EffectSink {
   #requestId: string | null = null;
   #endedLeases: bigint[] = [];
 
-  constructor(setup: ShardModelSetup) {
-    this.#setup = setup;
+  constructor(options: ShardModelOptions) {
+    this.#options = options;
   }
 
   get keys(): number {
@@ -101,7 +101,9 @@ export class ShardModel implements StateView, EffectSink {
   }
 
   owns(key: string): boolean {
-    return this.settings.sharding?.owned.some((one) => hasKey(one, key)) ?? this.#setup.shard === 0;
+    return (
+      this.settings.sharding?.owned.some((one) => hasKey(one, key)) ?? this.#options.shard === 0
+    );
   }
 
   apply(
@@ -109,7 +111,7 @@ export class ShardModel implements StateView, EffectSink {
     { index, term }: Pick<Entry, "index" | "term">,
     timestampMs: number,
   ): CommandResult {
-    const { kv, oracle, onStep } = this.#setup;
+    const { kv, oracle, onStep } = this.#options;
     Object.assign(this, { index, term, timestampMs });
     this.#requestId = requestIdOf(command);
     this.#endedLeases = [];
@@ -187,7 +189,7 @@ export class ShardModel implements StateView, EffectSink {
     // End any old lease with this ID first, since a lease from another shard may reuse the ID.
     this.endLease(id);
     this.#leases.set(id, lease);
-    if (!isGuest(lease)) this.#setup.oracle.leases.add(id);
+    if (!isGuest(lease)) this.#options.oracle.leases.add(id);
   }
 
   markLease(id: bigint, marks: LeaseMarks): void {
@@ -197,7 +199,7 @@ export class ShardModel implements StateView, EffectSink {
 
   endLease(id: bigint): void {
     this.#leases.delete(id);
-    if (this.#setup.shard === 0) this.#setup.oracle.leases.delete(id);
+    if (this.#options.shard === 0) this.#options.oracle.leases.delete(id);
   }
 
   advanceLeaseClock(clockMs: number): void {
@@ -209,7 +211,7 @@ export class ShardModel implements StateView, EffectSink {
     for (const [id, { atMs }] of [...this.#marks].slice(0, EXPIRED_PER_WRITE_MAX)) {
       if (this.#clockMs - atMs <= IDEMPOTENCY_LIMITS.recordMsMax) break;
       this.#marks.delete(id);
-      this.#setup.oracle.expired.add(id);
+      this.#options.oracle.expired.add(id);
     }
     const atMs = Math.min(this.#clockMs, mark.atMs ?? this.#clockMs);
     this.#marks.set(toBound(mark.id), { number: this.#marked, atMs });
@@ -217,7 +219,7 @@ export class ShardModel implements StateView, EffectSink {
   }
 
   compact(revision: Revision): void {
-    const { oracle } = this.#setup;
+    const { oracle } = this.#options;
     this.compactRevision = revision;
     oracle.compactRevision = Math.max(oracle.compactRevision, revision);
   }
@@ -231,7 +233,7 @@ export class ShardModel implements StateView, EffectSink {
   }
 
   #change(bytes: Uint8Array, revision: Revision, record: KvRecord | undefined): void {
-    const { oracle, shard } = this.#setup;
+    const { oracle, shard } = this.#options;
     const key = toBound(bytes);
     assertProperty(this.owns(key) || this.#requestId === null, PROPERTIES.nothingLost, () => {
       return `shard ${shard} takes a write of ${key}, which it doesn't own`;

@@ -27,7 +27,7 @@ import type { Trace } from "../simulator/trace.test-kit.ts";
 import type { System } from "../system.test-kit.ts";
 import type { Links } from "./links.test-kit.ts";
 import { type Oracle, PROPERTIES } from "./oracle.test-kit.ts";
-import { ShardModel, type ShardModelSetup } from "./shard-model.test-kit.ts";
+import { ShardModel, type ShardModelOptions } from "./shard-model.test-kit.ts";
 
 /** The state that all components of one simulation run share. */
 export interface World {
@@ -80,7 +80,7 @@ export class Shard {
   /** The most recently started node on each host. */
   readonly #nodes = new Map<string, ShardNode>();
 
-  constructor(world: World, number: number, onStep: ShardModelSetup["onStep"]) {
+  constructor(world: World, number: number, onStep: ShardModelOptions["onStep"]) {
     const { system, scenario, coverage, oracle } = world;
     const random = world.random.fork(`shard ${number}`);
     this.number = number;

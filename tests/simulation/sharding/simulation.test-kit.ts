@@ -209,9 +209,12 @@ export class ShardedSimulation {
     for (const { model, serving } of shards) {
       for (const node of serving) {
         await this.#requireSuccess(() =>
-          workload.send("scan", ({ setup }) => setup.port(null).scan(EVERYTHING), [node]),
+          workload.send("scan", ({ options: setup }) => setup.port(null).scan(EVERYTHING), [node]),
         );
-        model.checkState({ reader: node.shards.setup.driver().reader, who: node.nodeProcess.host });
+        model.checkState({
+          reader: node.shards.options.driver().reader,
+          who: node.nodeProcess.host,
+        });
       }
     }
     coverage.count(`runs that ended with ${count} of 3 shards`);

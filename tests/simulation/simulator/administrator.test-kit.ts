@@ -11,7 +11,7 @@ import type { Coverage } from "../checks/coverage.test-kit.ts";
 import type { Random } from "../random.test-kit.ts";
 import type { Machine } from "./machine.test-kit.ts";
 
-export interface AdministratorSetup {
+export interface AdministratorOptions {
   readonly queue: EventQueue;
   readonly random: Random;
   readonly coverage: Coverage;
@@ -26,14 +26,14 @@ const LOOK_EVERY_US = 150_000;
 const DEADLINE_MS = 2_000;
 
 export class Administrator {
-  readonly #setup: AdministratorSetup;
+  readonly #options: AdministratorOptions;
   #isBusy = false;
   #mayDisturb = true;
   #nextChurnUs = 0;
   #nextTransferUs = 0;
 
-  constructor(setup: AdministratorSetup) {
-    this.#setup = setup;
+  constructor(options: AdministratorOptions) {
+    this.#options = options;
     this.#plan();
     this.#observe();
   }
@@ -50,7 +50,7 @@ export class Administrator {
   /** Returns the status with the latest committed membership that any running node knows of. */
   observe(): RaftStatus | null {
     let best: RaftStatus | null = null;
-    for (const { nodeProcess } of this.#setup.machines) {
+    for (const { nodeProcess } of this.#options.machines) {
       if (nodeProcess === null || !nodeProcess.isServing) continue;
       const status = nodeProcess.watch.status;
       if (status === null || status.configurationIndex > status.commitIndex) continue;
@@ -61,7 +61,7 @@ export class Administrator {
   }
 
   #observe(): void {
-    this.#setup.queue.schedule(LOOK_EVERY_US, () => {
+    this.#options.queue.schedule(LOOK_EVERY_US, () => {
       const seen = this.observe();
       if (seen !== null) this.#act(seen);
       this.#observe();
@@ -70,17 +70,17 @@ export class Administrator {
 
   #act(seen: RaftStatus): void {
     const { members } = seen.configuration;
-    for (const machine of this.#setup.machines) this.#follow(machine, members, seen);
+    for (const machine of this.#options.machines) this.#follow(machine, members, seen);
     if (this.#isBusy) return;
     const lost = members.find((member) => this.#isLost(member));
     if (lost !== undefined) {
       this.#change({ type: "remove", nodeId: lost.id });
       return;
     }
-    if (members.length < this.#setup.votersWanted) this.#admitOne(members);
+    if (members.length < this.#options.votersWanted) this.#admitOne(members);
     // Remove members only while all machines are well, or the cluster could lose two at once.
-    if (!this.#setup.machines.every(({ isWell }) => isWell)) return;
-    if (members.length > this.#setup.votersWanted) this.#removeOne(members);
+    if (!this.#options.machines.every(({ isWell }) => isWell)) return;
+    if (members.length > this.#options.votersWanted) this.#removeOne(members);
     else if (this.#mayDisturb) this.#disturb(members);
   }
 
@@ -89,7 +89,7 @@ export class Administrator {
     const member = members.find(({ name }) => name === machine.name);
     const { nodeId } = machine;
     if (nodeId !== null && seen.configurationIndex > nodeId && member?.id !== nodeId) {
-      this.#setup.coverage.count("removed members wiped");
+      this.#options.coverage.count("removed members wiped");
       machine.wipe();
     }
     if (machine.state !== "blank" || member === undefined) return;
@@ -98,7 +98,7 @@ export class Administrator {
 
   /** Reports whether a member's disk is lost or unusable, so that it must be replaced. */
   #isLost({ id, incarnation, name }: Member): boolean {
-    const machine = this.#setup.machines.find((candidate) => candidate.name === name);
+    const machine = this.#options.machines.find((candidate) => candidate.name === name);
     if (machine === undefined) return true;
     return (
       machine.incarnation !== incarnation || (machine.state === "rejected" && machine.nodeId === id)
@@ -106,7 +106,7 @@ export class Administrator {
   }
 
   #admitOne(members: readonly Member[]): void {
-    const { machines, random } = this.#setup;
+    const { machines, random } = this.#options;
     const known = new Set(members.map(({ name }) => name));
     const spare = machines.filter(({ state, name }) => state === "blank" && !known.has(name));
     if (spare.length === 0) return;
@@ -114,11 +114,11 @@ export class Administrator {
   }
 
   #removeOne(members: readonly Member[]): void {
-    this.#change({ type: "remove", nodeId: this.#setup.random.pick(members).id });
+    this.#change({ type: "remove", nodeId: this.#options.random.pick(members).id });
   }
 
   #disturb(members: readonly Member[]): void {
-    const { queue, random, churnEveryUs, transferEveryUs } = this.#setup;
+    const { queue, random, churnEveryUs, transferEveryUs } = this.#options;
     if (transferEveryUs > 0 && queue.nowUs >= this.#nextTransferUs) {
       this.#plan();
       const target: NodeId | null = random.chance(0.5) ? null : random.pick(members).id;
@@ -136,7 +136,7 @@ export class Administrator {
   }
 
   #readdress({ id, peerAddress }: Member): void {
-    const clientAddress = `http://${peerAddress}/${this.#setup.queue.nowUs}`;
+    const clientAddress = `http://${peerAddress}/${this.#options.queue.nowUs}`;
     this.#change({ type: "updateAddresses", nodeId: id, peerAddress, clientAddress });
   }
 
@@ -145,7 +145,7 @@ export class Administrator {
   }
 
   #request(request: AdminRequest): void {
-    const { machines, random, coverage, failed } = this.#setup;
+    const { machines, random, coverage, failed } = this.#options;
     const nodeProcesses = machines.flatMap(({ nodeProcess }) =>
       nodeProcess?.isServing === true ? [nodeProcess] : [],
     );
@@ -172,7 +172,7 @@ export class Administrator {
   }
 
   #plan(): void {
-    const { queue, random, churnEveryUs, transferEveryUs } = this.#setup;
+    const { queue, random, churnEveryUs, transferEveryUs } = this.#options;
     if (queue.nowUs >= this.#nextChurnUs) {
       this.#nextChurnUs = queue.nowUs + random.exponential(churnEveryUs);
     }

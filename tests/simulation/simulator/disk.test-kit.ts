@@ -19,7 +19,7 @@ import type { Random } from "../random.test-kit.ts";
 import type { System } from "../system.test-kit.ts";
 import { type NodeProcess, ProcessEnded, type ProcessWatch } from "./process.test-kit.ts";
 
-export interface DiskSetup {
+export interface DiskOptions {
   readonly system: System;
   readonly queue: EventQueue;
   readonly random: Random;
@@ -42,7 +42,7 @@ export interface DiskUser {
 const HOP_US = 15;
 
 export class Disk {
-  readonly #setup: DiskSetup;
+  readonly #setup: DiskOptions;
   readonly #disk: SimulatedDisk;
   readonly #options: StorageOptions;
   #stalledUntilUs = 0;
@@ -50,7 +50,7 @@ export class Disk {
   #slowness = 1;
   #hasRot = false;
 
-  constructor(setup: DiskSetup) {
+  constructor(setup: DiskOptions) {
     const { SimulatedDisk, SIMULATED_STORAGE } = setup.system.storage;
     const { segmentBytes } = setup;
     const zeroFillBytes = Math.min(segmentBytes, 4096);

@@ -66,7 +66,7 @@ export function checkState({ reader, summary, who }: Found, model: Model, random
 /** The state of a machine. `rejected` means that its process refused to start on the disk. */
 export type MachineState = "blank" | "down" | "up" | "rejected";
 
-export interface MachineSetup {
+export interface MachineOptions {
   readonly name: string;
   readonly clusterId: ClusterId;
   readonly system: System;
@@ -95,7 +95,7 @@ const ORIGIN_MAX = 2 ** 48 - 1;
 
 export class Machine {
   readonly name: string;
-  readonly #setup: MachineSetup;
+  readonly #setup: MachineOptions;
   readonly #clockRate: number;
   /** The release that the machine's next process runs. */
   #system: System;
@@ -110,7 +110,7 @@ export class Machine {
   /** Whether the machine's disk will fail or lose power at the next write. */
   #isDoomed = false;
 
-  constructor(setup: MachineSetup) {
+  constructor(setup: MachineOptions) {
     this.#setup = setup;
     this.name = setup.name;
     this.#system = setup.system;

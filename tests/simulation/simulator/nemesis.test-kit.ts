@@ -13,7 +13,7 @@ import type { Network } from "./network.test-kit.ts";
 import type { FaultName, Scenario } from "./scenario.test-kit.ts";
 import type { Trace } from "./trace.test-kit.ts";
 
-export interface NemesisSetup {
+export interface NemesisOptions {
   readonly queue: EventQueue;
   readonly random: Random;
   readonly coverage: Coverage;
@@ -31,14 +31,14 @@ const REVIVE_EVERY_US = 100_000;
 const REVIVE_CHANCE = 1 / 15;
 
 export class Nemesis {
-  readonly #setup: NemesisSetup;
+  readonly #options: NemesisOptions;
   #isOn = true;
   #isRetired = false;
   #stayDown: ReadonlySet<Machine> = new Set();
 
-  constructor(setup: NemesisSetup) {
-    this.#setup = setup;
-    if (setup.scenario.faults.length > 0) this.#wait();
+  constructor(options: NemesisOptions) {
+    this.#options = options;
+    if (options.scenario.faults.length > 0) this.#wait();
     this.#revive();
   }
 
@@ -50,8 +50,8 @@ export class Nemesis {
   /** Ends every pause, partition and stall, and restarts the machines that are down. */
   heal(stayDown: ReadonlySet<Machine>): void {
     this.#stayDown = stayDown;
-    this.#setup.network.heal();
-    for (const machine of this.#setup.machines) {
+    this.#options.network.heal();
+    for (const machine of this.#options.machines) {
       machine.disk.heal();
       machine.resume();
       if (machine.hasRot) machine.wipe();
@@ -66,7 +66,7 @@ export class Nemesis {
   }
 
   #wait(): void {
-    const { queue, random, scenario } = this.#setup;
+    const { queue, random, scenario } = this.#options;
     queue.schedule(random.exponential(scenario.faultEveryUs), () => {
       if (!this.#isOn) return;
       this.#begin(random.pick(scenario.faults));
@@ -76,7 +76,7 @@ export class Nemesis {
 
   /** Restarts ended processes, as a supervisor would. */
   #revive(): void {
-    const { queue, random, machines } = this.#setup;
+    const { queue, random, machines } = this.#options;
     queue.schedule(REVIVE_EVERY_US, () => {
       if (this.#isRetired) return;
       for (const machine of machines) {
@@ -90,13 +90,13 @@ export class Nemesis {
   }
 
   #begin(fault: FaultName): void {
-    const { random, machines, trace, queue } = this.#setup;
+    const { random, machines, trace, queue } = this.#options;
     const up = machines.filter(({ state }) => state === "up");
     if (up.length === 0) return;
     const machine = random.pick(up);
     if (!this.#execute(fault, machine, up)) return;
     trace.record({ atUs: queue.nowUs, who: "nemesis", what: fault, details: [machine.name] });
-    this.#setup.coverage.count(`fault ${fault}`);
+    this.#options.coverage.count(`fault ${fault}`);
   }
 
   /** Injects one fault. @returns whether it had any effect */
@@ -121,7 +121,7 @@ export class Nemesis {
       case "storm":
         return this.#storm();
       case "clockJump":
-        machine.jumpClock(this.#setup.random.integer(-HOUR_MS, HOUR_MS));
+        machine.jumpClock(this.#options.random.integer(-HOUR_MS, HOUR_MS));
         return true;
       default:
         return this.#harmDisk(fault, machine);
@@ -129,7 +129,7 @@ export class Nemesis {
   }
 
   #harmDisk(fault: FaultName, machine: Machine): boolean {
-    const { random } = this.#setup;
+    const { random } = this.#options;
     switch (fault) {
       case "stall":
         machine.disk.stall(random.exponential(1_000_000));
@@ -160,7 +160,7 @@ export class Nemesis {
   }
 
   #pause(machine: Machine): boolean {
-    const { queue, random } = this.#setup;
+    const { queue, random } = this.#options;
     const { nodeProcess } = machine;
     if (nodeProcess === null || nodeProcess.isPaused) return false;
     machine.pause();
@@ -169,7 +169,7 @@ export class Nemesis {
   }
 
   #leaderOr(machine: Machine): Machine {
-    const { machines, random } = this.#setup;
+    const { machines, random } = this.#options;
     const leads = machines.filter(
       ({ nodeProcess }) => nodeProcess?.watch.status?.role === "leader",
     );
@@ -177,12 +177,12 @@ export class Nemesis {
   }
 
   #isolate(machine: Machine, meanUs: number): boolean {
-    const others = this.#setup.machines.filter((other) => other !== machine);
+    const others = this.#options.machines.filter((other) => other !== machine);
     return this.#cut([machine], others, { meanUs, bothWays: true });
   }
 
   #split(): boolean {
-    const { machines, random } = this.#setup;
+    const { machines, random } = this.#options;
     const shuffled = random.shuffle(machines);
     const size = random.integer(1, shuffled.length - 1);
     const sides = [shuffled.slice(0, size), shuffled.slice(size)] as const;
@@ -191,7 +191,7 @@ export class Nemesis {
 
   /** Blocks either the incoming or the outgoing messages of a machine, for all or some peers. */
   #oneWay(machine: Machine): boolean {
-    const { machines, random } = this.#setup;
+    const { machines, random } = this.#options;
     const others = machines.filter((other) => other !== machine && random.chance(0.8));
     const how = { meanUs: 2_000_000, bothWays: false };
     return random.chance(0.5)
@@ -204,7 +204,7 @@ export class Nemesis {
     to: readonly Machine[],
     { meanUs, bothWays }: { readonly meanUs: number; readonly bothWays: boolean },
   ): boolean {
-    const { network, queue, random } = this.#setup;
+    const { network, queue, random } = this.#options;
     const pairs = from.flatMap((one) =>
       to.flatMap((other) => {
         const there = [one.name, other.name] as const;
@@ -219,7 +219,7 @@ export class Nemesis {
   }
 
   #storm(): boolean {
-    const { network, queue, random, scenario } = this.#setup;
+    const { network, queue, random, scenario } = this.#options;
     const { loss, latencyUs } = scenario.conditions;
     network.conditions.loss = Math.max(loss, random.between(0.2, 0.6));
     network.conditions.latencyUs = latencyUs * random.integer(2, 40);
@@ -231,7 +231,7 @@ export class Nemesis {
 
   /** Reports whether a voter may be lost for good, because all others are and will stay intact. */
   #mayLoseOne(machine: Machine): boolean {
-    const { machines, administrator, log, scenario } = this.#setup;
+    const { machines, administrator, log, scenario } = this.#options;
     const { members } = log.configuration;
     if (machine.nodeId === null || administrator.isBusy) return false;
     const voters = members.filter(({ role }) => role === "voter");
@@ -252,7 +252,7 @@ export class Nemesis {
     if (fault === "misdirect") machine.disk.misdirectNextWrite();
     // Corrupt a row without crashing the machine, because a running node finds such damage.
     if (fault === "corruptState") return machine.disk.corruptState();
-    const { queue, random } = this.#setup;
+    const { queue, random } = this.#options;
     // Crashes the machine soon, so that the restart reads the damaged data.
     queue.schedule(random.exponential(1_000_000), () => machine.crash());
     return true;

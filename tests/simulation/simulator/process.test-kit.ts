@@ -19,7 +19,7 @@ export class ProcessEnded extends Error {
 /** Observes each message that a process sends, and its Raft status after each task. */
 export type ProcessWatch = Pick<MemberChecker, "sending" | "stepped">;
 
-export interface NodeProcessSetup<Watch extends ProcessWatch> {
+export interface NodeProcessOptions<Watch extends ProcessWatch> {
   readonly host: string;
   readonly nodeId: NodeId;
   readonly queue: EventQueue;
@@ -42,19 +42,19 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
   readonly watch: Watch;
   readonly runtime: Runtime;
   replica: Replica | null = null;
-  readonly #setup: NodeProcessSetup<Watch>;
+  readonly #options: NodeProcessOptions<Watch>;
   readonly #startedUs: number;
   #isAlive = true;
   #isPaused = false;
   #backlog: (() => void)[] = [];
   #endings: (() => void)[] = [];
 
-  constructor(setup: NodeProcessSetup<Watch>) {
-    this.#setup = setup;
-    this.host = setup.host;
-    this.nodeId = setup.nodeId;
-    this.watch = setup.watch;
-    this.#startedUs = setup.queue.nowUs;
+  constructor(options: NodeProcessOptions<Watch>) {
+    this.#options = options;
+    this.host = options.host;
+    this.nodeId = options.nodeId;
+    this.watch = options.watch;
+    this.#startedUs = options.queue.nowUs;
     this.runtime = this.#createRuntime();
   }
 
@@ -82,18 +82,18 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
       task();
       if (this.#isAlive && this.replica !== null) this.#observe(this.replica);
     } catch (error) {
-      this.#setup.failed(error);
+      this.#options.failed(error);
     }
   }
 
   /** Converts a duration on this machine's skewed clock to true simulated time. */
   trueUs(ms: number): number {
-    return (ms * 1000) / this.#setup.clockRate;
+    return (ms * 1000) / this.#options.clockRate;
   }
 
   /** Runs a task in this process after a delay in true simulated time. */
   later(delayUs: number, task: () => void): () => void {
-    return this.#setup.queue.schedule(delayUs, () => this.run(task));
+    return this.#options.queue.schedule(delayUs, () => this.run(task));
   }
 
   pause(): void {
@@ -146,12 +146,12 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
   }
 
   #record(what: string, details: readonly unknown[]): void {
-    const { trace, queue } = this.#setup;
+    const { trace, queue } = this.#options;
     trace.record({ atUs: queue.nowUs, who: this.host, what, details });
   }
 
   #createRuntime(): Runtime {
-    const { queue, random, wallMs, clockRate } = this.#setup;
+    const { queue, random, wallMs, clockRate } = this.#options;
     return {
       defer: (task) => {
         this.later(TURN_US + random.integer(0, TURN_US), task);

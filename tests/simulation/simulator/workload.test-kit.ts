@@ -42,12 +42,12 @@ const encoder = new TextEncoder();
 
 /** Resends writes with an unknown outcome to any node. They must take effect at most once. */
 class RepeatedWrites {
-  readonly #setup: WorkloadSetup;
+  readonly #options: WorkloadOptions;
   readonly #watch: Watch;
   #marks = 0;
 
-  constructor(setup: WorkloadSetup, watch: Watch) {
-    this.#setup = setup;
+  constructor(options: WorkloadOptions, watch: Watch) {
+    this.#options = options;
     this.#watch = watch;
   }
 
@@ -60,11 +60,11 @@ class RepeatedWrites {
       mark: { id, fingerprint: new Uint8Array(16) },
       command,
     } as const;
-    this.#try({ command: idempotent, asked: this.#setup.history.ask(), done }, TRIES_MAX);
+    this.#try({ command: idempotent, asked: this.#options.history.ask(), done }, TRIES_MAX);
   }
 
   #try(write: RepeatedWrite, triesLeft: number): void {
-    const { random, serving } = this.#setup;
+    const { random, serving } = this.#options;
     const nodeProcesses = serving();
     if (triesLeft === 0 || nodeProcesses.length === 0) {
       write.done();
@@ -76,7 +76,7 @@ class RepeatedWrites {
     };
     const nodeProcess = random.pick(nodeProcesses);
     this.#watch(nodeProcess, again, (end) => {
-      this.#propose(nodeProcess, write).then(end, this.#setup.failed);
+      this.#propose(nodeProcess, write).then(end, this.#options.failed);
     });
   }
 
@@ -88,8 +88,8 @@ class RepeatedWrites {
       const isRepeated = result.type === "repeated";
       const first = isRepeated ? replica.reader.idempotencyRecord(result.record)?.result : result;
       if (first === undefined) throw new Error("a repeated command has no record");
-      this.#setup.history.wrote(asked, command, first);
-      if (isRepeated) this.#setup.coverage.count("completed repeated command");
+      this.#options.history.wrote(asked, command, first);
+      if (isRepeated) this.#options.coverage.count("completed repeated command");
       return true;
     } catch (error) {
       if (error instanceof Error && "code" in error) return false;
@@ -98,7 +98,7 @@ class RepeatedWrites {
   }
 }
 
-export interface WorkloadSetup {
+export interface WorkloadOptions {
   readonly queue: EventQueue;
   readonly random: Random;
   readonly coverage: Coverage;
@@ -146,22 +146,22 @@ function hasOutlived(nodeProcess: NodeProcess, error: unknown): boolean {
 }
 
 export class Workload {
-  readonly #setup: WorkloadSetup;
+  readonly #options: WorkloadOptions;
   readonly #repeated: RepeatedWrites;
   #values = 0;
   #isOn = true;
   #inFlight = 0;
 
-  constructor(setup: WorkloadSetup) {
-    this.#setup = setup;
-    this.#repeated = new RepeatedWrites(setup, (...watched) => this.#watch(...watched));
+  constructor(options: WorkloadOptions) {
+    this.#options = options;
+    this.#repeated = new RepeatedWrites(options, (...watched) => this.#watch(...watched));
     this.resume();
   }
 
   /** Starts all clients. None of them may have a request in flight. */
   resume(): void {
     this.#isOn = true;
-    for (let client = 0; client < this.#setup.scenario.clients; client += 1) this.#think();
+    for (let client = 0; client < this.#options.scenario.clients; client += 1) this.#think();
   }
 
   get inFlight(): number {
@@ -186,25 +186,25 @@ export class Workload {
   }
 
   #think(): void {
-    const { queue, random, scenario } = this.#setup;
+    const { queue, random, scenario } = this.#options;
     queue.schedule(random.exponential(scenario.thinkUs), () => this.#ask());
   }
 
   #ask(): void {
     if (!this.#isOn) return;
-    const serving = this.#setup.serving();
+    const serving = this.#options.serving();
     if (serving.length === 0) {
       this.#think();
       return;
     }
-    const nodeProcess = this.#setup.random.pick(serving);
+    const nodeProcess = this.#options.random.pick(serving);
     const next = (): void => this.#think();
-    if (!this.#setup.random.chance(0.6)) {
+    if (!this.#options.random.chance(0.6)) {
       this.#read(nodeProcess, next);
       return;
     }
     const command = this.#command();
-    if (isRetryableCommand(command) && this.#setup.random.chance(0.25)) {
+    if (isRetryableCommand(command) && this.#options.random.chance(0.25)) {
       this.#repeated.send(command, next);
     } else this.#propose(nodeProcess, command, next);
   }
@@ -214,7 +214,7 @@ export class Workload {
     command: Command,
     done: (acknowledged: boolean) => void,
   ): void {
-    const { history, coverage, failed } = this.#setup;
+    const { history, coverage, failed } = this.#options;
     const asked = history.ask();
     this.#watch(nodeProcess, done, (end) => {
       const { replica } = nodeProcess;
@@ -237,7 +237,7 @@ export class Workload {
   }
 
   #read(nodeProcess: NodeProcess, done: () => void): void {
-    const { history, coverage, random, failed } = this.#setup;
+    const { history, coverage, random, failed } = this.#options;
     const asked = history.ask();
     const { replica } = nodeProcess;
     if (replica === null) return;
@@ -263,7 +263,7 @@ export class Workload {
         },
       );
       const isRot = (error: unknown): boolean =>
-        codeOf(error) === "CORRUPT" && this.#setup.hasRot(nodeProcess);
+        codeOf(error) === "CORRUPT" && this.#options.hasRot(nodeProcess);
       response
         .then(() => end(true))
         .catch((error: unknown) => {
@@ -277,7 +277,7 @@ export class Workload {
 
   /** Serves a read from the node's local state after the read barrier, and checks the result. */
   async #serveRead(nodeProcess: NodeProcess, asked: RequestStart): Promise<void> {
-    const { history, random } = this.#setup;
+    const { history, random } = this.#options;
     const { replica } = nodeProcess;
     if (replica === null) return;
     const kind = random.next();
@@ -316,7 +316,7 @@ export class Workload {
   }
 
   #command(): Command {
-    const { random, revision } = this.#setup;
+    const { random, revision } = this.#options;
     const kind = random.next();
     if (kind < 0.55) {
       const condition = this.#condition();
@@ -333,7 +333,7 @@ export class Workload {
 
   /** Builds a random transaction. All clients use the same few keys, so transactions contend. */
   #transaction(): Command {
-    const { random, revision } = this.#setup;
+    const { random, revision } = this.#options;
     return drawTransaction({
       draw: (below) => random.integer(0, below - 1),
       revision: revision(),
@@ -343,7 +343,7 @@ export class Workload {
   }
 
   #operations(): Batch["operations"] {
-    const { random } = this.#setup;
+    const { random } = this.#options;
     const operations = Array.from({ length: random.integer(1, 4) }, () => {
       const key = this.#key();
       return random.chance(0.75)
@@ -358,13 +358,13 @@ export class Workload {
 
   /** Picks the lease for a put. Most puts have none. */
   #lease(): Pick<PutOperation, "lease"> {
-    const { random } = this.#setup;
+    const { random } = this.#options;
     if (random.chance(0.8)) return {};
     return { lease: random.chance(0.3) ? "kept" : random.pick(LEASES) };
   }
 
   #leaseCommand(): Command {
-    const { random } = this.#setup;
+    const { random } = this.#options;
     const lease = random.pick(LEASES);
     if (random.chance(0.2)) return { type: "revokeLease", lease };
     const ttlMs = random.integer(100, 5000);
@@ -373,7 +373,7 @@ export class Workload {
   }
 
   #deleteRange(): Command {
-    const { random } = this.#setup;
+    const { random } = this.#options;
     const [start, end] = [this.#key(), this.#key()].sort((a, b) =>
       keyText(a) < keyText(b) ? -1 : 1,
     ) as [Uint8Array, Uint8Array];
@@ -389,7 +389,7 @@ export class Workload {
   }
 
   #scanRequest(floor: number): ScanRequest {
-    const { random } = this.#setup;
+    const { random } = this.#options;
     const [start, end] = [this.#key(), this.#key()].sort((a, b) =>
       keyText(a) < keyText(b) ? -1 : 1,
     ) as [Uint8Array, Uint8Array];
@@ -405,11 +405,11 @@ export class Workload {
   }
 
   #pastRevision(floor: number): Revision {
-    return Math.max(0, floor - this.#setup.random.integer(0, 40)) as Revision;
+    return Math.max(0, floor - this.#options.random.integer(0, 40)) as Revision;
   }
 
   #condition(): Condition {
-    const { random, revision } = this.#setup;
+    const { random, revision } = this.#options;
     const kind = random.next();
     if (kind < 0.6) return { type: "none" };
     if (kind < 0.7) return { type: "absent" };
@@ -419,15 +419,15 @@ export class Workload {
   }
 
   #key(): Uint8Array {
-    const { random, scenario } = this.#setup;
+    const { random, scenario } = this.#options;
     return toKey(random.integer(0, scenario.keys - 1));
   }
 
   /** Returns a value that no other write uses. */
   #value(): Uint8Array {
     this.#values += 1;
-    const filler = ".".repeat(this.#setup.random.pick([0, 10, 100]));
-    return this.#setup.seal(encoder.encode(`v${this.#values}${filler}`));
+    const filler = ".".repeat(this.#options.random.pick([0, 10, 100]));
+    return this.#options.seal(encoder.encode(`v${this.#values}${filler}`));
   }
 }
 

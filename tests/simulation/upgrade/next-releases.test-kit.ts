@@ -84,8 +84,8 @@ export const nextCommands: readonly Edit[] = [
 /** A source edit that makes `deleteRange` need the next feature version, like a new command. */
 export const nextDeleteRange: Edit = {
   file: "kv/codec/command.ts",
-  find: "number>> = {",
-  replace: `number>> = { deleteRange: ${NEXT_VERSION},`,
+  find: "deleteRange: 1,",
+  replace: `deleteRange: ${NEXT_VERSION},`,
 };
 
 export const nextRelease: readonly Edit[] = [...nextCommands, ...writesOwnFiles];

@@ -53,7 +53,7 @@ export function requestIds(): (request: { readonly headers: IncomingHttpHeaders 
 }
 
 /** The dependencies that all requests of an HTTP server share. */
-export interface ExchangePorts {
+export interface ExchangeOptions {
   readonly admission: Service["admission"];
   readonly certificate: CertificateSource | null;
   readonly facts: PublicFacts;
@@ -106,7 +106,7 @@ export class Exchange implements CallSource {
   readonly certificate: ClientCertificate | null;
   readonly admitted: AdmittedCall;
   readonly socket: Socket;
-  readonly #ports: ExchangePorts;
+  readonly #options: ExchangeOptions;
   readonly #request: RawExchange["request"];
   readonly #response: RawExchange["response"];
   #startedAt = performance.now();
@@ -116,23 +116,23 @@ export class Exchange implements CallSource {
   #isLast = false;
 
   constructor(
-    ports: ExchangePorts,
+    options: ExchangeOptions,
     about: { readonly requestId: string; readonly target: Target; readonly route: Route | null },
     raw: RawExchange,
   ) {
-    this.#ports = ports;
+    this.#options = options;
     this.requestId = about.requestId;
     this.target = about.target;
     this.route = about.route;
     this.socket = raw.socket;
     this.#request = raw.request;
     this.#response = raw.response;
-    this.#waitedMs = ports.waitedMs(this.#startedAt, raw.socket);
+    this.#waitedMs = options.waitedMs(this.#startedAt, raw.socket);
     const { headers: given } = raw.request;
     this.authorization = given.authorization;
     const needsToken = given.authorization !== undefined || isFromBrowser(given);
-    this.certificate = needsToken ? null : certificateOf(raw.socket, ports.certificate);
-    this.admitted = ports.admission.open(about.route ?? NO_METHOD, this);
+    this.certificate = needsToken ? null : certificateOf(raw.socket, options.certificate);
+    this.admitted = options.admission.open(about.route ?? NO_METHOD, this);
   }
 
   get name(): string {
@@ -193,7 +193,7 @@ export class Exchange implements CallSource {
   }
 
   #reject(apiError: ApiError): void {
-    const response = problemResponse(apiError, this.requestId, this.#ports.facts.clusterId());
+    const response = problemResponse(apiError, this.requestId, this.#options.facts.clusterId());
     // Close the connection after a node error. Behind a Service, a new one can reach another node.
     this.#isLast ||= concernsNode(apiError.code);
     this.#end(response.status, apiError.code, apiError);
@@ -224,13 +224,13 @@ export class Exchange implements CallSource {
   /** Reserves memory for a body. @returns its Content-Length header @throws ApiError OVERLOADED */
   #hold(length: number, status: number): readonly string[] {
     // Errors reserve no memory. They're short, and a failed reservation couldn't be reported.
-    if (status < 400) this.#ports.responses.hold(this, this.#response, length);
+    if (status < 400) this.#options.responses.hold(this, this.#response, length);
     this.admitted.count(length);
     return ["content-length", String(length)];
   }
 
   #commonHeaders(): string[] {
-    const { facts, closing } = this.#ports;
+    const { facts, closing } = this.#options;
     const common = [headers.node, facts.nodeName, headers.requestId, this.requestId];
     if (this.#isLast || closing() || leavesLongBody(this.#request)) {
       if (!this.#request.complete) closeAfterUpload(this.#request);
@@ -256,15 +256,15 @@ export class Exchange implements CallSource {
     const seconds = (performance.now() - this.#startedAt) / 1000;
     const route = this.route?.path ?? "unknown";
     const method = this.#request.method ?? "";
-    this.#ports.metrics.finished({ method, route, status, code, seconds });
+    this.#options.metrics.finished({ method, route, status, code, seconds });
     this.#log({ status, code, error, seconds });
     void this.admitted.finish(null);
     this.admitted.close();
-    this.#ports.ended(this);
+    this.#options.ended(this);
   }
 
   #log(end: { status: number; code: string; error: ApiError | null; seconds: number }): void {
-    const { logger } = this.#ports;
+    const { logger } = this.#options;
     const failed = end.code === "INTERNAL" || end.code === "VALUE_UNREADABLE";
     const level = failed ? "error" : "debug";
     if (!logger.isLevelEnabled(level)) return;

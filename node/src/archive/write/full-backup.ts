@@ -4,14 +4,14 @@ import { nextChunk, type SnapshotSource, sleep } from "../../replica/index.ts";
 import { type FullBackup, partPath } from "../names.ts";
 import { partFormat } from "../objects.ts";
 import { ArchiveError, isFull } from "../ports.ts";
-import type { EnabledSetup } from "./setup.ts";
+import type { EnabledOptions } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
 /** Upload attempts per backup part. They're few, as the open snapshot keeps old data on disk. */
 const PART_ATTEMPTS_MAX = 4;
 const RETRY_MS = 1000;
 
-type Setup = EnabledSetup & { readonly uploader: Uploader };
+type Setup = EnabledOptions & { readonly uploader: Uploader };
 
 /**
  * Uploads a snapshot in parts, and returns the full backup. The caller writes its manifest.

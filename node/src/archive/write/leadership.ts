@@ -24,7 +24,7 @@ import { LogArchiver } from "./log-archiver.ts";
 import { LostBackups } from "./lost-backups.ts";
 import { keysAfter, keysInUse } from "./needed-keys.ts";
 import { Neighbors } from "./neighbors.ts";
-import { type EnabledSetup, PROPOSAL_MS } from "./setup.ts";
+import { type EnabledOptions, PROPOSAL_MS } from "./setup.ts";
 import { Task } from "./task.ts";
 import { propose, Tenure } from "./tenure.ts";
 import { Uploader } from "./uploader.ts";
@@ -61,7 +61,7 @@ export class Leadership {
   readonly inventory: Inventory;
   readonly tenure: Tenure;
   readonly neighbors: Neighbors;
-  readonly #setup: EnabledSetup & { readonly uploader: Uploader };
+  readonly #setup: EnabledOptions & { readonly uploader: Uploader };
   readonly #log: LogArchiver;
   readonly #tasks: Readonly<Record<BackupProblem["task"] | "checkpoint" | "resume", Task>>;
   readonly #lost: LostBackups;
@@ -82,7 +82,7 @@ export class Leadership {
   #full = { requests: 0, bytes: 0, id: "" };
   #schedule: { readonly afterMs: number; readonly dueMs: number | null } | null = null;
 
-  constructor(setup: EnabledSetup, start: ArchiveState, onGap: () => void) {
+  constructor(setup: EnabledOptions, start: ArchiveState, onGap: () => void) {
     const { replica, destination, options } = setup;
     const uploader = new Uploader(setup, start.timeline);
     this.term = replica.status().raft.term;

@@ -21,7 +21,7 @@ import {
 } from "../names.ts";
 import { finishSegment, timeOf, writeEntry } from "../objects.ts";
 import { pointOf } from "../periods.ts";
-import type { EnabledSetup } from "./setup.ts";
+import type { EnabledOptions } from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
 /**
@@ -62,7 +62,7 @@ export class LogArchiver {
   point: RestorePoint;
   /** The ID of the archived request to make a demoted store writable again, or empty if none. */
   cancellation = "";
-  readonly #setup: EnabledSetup & { readonly uploader: Uploader };
+  readonly #setup: EnabledOptions & { readonly uploader: Uploader };
   readonly #events: LogEvents;
   #queue: Promise<unknown> = Promise.resolve();
   /** The fingerprint of the shard's sharding state when it was last sampled for the archive. */
@@ -79,7 +79,7 @@ export class LogArchiver {
   #own: StateSummary;
 
   constructor(
-    setup: EnabledSetup & { readonly uploader: Uploader },
+    setup: EnabledOptions & { readonly uploader: Uploader },
     start: ArchiveState,
     events: LogEvents,
   ) {

@@ -1,7 +1,7 @@
 /** Finds other clusters that write to the same archive. A restore can't choose among them. */
 import { findLastSegment } from "../catalog.ts";
 import { directoryOf, type NamedTimeline } from "../names.ts";
-import type { EnabledSetup } from "./setup.ts";
+import type { EnabledOptions } from "./setup.ts";
 
 /** How many of the newest backup histories are checked for other clusters that still upload. */
 const CHECKED_MAX = 10;
@@ -11,11 +11,11 @@ const SILENT_CHECKPOINTS_MAX = 3;
 export class Neighbors {
   /** Other writable backup histories that had an upload recently, and after ours began. */
   active: readonly NamedTimeline[] = [];
-  readonly #setup: EnabledSetup;
+  readonly #setup: EnabledOptions;
   /** Backup histories without recent uploads. Each update rechecks only one, in rotation. */
   readonly #silent = new Set<string>();
 
-  constructor(setup: EnabledSetup) {
+  constructor(setup: EnabledOptions) {
     this.#setup = setup;
   }
 

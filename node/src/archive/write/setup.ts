@@ -66,7 +66,7 @@ export interface ArchiverSetup {
   readonly log: Record<"info" | "warn", (fields: object, message: string) => void>;
 }
 
-export type EnabledSetup = ArchiverSetup & { readonly destination: Destination };
+export type EnabledOptions = ArchiverSetup & { readonly destination: Destination };
 
 /** The deadline of the archiver's proposals and read barriers. */
 export const PROPOSAL_MS = 5000;

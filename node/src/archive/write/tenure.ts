@@ -22,7 +22,12 @@ import {
 import { NO_BYTES, readObject } from "../objects.ts";
 import { ArchiveError } from "../ports.ts";
 import { listTimelines } from "../read/timelines.ts";
-import { type ArchiverSetup, type EnabledSetup, type HomeTimeline, PROPOSAL_MS } from "./setup.ts";
+import {
+  type ArchiverSetup,
+  type EnabledOptions,
+  type HomeTimeline,
+  PROPOSAL_MS,
+} from "./setup.ts";
 import type { Uploader } from "./uploader.ts";
 
 /** Maximum number of standby takeover markers, and of backup histories, that one check reads. */
@@ -86,14 +91,14 @@ export class Tenure {
   isFenced = false;
   /** Why a standby's takeover marker in the archive was ignored as possibly forged, or null. */
   fenceProblem: ArchiveError | null = null;
-  readonly #setup: EnabledSetup & { readonly uploader: Uploader };
+  readonly #setup: EnabledOptions & { readonly uploader: Uploader };
   readonly #term: number;
   readonly #timeline: string;
   readonly #authentic = new Set<string>();
   #haveShardsFollowed = false;
   #hasFollowedDemotion = false;
 
-  constructor(setup: EnabledSetup & { readonly uploader: Uploader }, { timeline }: ArchiveState) {
+  constructor(setup: EnabledOptions & { readonly uploader: Uploader }, { timeline }: ArchiveState) {
     this.#setup = setup;
     this.#term = setup.replica.status().raft.term;
     this.#timeline = timeline.id;

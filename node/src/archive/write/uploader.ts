@@ -3,16 +3,16 @@ import type { Timeline } from "../../kv/index.ts";
 import { directoryOf, TIMELINES, timelineName } from "../names.ts";
 import { NO_BYTES } from "../objects.ts";
 import { listTimelines } from "../read/timelines.ts";
-import type { EnabledSetup } from "./setup.ts";
+import type { EnabledOptions } from "./setup.ts";
 
 export class Uploader {
   readonly directory: string;
-  readonly #setup: EnabledSetup;
+  readonly #setup: EnabledOptions;
   readonly #timeline: Timeline;
   /** The encryption keys last checked for being stored in the archive, and that check's promise. */
   #prepared: { readonly names: string; readonly done: Promise<void> } | null = null;
 
-  constructor(setup: EnabledSetup, timeline: Timeline) {
+  constructor(setup: EnabledOptions, timeline: Timeline) {
     this.#setup = setup;
     this.#timeline = timeline;
     this.directory = directoryOf(timeline.id);

@@ -25,7 +25,7 @@ export class AuditFileError extends Error {
   override readonly name = "AuditFileError";
 }
 
-export interface AuditFileSetup {
+export interface AuditFileOptions {
   readonly path: string;
   /** The size at which a file is rotated, not counting reads and rejections. */
   readonly fileBytesMax: number;
@@ -36,7 +36,7 @@ export interface AuditFileSetup {
 }
 
 /** Returns the extra space that an audit file has for read entries, and again for rejections. */
-export function extraBytesMax({ fileBytesMax }: AuditFileSetup): number {
+export function extraBytesMax({ fileBytesMax }: AuditFileOptions): number {
   return Math.floor(fileBytesMax / 4);
 }
 
@@ -162,7 +162,7 @@ interface Files {
 export class AuditFile implements AuditOutput {
   readonly end: AuditOutput["end"];
   readonly missing: AuditPosition | null;
-  readonly #setup: AuditFileSetup;
+  readonly #options: AuditFileOptions;
   readonly #head: FileHandle;
   #log: FileHandle;
   #bytes: number;
@@ -171,11 +171,11 @@ export class AuditFile implements AuditOutput {
   #isRemoved = false;
 
   private constructor(
-    setup: AuditFileSetup,
+    options: AuditFileOptions,
     { log, head }: Files,
     about: Pick<AuditOutput, "end" | "missing"> & Pick<Head, "extraBytes"> & { bytes: number },
   ) {
-    this.#setup = setup;
+    this.#options = options;
     this.#log = log;
     this.#head = head;
     this.#bytes = about.bytes;
@@ -185,8 +185,8 @@ export class AuditFile implements AuditOutput {
   }
 
   /** Opens or creates the audit file. @throws AuditFileError */
-  static async open(setup: AuditFileSetup): Promise<AuditFile> {
-    const { path } = setup;
+  static async open(options: AuditFileOptions): Promise<AuditFile> {
+    const { path } = options;
     const files: FileHandle[] = [];
     const openOne = async (...how: Parameters<typeof open>): Promise<FileHandle> => {
       const file = await open(...how);
@@ -205,7 +205,7 @@ export class AuditFile implements AuditOutput {
       await syncDirectory(dirname(path));
       const end = { sealed, unsealed: found.unsealed };
       const missing = isWhole ? null : known;
-      return new AuditFile(setup, { log, head }, { end, missing, bytes, extraBytes });
+      return new AuditFile(options, { log, head }, { end, missing, bytes, extraBytes });
     } catch (cause) {
       for (const file of files) await file.close();
       if (cause instanceof AuditFileError) throw cause;
@@ -216,11 +216,11 @@ export class AuditFile implements AuditOutput {
 
   get isFull(): boolean {
     const { reads, rejections } = this.#extraBytes;
-    return this.#isRemoved || this.#bytes - reads - rejections >= this.#setup.fileBytesMax;
+    return this.#isRemoved || this.#bytes - reads - rejections >= this.#options.fileBytesMax;
   }
 
   roomFor(extra: AuditExtra): number {
-    return extraBytesMax(this.#setup) - this.#extraBytes[extra];
+    return extraBytesMax(this.#options) - this.#extraBytes[extra];
   }
 
   async write(batch: Uint8Array, extraBytes: ExtraBytes): Promise<void> {
@@ -238,7 +238,10 @@ export class AuditFile implements AuditOutput {
 
   async sync(position: AuditPosition): Promise<void> {
     await this.#log.datasync();
-    const [written, named] = [await this.#log.stat(), await unlessRemoved(stat(this.#setup.path))];
+    const [written, named] = [
+      await this.#log.stat(),
+      await unlessRemoved(stat(this.#options.path)),
+    ];
     // If the file was removed, the log continues in a new one, and `kv audit verify` shows the gap.
     this.#isRemoved = written.ino !== named?.ino;
     const line = auditLine("seal", { ...this.#extraBytes, ...position })
@@ -249,7 +252,7 @@ export class AuditFile implements AuditOutput {
 
   /** Rotates to a new file. If that fails, only the oldest files may have been deleted. */
   async beginAnother(): Promise<void> {
-    const { path, filesMax } = this.#setup;
+    const { path, filesMax } = this.#options;
     const directory = dirname(path);
     const full = await findFullNames(path);
     // Delete the oldest audit files, leaving room for the one being rotated and the new one.
@@ -279,7 +282,7 @@ export class AuditFile implements AuditOutput {
    * and even clients without write permission can fill the audit log.
    */
   async #checkFreeSpace(): Promise<void> {
-    const { path, freeBytesMin } = this.#setup;
+    const { path, freeBytesMin } = this.#options;
     const { bavail, blocks, bsize } = await statfs(dirname(path));
     const keptBytes = freeBytesMin(blocks * bsize);
     if (bavail * bsize >= keptBytes) return;

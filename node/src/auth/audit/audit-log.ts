@@ -14,12 +14,12 @@ import {
   type KeyRange,
   type LazyAuditEntry,
 } from "../../service/index.ts";
-import { type AuditOutput, ChainWriter, type ChainWriterSetup } from "./chain-writer.ts";
+import { type AuditOutput, ChainWriter, type ChainWriterOptions } from "./chain-writer.ts";
 import { type ClientName, clientNameOf, completeLines } from "./entry-lines.ts";
 import { LimitedEntries } from "./limited-entries.ts";
 import { QueueShares } from "./queue-shares.ts";
 
-export interface AuditLogSetup extends Pick<ChainWriterSetup, "output" | "node" | "log"> {
+export interface AuditLogOptions extends Pick<ChainWriterOptions, "output" | "node" | "log"> {
   /** Overflow outputs for read and rejection entries that don't fit in the main audit file. */
   readonly overflows: ReadonlyMap<AuditExtra, AuditOutput>;
   readonly readRanges: readonly KeyRange[];
@@ -68,7 +68,7 @@ function shareUsedUp(): ApiError {
 
 export class AuditLog implements Audit {
   readonly readRanges: readonly KeyRange[];
-  readonly #setup: AuditLogSetup;
+  readonly #options: AuditLogOptions;
   readonly #blocks: boolean;
   readonly #main: ChainWriter;
   readonly #overflows = new Map<AuditExtra, ChainWriter>();
@@ -83,17 +83,17 @@ export class AuditLog implements Audit {
   #time = "";
   #timeMs = 0;
 
-  constructor(setup: AuditLogSetup) {
-    this.#setup = setup;
-    this.readRanges = setup.readRanges;
-    this.#blocks = setup.whenFull === "block";
-    const shared = { ...setup, now: () => this.#now(), onWritten: () => this.#reportLosses() };
+  constructor(options: AuditLogOptions) {
+    this.#options = options;
+    this.readRanges = options.readRanges;
+    this.#blocks = options.whenFull === "block";
+    const shared = { ...options, now: () => this.#now(), onWritten: () => this.#reportLosses() };
     this.#main = new ChainWriter(shared);
-    for (const [extra, output] of setup.overflows) {
+    for (const [extra, output] of options.overflows) {
       this.#overflows.set(extra, new ChainWriter({ ...shared, output }));
     }
     const ports = {
-      nowMs: setup.nowMs,
+      nowMs: options.nowMs,
       hasRoom: () => this.#limitedBytes < LIMITED_BYTES_MAX,
       write: (line: string) => this.#addLimited(line),
     };
@@ -250,7 +250,7 @@ export class AuditLog implements Audit {
 
   /** Returns the current time as text, which is formatted only once per millisecond. */
   #now(): string {
-    const nowMs = this.#setup.nowMs();
+    const nowMs = this.#options.nowMs();
     if (nowMs !== this.#timeMs) {
       this.#timeMs = nowMs;
       this.#time = new Date(nowMs).toISOString();

@@ -32,7 +32,7 @@ export interface AuditOutput {
   close(): Promise<void>;
 }
 
-export interface ChainWriterSetup {
+export interface ChainWriterOptions {
   readonly output: AuditOutput;
   readonly node: string;
   /** Returns the current time in RFC 3339 format. */
@@ -70,7 +70,7 @@ function countLines(bytes: Uint8Array): number {
 }
 
 export class ChainWriter {
-  readonly #setup: ChainWriterSetup;
+  readonly #options: ChainWriterOptions;
   readonly #waiting: Line[] = [];
   #waitingBytes = 0;
   readonly #waitingExtra = noExtraBytes();
@@ -87,15 +87,15 @@ export class ChainWriter {
   #isStarted = false;
   #wake: () => void = () => undefined;
 
-  constructor(setup: ChainWriterSetup) {
-    this.#setup = setup;
-    const { end, missing } = setup.output;
+  constructor(options: ChainWriterOptions) {
+    this.#options = options;
+    const { end, missing } = options.output;
     this.#sealed = end.sealed;
     this.#synced = end.sealed;
     this.#running = this.#run();
     if (missing === null) return;
-    setup.log.error({ missing, found: end.sealed }, "the end of the audit log is missing");
-    const text = auditLine("cut", { time: setup.now(), ...missing });
+    options.log.error({ missing, found: end.sealed }, "the end of the audit log is missing");
+    const text = auditLine("cut", { time: options.now(), ...missing });
     this.add({ text, bytes: text.length, extra: null, release: null });
   }
 
@@ -110,7 +110,7 @@ export class ChainWriter {
 
   /** Whether the current file has room for these bytes in addition to the queued ones. */
   hasRoom(extra: AuditExtra, bytes: number): boolean {
-    return this.#waitingExtra[extra] + bytes <= this.#setup.output.roomFor(extra);
+    return this.#waitingExtra[extra] + bytes <= this.#options.output.roomFor(extra);
   }
 
   add(line: Line): void {
@@ -131,9 +131,9 @@ export class ChainWriter {
     clearTimeout(timer);
     this.#isClosed = true;
     const lost = this.#waiting.length;
-    if (lost > 0) this.#setup.log.error({ lost }, "the end of the audit log couldn't be written");
+    if (lost > 0) this.#options.log.error({ lost }, "the end of the audit log couldn't be written");
     // Closing a file waits for its pending write.
-    if (this.#running === null) await this.#setup.output.close();
+    if (this.#running === null) await this.#options.output.close();
   }
 
   async #run(): Promise<void> {
@@ -164,7 +164,7 @@ export class ChainWriter {
   }
 
   async #writeBatch(): Promise<void> {
-    const { output, now, node } = this.#setup;
+    const { output, now, node } = this.#options;
     if (output.isFull) {
       this.#isStarted = false;
       await output.beginAnother();
@@ -190,7 +190,7 @@ export class ChainWriter {
       if (extra !== null) this.#waitingExtra[extra] -= bytes;
       release?.();
     }
-    this.#setup.onWritten();
+    this.#options.onWritten();
   }
 
   #nextLines(): readonly Line[] {
@@ -204,7 +204,7 @@ export class ChainWriter {
   #positionAfter(added: Uint8Array, count: number): AuditPosition {
     const { lines, hash: previous } = this.#sealed;
     // The first batch's hash also covers any lines that the previous process left unhashed.
-    const { sealed: first, unsealed } = this.#setup.output.end;
+    const { sealed: first, unsealed } = this.#options.output.end;
     const before = first === this.#sealed ? unsealed : nothing;
     return {
       lines: lines + countLines(before) + count,
@@ -217,7 +217,7 @@ export class ChainWriter {
     const isLast = this.#isClosing && this.#waiting.length === 0;
     if (nowMs - this.#syncedAt < SYNC_MS && !isLast) return;
     const sealed = this.#sealed;
-    await this.#setup.output.sync(sealed);
+    await this.#options.output.sync(sealed);
     this.#syncedAt = nowMs;
     this.#synced = sealed;
   }
@@ -225,7 +225,7 @@ export class ChainWriter {
   #fail(error: unknown): void {
     const problem = error instanceof Error ? error.message : String(error);
     if (problem !== this.#problem) {
-      this.#setup.log.error({ err: error }, "the audit log can't be written");
+      this.#options.log.error({ err: error }, "the audit log can't be written");
     }
     this.#problem = problem;
   }

@@ -63,7 +63,7 @@ interface Count extends Group {
   requests: number;
 }
 
-export interface LimitedEntriesPorts {
+export interface LimitedEntriesOptions {
   /** Returns the current time in milliseconds since 1970. */
   nowMs(): number;
   /** Reports whether the log has room. It doesn't while many earlier lines are queued. */
@@ -72,24 +72,24 @@ export interface LimitedEntriesPorts {
 }
 
 export class LimitedEntries {
-  readonly #ports: LimitedEntriesPorts;
+  readonly #options: LimitedEntriesOptions;
   readonly #total = new Budget(TOTAL_RATE);
   readonly #budgets = new Map<ClientName, Budget>();
   readonly #countsBudget = new Budget(COUNTS_RATE);
   readonly #counts = new Map<string, Count>();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(ports: LimitedEntriesPorts) {
-    this.#ports = ports;
+  constructor(options: LimitedEntriesOptions) {
+    this.#options = options;
   }
 
   add(actor: Actor, entry: LazyAuditEntry): void {
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#options.nowMs();
     const client = clientNameOf(actor);
     const { address } = actor;
     const [action, outcome] = [cut(entry.action), cut(entry.outcome)];
     const group = { client, address, action, outcome };
-    const isAvailable = this.#total.isAvailable(nowMs) && this.#ports.hasRoom();
+    const isAvailable = this.#total.isAvailable(nowMs) && this.#options.hasRoom();
     const budget = isAvailable ? this.#budgetOf(client) : null;
     if (budget === null || !budget.isAvailable(nowMs)) {
       this.#count(group, nowMs);
@@ -143,18 +143,19 @@ export class LimitedEntries {
 
   #flushLater(ticks: number): void {
     this.#timer = setTimeout(() => {
-      const isDue = this.#countsBudget.isAvailable(this.#ports.nowMs()) || ticks >= COUNT_TICKS_MAX;
-      if (isDue && this.#ports.hasRoom()) this.flush();
+      const isDue =
+        this.#countsBudget.isAvailable(this.#options.nowMs()) || ticks >= COUNT_TICKS_MAX;
+      if (isDue && this.#options.hasRoom()) this.flush();
       else this.#flushLater(ticks + 1);
     }, COUNT_TICK_MS).unref();
   }
 
   /** Writes one audit line. @returns the size of the line */
   #write({ client, address, action, outcome }: Group, about: object): number {
-    const time = new Date(this.#ports.nowMs()).toISOString();
+    const time = new Date(this.#options.nowMs()).toISOString();
     const fields = { time, ...JSON.parse(client), address, action, ...about, outcome };
     const line = auditLine("request", fields);
-    this.#ports.write(line);
+    this.#options.write(line);
     return Buffer.byteLength(line);
   }
 }

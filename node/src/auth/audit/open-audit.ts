@@ -2,14 +2,14 @@
 
 import { type AuditExtra, auditOverflowName, auditStart, prefixEnd } from "@kvcluster/protocol";
 import type { AuditConfig } from "../../config/index.ts";
-import { AuditFile, AuditFileError, type AuditFileSetup, extraBytesMax } from "./audit-file.ts";
-import { AuditLog, type AuditLogSetup } from "./audit-log.ts";
+import { AuditFile, AuditFileError, type AuditFileOptions, extraBytesMax } from "./audit-file.ts";
+import { AuditLog, type AuditLogOptions } from "./audit-log.ts";
 import type { AuditOutput } from "./chain-writer.ts";
 
 /** Writes lines to standard output, and resolves when they are written. */
 type WriteStdout = (lines: Uint8Array) => Promise<void>;
 
-type Outputs = Pick<AuditLogSetup, "output" | "overflows">;
+type Outputs = Pick<AuditLogOptions, "output" | "overflows">;
 
 /** Writes the audit log to stdout, with the node's own log. Each start begins a new chain. */
 function stdoutOutputs(write: WriteStdout): Outputs {
@@ -29,16 +29,16 @@ function stdoutOutputs(write: WriteStdout): Outputs {
 
 /** Opens the audit file, and overflow files for reads or rejections. @throws AuditFileError */
 export async function openAuditFiles(
-  setup: AuditFileSetup,
+  options: AuditFileOptions,
   extras: readonly AuditExtra[],
 ): Promise<Outputs> {
-  const output = await AuditFile.open(setup);
+  const output = await AuditFile.open(options);
   const overflows = new Map<AuditExtra, AuditOutput>();
   try {
     for (const extra of extras) {
-      const path = auditOverflowName(setup.path, extra);
-      const fileBytesMax = extraBytesMax(setup);
-      overflows.set(extra, await AuditFile.open({ ...setup, path, fileBytesMax }));
+      const path = auditOverflowName(options.path, extra);
+      const fileBytesMax = extraBytesMax(options);
+      overflows.set(extra, await AuditFile.open({ ...options, path, fileBytesMax }));
     }
   } catch (error) {
     for (const file of [output, ...overflows.values()]) await file.close();
@@ -50,8 +50,8 @@ export async function openAuditFiles(
 export { AuditFileError, type AuditLog };
 
 interface AuditPorts
-  extends Pick<AuditLogSetup, "node" | "log">,
-    Pick<AuditFileSetup, "freeBytesMin"> {
+  extends Pick<AuditLogOptions, "node" | "log">,
+    Pick<AuditFileOptions, "freeBytesMin"> {
   readonly writeStdout: WriteStdout;
 }
 

@@ -11,7 +11,7 @@ import { ArchiveError } from "../../archive/ports.ts";
 import { ByteWriter, encode } from "../../codec/index.ts";
 import { type Command, decodeRecord, toRevision, valueBytes } from "../../kv/index.ts";
 import { type Engine, NO_ORIGIN, recordPages, StateMachine } from "../../mvcc/index.ts";
-import { ArchivedState, type ArchivedStateSetup } from "./archived-state.ts";
+import { ArchivedState, type ArchivedStateOptions } from "./archived-state.ts";
 
 const LATEST = { type: "latest" } as const;
 const LARGE = "x".repeat(2000);
@@ -221,7 +221,7 @@ test("a standby keeps its local data after a missing encryption key or a timeout
   assert.equal(standby.imports, 2);
 });
 
-async function restore(primary: Primary, resealer: ArchivedStateSetup["resealer"] = undefined) {
+async function restore(primary: Primary, resealer: ArchivedStateOptions["resealer"] = undefined) {
   const state = new ArchivedState({
     archive: primary,
     createEngine: async () => new MemoryEngine(),

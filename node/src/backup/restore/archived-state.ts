@@ -45,7 +45,7 @@ import {
   removeBookmark,
 } from "./bookmark.ts";
 
-export interface ArchivedStateSetup {
+export interface ArchivedStateOptions {
   readonly archive: Archive;
   /** Returns an empty engine. An earlier one has been closed, and can be deleted. */
   createEngine(): Promise<Engine>;
@@ -90,7 +90,7 @@ interface Built {
 }
 
 export class ArchivedState {
-  readonly #setup: ArchivedStateSetup;
+  readonly #options: ArchivedStateOptions;
   #built: Built | null = null;
   #revisionMax = Number.POSITIVE_INFINITY;
   #timesMs: Map<number, number> | null = null;
@@ -101,9 +101,9 @@ export class ArchivedState {
   #isBookmarkSynced = true;
   #purpose = "";
 
-  constructor(setup: ArchivedStateSetup) {
-    this.#setup = setup;
-    this.#mayReseal = setup.saved === undefined;
+  constructor(options: ArchivedStateOptions) {
+    this.#options = options;
+    this.#mayReseal = options.saved === undefined;
   }
 
   /** Whether values have been re-encrypted with a new key, possibly by an earlier process. */
@@ -201,7 +201,7 @@ export class ArchivedState {
 
   /** Resumes an interrupted restore from its saved state. After an error, it can be retried. */
   async #resume(catalog: Catalog, target: RestoreTarget): Promise<void> {
-    const { saved } = this.#setup;
+    const { saved } = this.#options;
     let engine: Engine | null = null;
     try {
       engine = (await saved?.reopenEngine()) ?? null;
@@ -226,12 +226,12 @@ export class ArchivedState {
     if (rekeyed === undefined && target.type === "time") return "it may be past the time";
     const machine = this.#open(engine);
     const state = machine.summary;
-    const why = await checkBookmark(this.#setup.archive, catalog, { ...bookmark, state });
+    const why = await checkBookmark(this.#options.archive, catalog, { ...bookmark, state });
     if (why !== null) return why;
     this.#built = { engine, machine, directory, full, isResealed: false };
     this.#bookmark = bookmark;
     const stage = `found the saved state at revision ${state.revision}`;
-    this.#setup.onProgress?.({ stage, unit: "entries", done: 0, total: 0 });
+    this.#options.onProgress?.({ stage, unit: "entries", done: 0, total: 0 });
     return null;
   }
 
@@ -253,7 +253,7 @@ export class ArchivedState {
     const after = this.built.machine.summary.appliedIndex;
     const followsFull = after === this.built.full.index && after < chain.last;
     const wanted = { after, last: chain.last, followsFull };
-    for await (const piece of readLog(this.#setup.archive, catalog, wanted)) {
+    for await (const piece of readLog(this.#options.archive, catalog, wanted)) {
       this.#timesMs = listener ? new Map() : null;
       const { path, hash, entries } = piece;
       const last = entries.at(-1)?.index;
@@ -262,7 +262,7 @@ export class ArchivedState {
       if (this.#timesMs !== null) listener?.(this.#timesMs);
       const { machine } = this.built;
       const done = machine.summary.appliedIndex - after;
-      this.#setup.onProgress?.({
+      this.#options.onProgress?.({
         stage: "replaying the log",
         unit: "entries",
         done,
@@ -295,25 +295,25 @@ export class ArchivedState {
       let engine: Engine | undefined;
       try {
         const resealer = await this.#resealerFor(catalog, full);
-        engine = await this.#setup.createEngine();
+        engine = await this.#options.createEngine();
         if (resealer !== null) engine = new ResealingEngine(engine, resealer);
         await this.#import(engine, directory, full);
         const isResealed = resealer !== null;
         this.#built = { engine, machine: this.#open(engine), directory, full, isResealed };
-        if (this.#setup.saved) this.#bookmark = { directory, full };
+        if (this.#options.saved) this.#bookmark = { directory, full };
         this.#save({}, { sync: true });
         return;
       } catch (error) {
         await engine?.close();
-        if (!(error instanceof DamageError && this.#setup.onDamage) || full === fulls[0])
+        if (!(error instanceof DamageError && this.#options.onDamage) || full === fulls[0])
           throw error;
-        this.#setup.onDamage(error);
+        this.#options.onDamage(error);
       }
     }
   }
 
   async #resealerFor({ directory, samples }: Catalog, full: FullBackup): Promise<Resealer | null> {
-    const { archive, resealer } = this.#setup;
+    const { archive, resealer } = this.#options;
     if (resealer === undefined || !this.#mayReseal) return null;
     // Don't re-encrypt while replaying a log with shard moves, which depend on the stored bytes.
     if (samples.some(({ index }) => index > full.index)) return null;
@@ -324,10 +324,10 @@ export class ArchivedState {
   async #import(engine: Engine, directory: string, full: FullBackup): Promise<void> {
     const state = new SnapshotImport(engine, null);
     let done = 0;
-    for await (const chunk of readFull(this.#setup.archive, directory, full)) {
+    for await (const chunk of readFull(this.#options.archive, directory, full)) {
       if (!state.write(chunk)) break;
       done += chunk.length;
-      this.#setup.onProgress?.({
+      this.#options.onProgress?.({
         stage: "importing the full backup",
         unit: "bytes",
         done,

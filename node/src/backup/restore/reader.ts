@@ -12,7 +12,7 @@ import {
 } from "../../archive/index.ts";
 import { recreateEngine } from "../../storage/index.ts";
 import type { ArchiveKeys } from "./archive-keys.ts";
-import { ArchivedState, type ArchivedStateSetup } from "./archived-state.ts";
+import { ArchivedState, type ArchivedStateOptions } from "./archived-state.ts";
 
 export interface Reader extends Archive {
   readonly cipher: ArchiveKeys;
@@ -41,7 +41,7 @@ export async function select({ store: objects, timeline, target }: Reader): Prom
 export function createState(
   reader: Reader,
   path: string,
-  extras: Pick<ArchivedStateSetup, "resealer" | "saved"> = {},
+  extras: Pick<ArchivedStateOptions, "resealer" | "saved"> = {},
 ): ArchivedState {
   return new ArchivedState({
     ...extras,

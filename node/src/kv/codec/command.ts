@@ -97,13 +97,33 @@ export function isRetryableCommand(command: Command): command is RetryableComman
   return command.type in retryable;
 }
 
-/** The feature version that introduced each command, unless that is version 1. */
-const FEATURE_VERSIONS: Partial<Record<Command["type"], number>> = {};
+/** The feature version that introduced each command. A new command doesn't compile without one. */
+const FEATURE_VERSIONS: Record<Exclude<Command["type"], "idempotent">, number> = {
+  put: 1,
+  delete: 1,
+  deleteRange: 1,
+  batch: 1,
+  transaction: 1,
+  readOnlyTransaction: 1,
+  grantLease: 1,
+  reject: 1,
+  revokeLease: 1,
+  expireLease: 1,
+  checkpointLeases: 1,
+  compact: 1,
+  verifyHash: 1,
+  changeSettings: 1,
+  beginReencryption: 1,
+  reencrypt: 1,
+  import: 1,
+  shard: 1,
+  archive: 1,
+};
 
 /** Returns the feature version that the cluster needs before a command may be proposed. */
 export function neededFeatureVersion(command: Command): number {
   const { type } = command.type === "idempotent" ? command.command : command;
-  return FEATURE_VERSIONS[type] ?? 1;
+  return FEATURE_VERSIONS[type];
 }
 
 const TIMESTAMP_OFFSET = 17;

@@ -48,7 +48,7 @@ function countHashes(reports: Iterable<HashReport>): number {
 
 type HashMessage = Extract<PeerMessage, { readonly type: "hashRequest" | "hashReport" }>;
 
-export interface HashCheckPorts {
+export interface HashCheckOptions {
   readonly self: NodeId;
   readonly storage: Pick<Storage, "hashAt">;
   send(to: NodeId, message: HashMessage): void;
@@ -78,13 +78,13 @@ const REPORTS_WAIT_MS = 5000;
 const ASK_AGAIN_MS = 500;
 
 export class HashCheck {
-  readonly #ports: HashCheckPorts;
+  readonly #options: HashCheckOptions;
   #round: Round | null = null;
   #undecided = 0;
   #decidedIndex = toLogIndex(0);
 
-  constructor(ports: HashCheckPorts) {
-    this.#ports = ports;
+  constructor(options: HashCheckOptions) {
+    this.#options = options;
   }
 
   /** Number of corruption checks in which hashes differed and none was proven right. */
@@ -99,12 +99,12 @@ export class HashCheck {
 
   /** Starts a check; only one runs at a time. Resolves when it has ended, with any outcome. */
   begin(index: LogIndex): Promise<unknown> {
-    const nowMs = this.#ports.monotonicMs();
+    const nowMs = this.#options.monotonicMs();
     return new Promise((end) => {
       const round = { index, startedMs: nowMs, askedMs: nowMs, reports: new Map(), end };
       this.#round = round;
-      this.#ports.storage.hashAt(index, (report) =>
-        this.#reported(this.#ports.self, index, report),
+      this.#options.storage.hashAt(index, (report) =>
+        this.#reported(this.#options.self, index, report),
       );
       this.#query(round);
     });
@@ -117,8 +117,8 @@ export class HashCheck {
       this.#reported(from, index, message.report);
       return;
     }
-    this.#ports.storage.hashAt(index, (report) => {
-      if (report !== null) this.#ports.send(from, { type: "hashReport", index, report });
+    this.#options.storage.hashAt(index, (report) => {
+      if (report !== null) this.#options.send(from, { type: "hashReport", index, report });
     });
   }
 
@@ -133,19 +133,19 @@ export class HashCheck {
   }
 
   #query({ index, reports }: Round): void {
-    for (const { id } of this.#ports.status().configuration.members) {
-      const isMissing = id !== this.#ports.self && !reports.has(id);
-      if (isMissing) this.#ports.send(id, { type: "hashRequest", index });
+    for (const { id } of this.#options.status().configuration.members) {
+      const isMissing = id !== this.#options.self && !reports.has(id);
+      if (isMissing) this.#options.send(id, { type: "hashRequest", index });
     }
   }
 
   #continue(round: Round): void {
-    const { role, configuration } = this.#ports.status();
+    const { role, configuration } = this.#options.status();
     if (role !== "leader") {
       this.#end(round, null);
       return;
     }
-    const nowMs = this.#ports.monotonicMs();
+    const nowMs = this.#options.monotonicMs();
     const comparison = compareHashes(configuration, round.index, round.reports);
     const isComplete = comparison.members.every(({ report }) => report !== null);
     const waitMs = comparison.majority === null ? REPORTS_WAIT_MS : MAJORITY_WAIT_MS;
@@ -160,14 +160,14 @@ export class HashCheck {
   #decide(round: Round, comparison: HashComparison): void {
     const { index, majority } = comparison;
     const isDifferent = hasDifference(comparison);
-    if (isDifferent) this.#ports.differ(comparison);
+    if (isDifferent) this.#options.differ(comparison);
     if (majority === null) {
       if (isDifferent) this.#undecided += 1;
       this.#end(round, null);
       return;
     }
     this.#decidedIndex = index;
-    this.#end(round, this.#ports.propose({ type: "verifyHash", index, hash: majority }));
+    this.#end(round, this.#options.propose({ type: "verifyHash", index, hash: majority }));
   }
 
   #end(round: Round, outcome: Promise<unknown> | null): void {

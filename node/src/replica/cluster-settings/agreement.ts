@@ -22,7 +22,7 @@ import type {
 } from "../ports.ts";
 import { needsOfKeys, planSettings } from "./plan.ts";
 
-export interface AgreementPorts {
+export interface AgreementOptions {
   readonly keys: SealingKeys;
   readonly otherShards?: OtherShards | undefined;
   /** Minimum ms between a node's announcements, and between the leader's settings updates. */
@@ -51,7 +51,7 @@ export function announcementOf(keys: SealingKeys, { settings }: StateSummary): A
 }
 
 export class SettingsAgreement {
-  readonly #ports: AgreementPorts;
+  readonly #options: AgreementOptions;
   readonly #announced = new Map<NodeId, Announcement>();
   #lastMs = Number.NEGATIVE_INFINITY;
   /** The leader and term seen at the last tick, to detect a leader change. */
@@ -61,9 +61,9 @@ export class SettingsAgreement {
   #sealingKey: SealingKey | null = null;
   #keyNeeds: readonly KeyNeed[] = NO_NEEDS;
 
-  constructor(ports: AgreementPorts) {
-    this.#ports = ports;
-    this.follow(ports.state());
+  constructor(options: AgreementOptions) {
+    this.#options = options;
+    this.follow(options.state());
   }
 
   /** Cluster settings changes that some members don't support yet. Only the leader knows them. */
@@ -81,13 +81,13 @@ export class SettingsAgreement {
     const { sealingKey } = settings;
     if (sealingKey === null || isSameKey(sealingKey, this.#sealingKey)) return;
     this.#sealingKey = sealingKey;
-    this.#ports.keys.use(sealingKey);
+    this.#options.keys.use(sealingKey);
   }
 
   /** Returns an error if some member can't read the command, which must stay out of the log. */
   rejection(command: Command): ReplicaError | null {
     const needed = neededFeatureVersion(command);
-    const { featureVersion } = this.#ports.state().settings;
+    const { featureVersion } = this.#options.state().settings;
     if (needed <= featureVersion) return null;
     const detail = `needs feature version ${needed}, the cluster has ${featureVersion}`;
     return new ReplicaError("UPGRADE_PENDING", `${command.type} ${detail}`);
@@ -108,12 +108,12 @@ export class SettingsAgreement {
   }
 
   tick(nowMs: number): void {
-    const { id, leader, term, role } = this.#ports.status();
+    const { id, leader, term, role } = this.#options.status();
     const isNews = this.#leader !== `${leader}/${term}`;
-    if (leader === null || (!isNews && nowMs - this.#lastMs < this.#ports.intervalMs)) return;
+    if (leader === null || (!isNews && nowMs - this.#lastMs < this.#options.intervalMs)) return;
     this.#lastMs = nowMs;
     this.#leader = `${leader}/${term}`;
-    const own = announcementOf(this.#ports.keys, this.#ports.state());
+    const own = announcementOf(this.#options.keys, this.#options.state());
     if (role === "leader") {
       this.#announced.set(id, own);
       this.#lead(own);
@@ -122,27 +122,27 @@ export class SettingsAgreement {
     this.#announced.clear();
     this.#pending = NOTHING_PENDING;
     this.#keyNeeds = NO_NEEDS;
-    this.#ports.send(leader, { type: "announcement", announcement: own });
+    this.#options.send(leader, { type: "announcement", announcement: own });
   }
 
   #lead(own: Announcement): void {
-    const { configuration, configurationIndex } = this.#ports.status();
-    const { settings } = this.#ports.state();
+    const { configuration, configurationIndex } = this.#options.status();
+    const { settings } = this.#options.state();
     const { members } = configuration;
-    const others = this.#ports.otherShards?.members() ?? [];
+    const others = this.#options.otherShards?.members() ?? [];
     const facts = { own, members, announced: this.#announced, settings, others };
     const { next, pending } = planSettings(facts);
-    this.#keyNeeds = needsOfKeys(facts, this.#ports.keys.ids);
+    this.#keyNeeds = needsOfKeys(facts, this.#options.keys.ids);
     const isNews = JSON.stringify(pending) !== JSON.stringify(this.#pending);
     this.#pending = pending;
-    if (isNews) this.#ports.pendingChanged(pending);
+    if (isNews) this.#options.pendingChanged(pending);
     if (next === null || this.#isProposing) return;
     this.#isProposing = true;
     const ended = (): void => {
       this.#isProposing = false;
     };
     // Errors can be ignored: if the settings change fails, it's planned and proposed again.
-    this.#ports
+    this.#options
       .propose({ type: "changeSettings", settings: next, configurationIndex })
       .then(ended, ended);
   }

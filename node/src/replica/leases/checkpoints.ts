@@ -20,7 +20,7 @@ const FIRST_INTERVAL_MS = 100;
 /** A leader periodically logs how much TTL idle leases have used. Each interval grows by this. */
 const INTERVAL_GROWTH = 1.5;
 
-export interface CheckpointPorts {
+export interface CheckpointOptions {
   readonly term: number;
   /** The replicated time counter for idle leases when this node became the leader, in ms. */
   readonly clockStartMs: number;
@@ -31,7 +31,7 @@ export interface CheckpointPorts {
 
 /** Writes one leader's lease checkpoints, one entry at a time so that they stay in order. */
 export class LeaseCheckpoints {
-  readonly #ports: CheckpointPorts;
+  readonly #options: CheckpointOptions;
   /** Leases that the log may record as idle (not renewed since a leader change). */
   readonly #marked = new Map<bigint, LeaseRef>();
   readonly #toMark = new Map<bigint, LeaseRef>();
@@ -41,8 +41,8 @@ export class LeaseCheckpoints {
   #isProposing = false;
   #clockDueMs = FIRST_INTERVAL_MS;
 
-  constructor(ports: CheckpointPorts) {
-    this.#ports = ports;
+  constructor(options: CheckpointOptions) {
+    this.#options = options;
   }
 
   /** Tracks a lease from an earlier term, so the log can record that it hasn't been renewed. */
@@ -80,7 +80,7 @@ export class LeaseCheckpoints {
   }
 
   tick(): void {
-    const isClockDue = this.#marked.size > 0 && this.#ports.elapsedMs() >= this.#clockDueMs;
+    const isClockDue = this.#marked.size > 0 && this.#options.elapsedMs() >= this.#clockDueMs;
     if (isClockDue || this.#toMark.size > 0) this.#propose();
   }
 
@@ -98,8 +98,8 @@ export class LeaseCheckpoints {
   }
 
   async #commit(): Promise<void> {
-    const { term, clockStartMs } = this.#ports;
-    const elapsedMs = Math.floor(this.#ports.elapsedMs());
+    const { term, clockStartMs } = this.#options;
+    const elapsedMs = Math.floor(this.#options.elapsedMs());
     const idle: LeaseRef[] = [];
     for (const [lease, ref] of this.#toMark) {
       if (idle.length === MARKS_MAX) break;
@@ -111,7 +111,7 @@ export class LeaseCheckpoints {
     this.#toUnmark.clear();
     const clockMs = clockStartMs + elapsedMs;
     try {
-      await this.#ports.propose({ type: "checkpointLeases", term, clockMs, idle, renewed });
+      await this.#options.propose({ type: "checkpointLeases", term, clockMs, idle, renewed });
     } catch (error) {
       for (const ref of idle) {
         const isIdle = this.#marked.has(ref.lease) && !this.#toUnmark.has(ref.lease);

@@ -12,7 +12,7 @@ import type { LeaseRow, StateReader } from "../state-reader.ts";
 import { LeaseCheckpoints } from "./checkpoints.ts";
 import { LeaseTimers } from "./timers.ts";
 
-export interface LessorPorts {
+export interface LessorOptions {
   readonly reader: Pick<StateReader, "lease" | "leases">;
   /** A gap between two ticks above this many ms means that the process was paused. */
   readonly pauseMs: number;
@@ -45,12 +45,12 @@ interface Tenure {
 }
 
 export class Lessor {
-  readonly #ports: LessorPorts;
+  readonly #options: LessorOptions;
   readonly #counts = { granted: 0, expired: 0, revoked: 0, renewed: 0 };
   #tenure: Tenure | null = null;
 
-  constructor(ports: LessorPorts) {
-    this.#ports = ports;
+  constructor(options: LessorOptions) {
+    this.#options = options;
   }
 
   /** The number of leases whose timers this node keeps as the leader. */
@@ -64,7 +64,7 @@ export class Lessor {
 
   applied({ summary, leases }: Applied): void {
     for (const { type } of leases) this.#counts[type] += 1;
-    const { role, term } = this.#ports.status();
+    const { role, term } = this.#options.status();
     if (role !== "leader" || summary.appliedTerm !== term) return;
     // Restart the lease timers after each step of an etcd import, which can change TTLs.
     const importStep = this.#tenure?.start.settings.import?.sequence;
@@ -79,7 +79,7 @@ export class Lessor {
     }
     if (leases.length === 0) return;
     const { timers, checkpoints } = this.#tenure;
-    timers.advance(this.#ports.monotonicMs());
+    timers.advance(this.#options.monotonicMs());
     for (const change of leases) {
       checkpoints.forget(change.lease);
       if (change.type === "granted") timers.begin(change.lease, change);
@@ -95,10 +95,10 @@ export class Lessor {
     }
     const { settings } = tenure.start;
     if (settings.import?.isActive === true || settings.demotedAt !== undefined) return;
-    const nowMs = this.#ports.monotonicMs();
+    const nowMs = this.#options.monotonicMs();
     tenure.timers.advance(nowMs);
     this.#load(tenure);
-    const endingMax = this.#ports.takesExpiry() ? ENDING_MAX - tenure.ending : 0;
+    const endingMax = this.#options.takesExpiry() ? ENDING_MAX - tenure.ending : 0;
     for (const lease of tenure.timers.pass(nowMs, endingMax)) this.#end(tenure, lease);
     tenure.checkpoints.tick();
   }
@@ -111,13 +111,13 @@ export class Lessor {
     const tenure = this.#present();
     if (tenure === null) return null;
     // A process that was paused may wrongly believe that it's still the leader.
-    await this.#ports.confirm();
+    await this.#options.confirm();
     if (this.#present() !== tenure) return null;
     const { timers, checkpoints } = tenure;
-    timers.advance(this.#ports.monotonicMs());
+    timers.advance(this.#options.monotonicMs());
     const renewed: bigint[] = [];
     const remaining = queries.map(({ lease, renews }) => {
-      if (this.#ports.otherShards !== undefined && this.#isGuest(lease)) return 0;
+      if (this.#options.otherShards !== undefined && this.#isGuest(lease)) return 0;
       if (!timers.has(lease)) this.#loadOne(tenure, lease);
       if (!renews) return timers.remainingMs(lease);
       const remainingMs = timers.renew(lease);
@@ -132,24 +132,24 @@ export class Lessor {
 
   #beginTenure(start: StateSummary): Tenure {
     const { appliedTerm: term, leaseClockMs: clockStartMs } = start;
-    const timers = new LeaseTimers(this.#ports.monotonicMs(), this.#ports.pauseMs);
+    const timers = new LeaseTimers(this.#options.monotonicMs(), this.#options.pauseMs);
     const checkpoints = new LeaseCheckpoints({
       term,
       clockStartMs,
       elapsedMs: () => timers.elapsedMs,
-      propose: (command) => this.#ports.propose(command),
+      propose: (command) => this.#options.propose(command),
     });
     return { term, timers, checkpoints, start, loadFrom: 0n, ending: 0 };
   }
 
   #present(): Tenure | null {
-    const { role, term } = this.#ports.status();
+    const { role, term } = this.#options.status();
     return role === "leader" && this.#tenure?.term === term ? this.#tenure : null;
   }
 
   #load(tenure: Tenure): void {
     if (tenure.loadFrom === null) return;
-    const leases = this.#ports.reader.leases(tenure.loadFrom, LOADED_PER_TICK);
+    const leases = this.#options.reader.leases(tenure.loadFrom, LOADED_PER_TICK);
     for (const row of leases) {
       if (!tenure.timers.has(row.id)) this.#adopt(tenure, row);
     }
@@ -159,7 +159,7 @@ export class Lessor {
 
   /** Loads one lease on demand. The reader is up to date, so it never returns an ended lease. */
   #loadOne(tenure: Tenure, lease: bigint): void {
-    const found = tenure.loadFrom === null ? undefined : this.#ports.reader.lease(lease);
+    const found = tenure.loadFrom === null ? undefined : this.#options.reader.lease(lease);
     if (found !== undefined) this.#adopt(tenure, found);
   }
 
@@ -175,7 +175,7 @@ export class Lessor {
   #end(tenure: Tenure, lease: bigint): void {
     const { term, timers } = tenure;
     const grantedAt = timers.grantedAt(lease);
-    const row = this.#ports.reader.lease(lease);
+    const row = this.#options.reader.lease(lease);
     const weight = row?.weight ?? 1;
     // Deleting a lease's keys blocks other writes, so leases with many keys expire one at a time.
     if (weight > 1 && tenure.ending >= ENDING_MAX) {
@@ -190,7 +190,7 @@ export class Lessor {
     const ending =
       row !== undefined && isGuest(row)
         ? this.#checkGuest(timers, { lease, grantedAt })
-        : this.#ports.propose({ type: "expireLease", lease, term, grantedAt });
+        : this.#options.propose({ type: "expireLease", lease, term, grantedAt });
     ending.then(ended, () => {
       ended();
       timers.retry(lease);
@@ -198,18 +198,18 @@ export class Lessor {
   }
 
   #isGuest(lease: bigint): boolean {
-    const row = this.#ports.reader.lease(lease);
+    const row = this.#options.reader.lease(lease);
     return row !== undefined && isGuest(row);
   }
 
   async #checkGuest(timers: LeaseTimers, guest: LeaseRef): Promise<void> {
     const { lease, grantedAt } = guest;
-    const { otherShards } = this.#ports;
+    const { otherShards } = this.#options;
     // If shard 0 can't be asked about a lease, retry later. If this is shard 0, it has ended.
     const isHome = this.#tenure?.start.settings.sharding?.shard === 0;
     const remainingMs = (await otherShards?.remainingMs(lease)) ?? (isHome ? 0 : GUEST_CHECK_MS);
     if (remainingMs === 0) {
-      await this.#ports.propose({ type: "shard", step: { type: "endGuest", ...guest } });
+      await this.#options.propose({ type: "shard", step: { type: "endGuest", ...guest } });
     } else if (timers.has(lease) && timers.grantedAt(lease) === grantedAt) {
       timers.begin(lease, { ttlMs: Math.min(remainingMs, GUEST_CHECK_MS), grantedAt });
     }

@@ -28,7 +28,7 @@ export function isSnapshotWanted(
   return leader === from && current === term && metadata.index > commitIndex;
 }
 
-export interface SnapshotReceiverPorts {
+export interface SnapshotReceiverOptions {
   readonly storage: Pick<Storage, "beginInstall">;
   commitIndex(): LogIndex;
   /** Called when storage has switched to the received snapshot. */
@@ -44,13 +44,13 @@ interface Reception {
 }
 
 export class SnapshotReceiver {
-  readonly #ports: SnapshotReceiverPorts;
+  readonly #options: SnapshotReceiverOptions;
   #current: Reception | null = null;
   #installing = false;
   #installed = 0;
 
-  constructor(ports: SnapshotReceiverPorts) {
-    this.#ports = ports;
+  constructor(options: SnapshotReceiverOptions) {
+    this.#options = options;
   }
 
   /** Whether a snapshot is being installed. The loop must then pause and apply nothing. */
@@ -71,7 +71,7 @@ export class SnapshotReceiver {
     if (this.#current !== null) this.#giveUp(this.#current);
     const reception: Reception = { incoming, sink: null, ended: false };
     this.#current = reception;
-    this.#ports.storage.beginInstall(incoming.metadata, (sink) => this.#receive(reception, sink));
+    this.#options.storage.beginInstall(incoming.metadata, (sink) => this.#receive(reception, sink));
   }
 
   #receive(reception: Reception, sink: SnapshotSink): void {
@@ -107,7 +107,7 @@ export class SnapshotReceiver {
 
   #finish(reception: Reception, sink: SnapshotSink): void {
     const { metadata } = reception.incoming;
-    if (metadata.index <= this.#ports.commitIndex()) {
+    if (metadata.index <= this.#options.commitIndex()) {
       this.#giveUp(reception);
       return;
     }
@@ -116,7 +116,7 @@ export class SnapshotReceiver {
       this.#installing = false;
       if (outcome === null) this.#giveUp(reception);
       else this.#accept(reception, outcome.summary);
-      this.#ports.resumed();
+      this.#options.resumed();
     });
   }
 
@@ -124,7 +124,7 @@ export class SnapshotReceiver {
     reception.ended = true;
     this.#current = null;
     this.#installed += 1;
-    this.#ports.installed(reception.incoming.metadata, summary);
+    this.#options.installed(reception.incoming.metadata, summary);
     reception.incoming.accept();
   }
 

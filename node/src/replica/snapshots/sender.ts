@@ -5,7 +5,7 @@
 import type { LogIndex, NodeId, Term } from "../../raft/index.ts";
 import type { SnapshotSource, Storage, Transport } from "../ports.ts";
 
-export interface SnapshotSenderPorts {
+export interface SnapshotSenderOptions {
   readonly storage: Pick<Storage, "openSnapshot">;
   readonly transport: Pick<Transport, "sendSnapshot">;
   readonly streamsMax: number;
@@ -15,7 +15,7 @@ export interface SnapshotSenderPorts {
 }
 
 export class SnapshotSender {
-  readonly #ports: SnapshotSenderPorts;
+  readonly #options: SnapshotSenderOptions;
   /** Index of the snapshot on its way to each follower; null while it is being opened. */
   readonly #streams = new Map<NodeId, LogIndex | null>();
   /** The term in which each follower's snapshot was asked for. */
@@ -23,8 +23,8 @@ export class SnapshotSender {
   #sent = 0;
   #failed = 0;
 
-  constructor(ports: SnapshotSenderPorts) {
-    this.#ports = ports;
+  constructor(options: SnapshotSenderOptions) {
+    this.#options = options;
   }
 
   /** Number of sent snapshots that weren't installed, since the process started. */
@@ -46,7 +46,7 @@ export class SnapshotSender {
   }
 
   request(to: readonly NodeId[]): void {
-    const term = this.#ports.leadingTerm();
+    const term = this.#options.leadingTerm();
     if (term === null) return;
     for (const id of to) if (!this.#streams.has(id)) this.#waiting.set(id, term);
     this.#startNext();
@@ -54,10 +54,10 @@ export class SnapshotSender {
 
   #startNext(): void {
     for (const [to, term] of this.#waiting) {
-      if (this.#streams.size >= this.#ports.streamsMax) return;
+      if (this.#streams.size >= this.#options.streamsMax) return;
       this.#waiting.delete(to);
       this.#streams.set(to, null);
-      this.#ports.storage.openSnapshot((source) => this.#stream(to, term, source));
+      this.#options.storage.openSnapshot((source) => this.#stream(to, term, source));
     }
   }
 
@@ -70,10 +70,10 @@ export class SnapshotSender {
       this.#streams.delete(to);
       if (delivered) this.#sent += 1;
       else this.#failed += 1;
-      this.#ports.ended(to, index, delivered);
+      this.#options.ended(to, index, delivered);
       this.#startNext();
     };
-    if (this.#ports.leadingTerm() !== term) ended(false);
-    else this.#ports.transport.sendSnapshot(to, term, source, ended);
+    if (this.#options.leadingTerm() !== term) ended(false);
+    else this.#options.transport.sendSnapshot(to, term, source, ended);
   }
 }

@@ -73,7 +73,7 @@ const drainRequestSchema: JsonSchema<DrainRequest> = jsonObject({
   durationMs: Type.Union([Type.Integer({ minimum: 1 }), Type.Null()]),
 });
 
-interface ClusterPorts {
+interface ClusterOptions {
   readonly queries: MemberQueries;
   readonly history: OwnHistory;
   readonly watches: Pick<Watches, "count" | "groups">;
@@ -89,7 +89,7 @@ export class Cluster {
   readonly #watches: ReportQuery<null, MemberWatches>;
   readonly #drain: Query<DrainRequest, LeaderResponse>;
 
-  constructor(gate: Gate, { queries, history, watches }: ClusterPorts) {
+  constructor(gate: Gate, { queries, history, watches }: ClusterOptions) {
     this.#gate = gate;
     this.#history = queries.defineReport({
       name: "history",

@@ -20,7 +20,7 @@ const PERMISSIONS: readonly Permission[] = [
   { verb: "write", ranges: [{ start: NOTHING, end: NOTHING }] },
 ];
 
-interface Ports {
+interface Options {
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
   readonly limits: LimitsConfig;
@@ -29,11 +29,11 @@ interface Ports {
 /** Every method requires `admin` and `write` on all keys, or throws ApiError FORBIDDEN. */
 export class Imports {
   readonly #gate: Gate;
-  readonly #ports: Ports;
+  readonly #options: Options;
 
-  constructor(gate: Gate, ports: Ports) {
+  constructor(gate: Gate, options: Options) {
     this.#gate = gate;
-    this.#ports = ports;
+    this.#options = options;
   }
 
   /**
@@ -59,7 +59,7 @@ export class Imports {
       const items = "changes" in step ? step.changes : step.leases;
       checkLimit("the step", items.length, STEP_ITEMS_MAX);
       const { leases } = await replica.summary();
-      checkLimit("the number of leases (limits.leasesMax)", leases, this.#ports.limits.leasesMax);
+      checkLimit("the number of leases (limits.leasesMax)", leases, this.#options.limits.leasesMax);
     }
     const sealed = { ...command, step: await this.#sealStep(step) };
     const result = await replica.propose(sealed, caller.deadlineMs);
@@ -75,13 +75,13 @@ export class Imports {
 
   async #sealStep(step: ImportStep): Promise<ImportStep> {
     if (!("changes" in step)) return step;
-    const changes = await this.#ports.tasks.map(step.changes, (change) => this.#seal(change));
+    const changes = await this.#options.tasks.map(step.changes, (change) => this.#seal(change));
     return { ...step, changes };
   }
 
   #seal(change: ImportedChange): ImportedChange {
     const { key, value, version, modRevision } = change;
-    const { sealer, limits } = this.#ports;
+    const { sealer, limits } = this.#options;
     if (key.length === 0) throw new ApiError("INVALID_KEY", "the key is empty");
     const where = `of revision ${modRevision}`;
     checkLimit(`a key ${where} (limits.keyBytesMax)`, key.length, limits.keyBytesMax);

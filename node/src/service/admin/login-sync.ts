@@ -48,7 +48,7 @@ interface Source {
   isBusy: boolean;
 }
 
-interface LoginSyncPorts {
+interface LoginSyncOptions {
   readonly node: NodeService;
   readonly shards?: ShardAccess | undefined;
   /** This node's login token renewals. If omitted, no renewals are copied. */
@@ -63,7 +63,7 @@ const noLogins: LoginRenewals = {
 };
 
 export class LoginSync {
-  readonly #ports: LoginSyncPorts;
+  readonly #options: LoginSyncOptions;
   readonly #logins: LoginRenewals;
   readonly #query: Query<string, RenewalPage>;
   readonly #sources = new Map<string, Source>();
@@ -73,16 +73,16 @@ export class LoginSync {
   /** When the replica became ready, in monotonic ms. Null until then. */
   #readySinceMs: number | null = null;
 
-  constructor(queries: MemberQueries, ports: LoginSyncPorts) {
-    this.#ports = ports;
-    this.#logins = ports.logins ?? noLogins;
+  constructor(queries: MemberQueries, options: LoginSyncOptions) {
+    this.#options = options;
+    this.#logins = options.logins ?? noLogins;
     this.#query = queries.define<string, RenewalPage>({
       name: "logins",
       request: Type.Unsafe(shortText),
       response: renewalPageSchema,
       respond: (_node, cursor) => this.#logins.since(cursor),
     });
-    ports.shards?.serveLogins?.((cursor) => this.#logins.since(cursor));
+    options.shards?.serveLogins?.((cursor) => this.#logins.since(cursor));
   }
 
   /** Whether a restarted node still lacks token renewals, so that it would reject valid tokens. */
@@ -121,7 +121,7 @@ export class LoginSync {
   }
 
   #isReady(): boolean {
-    return this.#ports.node.replica()?.status().ready === true;
+    return this.#options.node.replica()?.status().ready === true;
   }
 
   #hasWaitedEnough(): boolean {
@@ -132,7 +132,7 @@ export class LoginSync {
 
   #others(): ReadonlyMap<string, Ask> {
     const others = new Map<string, Ask>();
-    const { node, shards } = this.#ports;
+    const { node, shards } = this.#options;
     for (const { id, name } of node.replica()?.status().raft.configuration.members ?? []) {
       if (name === node.name) continue;
       others.set(`member ${id}`, (cursor) => this.#query(id, cursor, TIMEOUT_MS));

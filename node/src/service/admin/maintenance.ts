@@ -26,7 +26,7 @@ const DEMOTION_ALARM: Alarm = {
   message: "the store was demoted, so writes are rejected: use the new primary, or run kv promote",
 };
 
-interface Ports {
+interface Options {
   readonly config: Config;
   readonly version: string;
   readonly native?: readonly string[];
@@ -39,13 +39,13 @@ interface Ports {
 /** Every method requires the `admin` verb, and otherwise throws ApiError FORBIDDEN. */
 export class Maintenance {
   readonly #gate: Gate;
-  readonly #ports: Ports;
+  readonly #options: Options;
   readonly #hashes = new Semaphore(1);
   #backupsOpen = 0;
 
-  constructor(gate: Gate, ports: Ports) {
+  constructor(gate: Gate, options: Options) {
     this.#gate = gate;
-    this.#ports = ports;
+    this.#options = options;
   }
 
   /** Returns this node's status and effective configuration. It works in every phase. */
@@ -56,7 +56,7 @@ export class Maintenance {
     const state = status?.state;
     const { featureVersion } = state?.settings ?? FIRST_SETTINGS;
     const stats = replica?.storageStats();
-    const { config, version, native, certificates } = this.#ports;
+    const { config, version, native, certificates } = this.#options;
     const [firstExpiry] = certificatesInUse(certificates)
       .map(({ notAfter }) => notAfter)
       .sort();
@@ -86,7 +86,7 @@ export class Maintenance {
   }
 
   #auditAlarms(): readonly Alarm[] {
-    const { audit, config } = this.#ports;
+    const { audit, config } = this.#options;
     if (audit?.stats().isFailing !== true || config.audit.whenFull === "drop") return [];
     const remedy = "free up disk space, or set audit.whenFull to drop";
     const message = `the audit log can't be written, so writes are rejected: ${remedy}`;
@@ -132,7 +132,7 @@ export class Maintenance {
       if (revision < compactRevision) throw rejectionOf("REVISION_COMPACTED", latest);
       // Catch up first if the revision isn't applied here. Another member may already have it.
       if (revision > latest) await replica.readBarrier(caller.deadlineMs);
-      const hash = await hashRevision(revision, { ...this.#ports, replica, checkCanceled });
+      const hash = await hashRevision(revision, { ...this.#options, replica, checkCanceled });
       return { hash, revision, compactRevision };
     });
   }
@@ -177,7 +177,7 @@ export class Maintenance {
   }
 
   #countBackup(): () => void {
-    const { snapshotStreamsMax } = this.#ports.config.limits;
+    const { snapshotStreamsMax } = this.#options.config.limits;
     if (this.#backupsOpen >= snapshotStreamsMax) {
       throw new ApiError("OVERLOADED", `${this.#backupsOpen} backups are already in progress`);
     }

@@ -27,7 +27,7 @@ interface PortCertificate {
 /** The certificate of each of the node's ports, or null for a port without one. */
 export type PortCertificates = Readonly<Record<CertificateInUse["port"], PortCertificate | null>>;
 
-interface SecurityPorts {
+interface SecurityOptions {
   readonly queries: MemberQueries;
   readonly certificates?: PortCertificates;
   readonly audit?: Audit | null;
@@ -79,7 +79,7 @@ export function valueEncryptionOf(status: ReplicaStatus | undefined): ValueEncry
 export class Security {
   readonly #members: ReportQuery<null, MemberSecurity>;
 
-  constructor({ queries, certificates, audit, clients, nowMs }: SecurityPorts) {
+  constructor({ queries, certificates, audit, clients, nowMs }: SecurityOptions) {
     this.#members = queries.defineReport({
       name: "security",
       request: noParameters,

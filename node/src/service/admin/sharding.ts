@@ -211,7 +211,7 @@ export interface ShardingStats {
 /** Returns sharding metrics without contacting other nodes. Null without several shards. */
 export function shardingStats(shards: Shards | null): ShardingStats | null {
   if (shards === null || !shards.topology.isSharded) return null;
-  const { topology, setup, hotspots } = shards;
+  const { topology, options: setup, hotspots } = shards;
   const isCoordinator = setup.shard === 0 && setup.driver().status().raft.role === "leader";
   const move = isCoordinator ? topology.map.move : null;
   return {

@@ -67,7 +67,7 @@ function weightOf(command: Command): number {
   return Math.max(bytes, allOperations(command).length * OPERATION_BYTES);
 }
 
-export interface WriterPorts {
+export interface WriterOptions {
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
   readonly quotas: Quotas;
@@ -106,7 +106,7 @@ export class IdempotentWriter {
     waitingSizeMax: WAITING_RANGE_WRITES_MAX,
   });
 
-  constructor({ sealer, tasks, quotas, queueBytes }: WriterPorts) {
+  constructor({ sealer, tasks, quotas, queueBytes }: WriterOptions) {
     this.#windows = new ClientWindows({
       name: "writes",
       windowSize: queueBytes / QUEUE_PARTS,

@@ -19,7 +19,7 @@ import type { IdempotentWriter, Proposed } from "./idempotency.ts";
 import {
   type KeyOfRange,
   nextSlice,
-  type ReadPorts,
+  type ReadOptions,
   ReadView,
   type StoredKey,
   toRow,
@@ -98,7 +98,7 @@ export interface RangePage {
 /** Memory that a waiting batch operation takes besides its key and value. */
 const OPERATION_BYTES = 256;
 
-export interface KeysPorts extends ReadPorts {
+export interface KeysOptions extends ReadOptions {
   readonly writer: IdempotentWriter;
   readonly leases: Leases;
 }
@@ -114,9 +114,9 @@ export class Keys {
   readonly #writer: IdempotentWriter;
   readonly #limits: LimitsConfig;
   readonly #tasks: TaskQueue;
-  readonly #reads: ReadPorts;
+  readonly #reads: ReadOptions;
 
-  constructor(gate: Gate, { writer, leases, ...reads }: KeysPorts) {
+  constructor(gate: Gate, { writer, leases, ...reads }: KeysOptions) {
     const { sealer, tasks, limits } = reads;
     this.#gate = gate;
     this.#leases = leases;

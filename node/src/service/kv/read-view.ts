@@ -70,7 +70,7 @@ export function createCountCache(): CountCache {
 }
 
 /** The dependencies that all read views of a node share. */
-export interface ReadPorts {
+export interface ReadOptions {
   readonly sealer: Sealer;
   readonly tasks: TaskQueue;
   readonly memory: MemoryBudget;
@@ -92,11 +92,11 @@ export interface Reader {
 
 /** Waits for a scan's next time slice. @throws ApiError DEADLINE_EXCEEDED if its client has left */
 export async function nextSlice(
-  ports: ReadPorts,
+  options: ReadOptions,
   { client, call }: Pick<Reader, "client" | "call">,
 ): Promise<void> {
   if (call?.isClosed) throw new ApiError("DEADLINE_EXCEEDED", "the client has left");
-  await ports.nextSlice(client);
+  await options.nextSlice(client);
 }
 
 export interface Scan {
@@ -117,7 +117,7 @@ const NO_BYTES = new Uint8Array(0);
 
 /** Reads at one revision. Throws REVISION_COMPACTED, REVISION_IN_FUTURE or DEADLINE_EXCEEDED. */
 export class ReadView {
-  readonly ports: ReadPorts;
+  readonly options: ReadOptions;
   readonly reader: Reader;
   #revision: Revision | null;
   #window: HistoryWindow;
@@ -127,11 +127,11 @@ export class ReadView {
    * compacted. Later reads use retained history, so a compaction doesn't interrupt the request.
    */
   constructor(
-    ports: ReadPorts,
+    options: ReadOptions,
     reader: Reader,
     at: { readonly revision: Revision | null; readonly window: HistoryWindow },
   ) {
-    this.ports = ports;
+    this.options = options;
     this.reader = reader;
     this.#revision = at.revision;
     this.#window = at.window;
@@ -151,7 +151,7 @@ export class ReadView {
     this.#pin(result.revision);
     if (result.type === "absent") return undefined;
     const record = keysOnly ? { ...result.record, value: NO_BYTES } : result.record;
-    return toRow(this.ports.sealer, { key, record });
+    return toRow(this.options.sealer, { key, record });
   }
 
   /** Reads a range page by page, and yields `visit`'s result for each. It always yields once. */
@@ -163,7 +163,7 @@ export class ReadView {
       yield visit(row === undefined ? [] : [row], false);
       return;
     }
-    const { sealer, tasks, limits } = this.ports;
+    const { sealer, tasks, limits } = this.options;
     let left = scan.limit ?? Number.POSITIVE_INFINITY;
     for (let start: Uint8Array | null = range.start; start !== null && left > 0; ) {
       const limit = Math.min(left, limits.pageItemsMax);
@@ -184,13 +184,13 @@ export class ReadView {
    */
   async count(start: Uint8Array, end: Uint8Array): Promise<number> {
     const name = await this.#nameOf(end);
-    const known = this.ports.counts.get(name);
+    const known = this.options.counts.get(name);
     const isAhead = known !== undefined && Buffer.compare(known.start, start) <= 0;
     const keys = isAhead
       ? known.keys - (await this.#countAll(known.start, start))
       : (known?.keys ?? 0) + (await this.#countAll(start, known?.start ?? end));
     // Copy the key, because it may be a view that keeps a whole request in memory.
-    if (start.length > 0) this.ports.counts.set(name, { start: Uint8Array.from(start), keys });
+    if (start.length > 0) this.options.counts.set(name, { start: Uint8Array.from(start), keys });
     return keys;
   }
 
@@ -201,9 +201,9 @@ export class ReadView {
   ): Promise<number> {
     const name = await this.#nameOf(end);
     const start = nextKey(page.last);
-    if (!this.ports.counts.has(name)) return await this.count(start, end);
+    if (!this.options.counts.has(name)) return await this.count(start, end);
     const keys = (await this.count(page.start, end)) - page.keys;
-    this.ports.counts.set(name, { start, keys });
+    this.options.counts.set(name, { start, keys });
     return keys;
   }
 
@@ -223,11 +223,11 @@ export class ReadView {
     use: (page: Extract<ScanResult, { readonly type: "page" }>) => Promise<T>,
   ): Promise<T> {
     const { replica, client, waitMs } = this.reader;
-    const bytesMax = Math.min(PAGE_BYTES_MAX, this.ports.limits.pageBytesMax);
-    const { pages, counts } = this.ports.memory;
+    const bytesMax = Math.min(PAGE_BYTES_MAX, this.options.limits.pageBytesMax);
+    const { pages, counts } = this.options.memory;
     return await (request.countMax > 0 ? counts : pages).run(client, waitMs, async () => {
       // Yield before each scan, so that hundreds of short ranges don't block the event loop.
-      const defer = (): Promise<void> => nextSlice(this.ports, this.reader);
+      const defer = (): Promise<void> => nextSlice(this.options, this.reader);
       await defer();
       const at = { revision: this.#revision, window: this.#window };
       const result = await replica.scan({ ...request, ...at, bytesMax, defer });

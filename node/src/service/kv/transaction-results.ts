@@ -175,7 +175,7 @@ export class Evaluation {
   async #viewAt(revision: Revision, window: HistoryWindow): Promise<ReadView> {
     const latest = await this.view.revision();
     if (revision > latest) throw rejectionOf("REVISION_IN_FUTURE", latest);
-    const view = new ReadView(this.view.ports, this.view.reader, { revision, window });
+    const view = new ReadView(this.view.options, this.view.reader, { revision, window });
     await view.revision();
     return view;
   }
@@ -213,7 +213,7 @@ export class Collector implements Disposable {
   /** Reserves memory for rows. @throws ApiError OVERLOADED, or RANGE_TOO_LARGE above the limits */
   hold(rows: readonly Row[]): readonly Row[] {
     if (rows.length === 0) return rows;
-    const { memory, limits } = this.#view.ports;
+    const { memory, limits } = this.#view.options;
     const bytesMax = limits.pageBytesMax + limits.valueBytesMax;
     this.#keys += rows.length;
     this.#bytes += rows.reduce((sum, { key, valueBytes }) => sum + key.length + valueBytes, 0);
@@ -230,7 +230,7 @@ export class Collector implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#view.ports.memory.transactions.release(this.#view.reader.client, this.#heldBytes);
+    this.#view.options.memory.transactions.release(this.#view.reader.client, this.#heldBytes);
   }
 
   async #collectOne(result: LazyResult): Promise<OperationResult> {

@@ -36,7 +36,7 @@ import type { Proposal, Quotas } from "../limits/quotas.ts";
 import { Semaphore } from "../limits/semaphore.ts";
 import { toOrder } from "../watch/changes.ts";
 import type { IdempotentWriter, Proposed } from "./idempotency.ts";
-import { type KeyOfRange, type ReadPorts, ReadView } from "./read-view.ts";
+import { type KeyOfRange, type ReadOptions, ReadView } from "./read-view.ts";
 import { rangeLimitsOf } from "./sizes.ts";
 import {
   type ClientOperation,
@@ -108,7 +108,7 @@ export interface TransactionResult<Result = OperationResult> extends Outcome<Res
   readonly revision: Revision;
 }
 
-export interface TransactionsPorts extends ReadPorts {
+export interface TransactionsOptions extends ReadOptions {
   readonly writer: IdempotentWriter;
   readonly quotas: Quotas;
   readonly leases: Leases;
@@ -176,14 +176,14 @@ function timed({ caller, endsAtMs }: Call): Caller {
 /** Transactions with the semantics of etcd's `Txn`: compare, then run one of two branches. */
 export class Transactions {
   readonly #gate: Gate;
-  readonly #ports: TransactionsPorts;
+  readonly #options: TransactionsOptions;
   readonly #queues = new KeyQueues();
   /** Makes transactions that don't fit in the memory budget run one at a time. */
   readonly #overflow = new Semaphore(1);
 
-  constructor(gate: Gate, ports: TransactionsPorts) {
+  constructor(gate: Gate, options: TransactionsOptions) {
     this.#gate = gate;
-    this.#ports = ports;
+    this.#options = options;
   }
 
   /**
@@ -221,7 +221,7 @@ export class Transactions {
   }
 
   async #run<T>(caller: Caller, request: TransactionRequest, responder: Responder<T>): Promise<T> {
-    const { limits, memory } = this.#ports;
+    const { limits, memory } = this.#options;
     const parts = checkTransaction(request, limits);
     const permissions = permissionsForTransaction(request);
     const writes = permissions.some(({ verb }) => verb === "write");
@@ -252,7 +252,7 @@ export class Transactions {
     const { caller, replica, endsAtMs } = call;
     const puts = allPuts(request);
     const denied = puts.some(({ lease }) => lease !== undefined)
-      ? await this.#ports.leases.findDenied(caller, puts.flatMap(leasesOfOne))
+      ? await this.#options.leases.findDenied(caller, puts.flatMap(leasesOfOne))
       : NONE_DENIED;
     const authorize = (put: TransactionPut): TransactionOperation =>
       typeof put.lease === "bigint" && denied.has(put.lease) ? LEASE_DENIED : put;
@@ -282,7 +282,7 @@ export class Transactions {
    * Kubernetes'. Returns null for any other transaction, which `#commit` then prepares.
    */
   #proposeUnread(call: Write, puts: readonly TransactionPut[]): Promise<Proposed> | null {
-    const { sealer, quotas, writer, tasks } = this.#ports;
+    const { sealer, quotas, writer, tasks } = this.#options;
     const { request, authorize, mayOverflow } = call;
     if (mayOverflow || !tasks.hasTime || puts.length > UNREAD_PUTS_MAX) return null;
     if (puts.some(({ keepsValue }) => keepsValue)) return null;
@@ -302,7 +302,7 @@ export class Transactions {
     compared: ReadonlyMap<ValueComparison, ComparedValues>,
     put: (put: TransactionPut) => TransactionOperation,
   ): Extract<Command, { readonly type: "transaction" }> {
-    const { limits } = this.#ports;
+    const { limits } = this.#options;
     const { keysMax, bytesMax } = rangeLimitsOf(limits);
     const { comparisons, success, failure } = toLogged(request, {
       comparison: (one) => (one.target === "value" ? lookUp(compared, one) : one),
@@ -369,7 +369,7 @@ export class Transactions {
 
   /** Proposes a transaction, and reserves memory for the values it keeps and keys it deletes. */
   async #propose(call: Write, command: Proposal): Promise<Proposed> {
-    const { memory, writer } = this.#ports;
+    const { memory, writer } = this.#options;
     const { identity } = call.caller;
     const keepsValues = allPuts(call.request).some((put) => put.keepsValue);
     const bytes =
@@ -387,7 +387,7 @@ export class Transactions {
     { evaluation, collector }: { readonly evaluation: Evaluation; readonly collector: Collector },
     isCurrent: boolean,
   ): Promise<Plan> {
-    const { quotas } = this.#ports;
+    const { quotas } = this.#options;
     for (const one of allComparisons(request)) {
       if (one.target === "value") await evaluation.compareValues(one);
     }
@@ -425,7 +425,7 @@ export class Transactions {
     view: ReadView,
     collector: Collector,
   ): Promise<ReadonlyMap<TransactionPut, TransactionPut>> {
-    const { sealer, tasks } = this.#ports;
+    const { sealer, tasks } = this.#options;
     const kept = new Map<TransactionPut, KeyOfRange>();
     for (const put of puts) {
       const row = put.keepsValue ? await view.get(put.key, false) : undefined;
@@ -454,12 +454,12 @@ export class Transactions {
       };
     }
     const command = { type: "readOnlyTransaction", revision, succeeded } as const;
-    return await this.#ports.writer.propose(call.replica, timed(call), command);
+    return await this.#options.writer.propose(call.replica, timed(call), command);
   }
 
   /** Commits a RANGE_TOO_LARGE rejection for retries, or returns an earlier attempt's result. */
   async #recordTooLarge(call: Call, error: ApiError): Promise<Proposed> {
-    const result = await this.#ports.writer.reject(call.replica, timed(call), "RANGE_TOO_LARGE");
+    const result = await this.#options.writer.reject(call.replica, timed(call), "RANGE_TOO_LARGE");
     if (result === null) throw error;
     return { result, isRepeated: true };
   }
@@ -499,7 +499,7 @@ export class Transactions {
   ): Promise<T> {
     const reader = { replica, client: caller.identity, waitMs: endsAtMs - performance.now() };
     const run = async (mayOverdraw: boolean): Promise<T> => {
-      const view = new ReadView(this.#ports, reader, { revision, window: "retained" });
+      const view = new ReadView(this.#options, reader, { revision, window: "retained" });
       using collector = new Collector(view, mayOverdraw);
       return await use(new Evaluation(view, endsAtMs), collector);
     };
@@ -563,7 +563,7 @@ async function deletesOf(path: Path, view: ReadView): Promise<readonly DeleteOpe
     one.type === "delete" ? (written.delete(one.range) ?? []) : [],
   );
   const deletes: DeleteOperation[] = [];
-  const { memory, limits } = view.ports;
+  const { memory, limits } = view.options;
   let [keyBytes, heldBytes] = [0, 0];
   try {
     for (const range of ranges) {

@@ -9,7 +9,7 @@ import type { LeaseQuery, LeaseRow, ReplicaPort } from "../../replica/index.ts";
 import { ApiError, codeOf } from "../api-error.ts";
 import type { Caller, Gate, ShardAccess } from "../gate.ts";
 import type { IdempotentWriter } from "../kv/idempotency.ts";
-import type { ReadPorts } from "../kv/read-view.ts";
+import type { ReadOptions } from "../kv/read-view.ts";
 import { rejectionOf } from "../kv/writes.ts";
 import { ClientWindows } from "../limits/client-windows.ts";
 import { type Clients, clientKey } from "../limits/clients.ts";
@@ -53,12 +53,12 @@ const KEY_OVERHEAD_BYTES = 64;
 /** Maximum renewals and TTL queries in flight per client. One stream can send thousands. */
 export const QUERIES_PER_CLIENT_MAX = 4096;
 
-export interface LeasesPorts {
+export interface LeasesOptions {
   readonly writer: IdempotentWriter;
   readonly limits: LimitsConfig;
   readonly clients: Clients;
   readonly memory: MemoryBudget;
-  readonly nextSlice: ReadPorts["nextSlice"];
+  readonly nextSlice: ReadOptions["nextSlice"];
   readonly shards?: ShardAccess | undefined;
 }
 
@@ -70,7 +70,7 @@ export class Leases {
   readonly #clients: Clients;
   readonly #memory: MemoryBudget;
   readonly #shards: ShardAccess | undefined;
-  readonly #nextSlice: ReadPorts["nextSlice"];
+  readonly #nextSlice: ReadOptions["nextSlice"];
   readonly #queries = new ClientWindows({
     name: "renewals",
     windowSize: QUERIES_PER_CLIENT_MAX,
@@ -86,7 +86,7 @@ export class Leases {
     waitingSizeMax: Number.POSITIVE_INFINITY,
   });
 
-  constructor(gate: Gate, { writer, limits, clients, memory, nextSlice, shards }: LeasesPorts) {
+  constructor(gate: Gate, { writer, limits, clients, memory, nextSlice, shards }: LeasesOptions) {
     this.#nextSlice = nextSlice;
     this.#shards = shards;
     this.#memory = memory;

@@ -27,7 +27,7 @@ import type { Change } from "../watch/changes.ts";
 import { pagesFrom, type WatchRequest } from "../watch/cursor.ts";
 import type { Watches } from "../watch/hub.ts";
 
-export interface LocksPorts {
+export interface LocksOptions {
   readonly keys: Keys;
   readonly transactions: Transactions;
   readonly watches: Watches;
@@ -93,14 +93,14 @@ const PAGE = { limit: null, counts: false, delimiter: null, window: "retained" }
 /** The server side of etcd's Lock and Election services. */
 export class Locks {
   readonly #gate: Gate;
-  readonly #ports: LocksPorts;
+  readonly #options: LocksOptions;
   #removals = 0;
   readonly #removalsByClient = new Map<string, number>();
   readonly #acquiring = new Set<Promise<unknown>>();
 
-  constructor(gate: Gate, ports: LocksPorts) {
+  constructor(gate: Gate, options: LocksOptions) {
     this.#gate = gate;
-    this.#ports = ports;
+    this.#options = options;
   }
 
   /**
@@ -137,7 +137,7 @@ export class Locks {
     const { key: start } = seen.first;
     const page = { ...PAGE, start, from: start, end: nextKey(start), keysOnly: false };
     const request = { ...page, revision: at, stale: { maxAgeMs: null } };
-    const { rows } = await this.#ports.keys.range(caller, request, asItIs);
+    const { rows } = await this.#options.keys.range(caller, request, asItIs);
     return { holder: rows[0] ?? null, revision: at };
   }
 
@@ -254,7 +254,11 @@ export class Locks {
   async #claim(caller: Caller, entry: QueueEntry): Promise<boolean> {
     const idempotentCaller = { ...caller, idempotency: removalOf(entry) };
     const replica = this.#ownerOf(caller, entry.key);
-    const earlier = await this.#ports.writer.reject(replica, idempotentCaller, "CONDITION_FAILED");
+    const earlier = await this.#options.writer.reject(
+      replica,
+      idempotentCaller,
+      "CONDITION_FAILED",
+    );
     return earlier === null || earlier.type === "failed";
   }
 
@@ -280,7 +284,7 @@ export class Locks {
   /** Finds out whether a put of unknown outcome created a lock's key, and if so removes it. */
   async #undoJoin(idempotentCaller: Caller, entry: Pick<Joined, "name" | "key">): Promise<void> {
     const replica = this.#ownerOf(idempotentCaller, entry.key);
-    const join = await this.#ports.writer.reject(replica, idempotentCaller, "CONDITION_FAILED");
+    const join = await this.#options.writer.reject(replica, idempotentCaller, "CONDITION_FAILED");
     if (join?.type !== "transaction" || !join.succeeded) return;
     await this.#remove(idempotentCaller, {
       ...entry,
@@ -321,7 +325,7 @@ export class Locks {
   }
 
   #run(caller: Caller, transaction: ClientTransaction): Promise<TransactionResult> {
-    return this.#ports.transactions.run(caller, transaction, async (result) => result);
+    return this.#options.transactions.run(caller, transaction, async (result) => result);
   }
 
   /** Visits the keys of a queue, page by page. Returns the revision that it has read. */
@@ -338,7 +342,7 @@ export class Locks {
     const range = queueOf(name);
     let request = { ...range, ...reading, ...PAGE, keysOnly: true, from: range.start };
     for (;;) {
-      const { revision, more, rows } = await this.#ports.keys.range(caller, request, asItIs);
+      const { revision, more, rows } = await this.#options.keys.range(caller, request, asItIs);
       for (const row of rows) visit(row);
       const last = rows.at(-1);
       if (!more || last === undefined) return revision;
@@ -348,7 +352,7 @@ export class Locks {
 
   /** Yields a watch's changes. @throws the signal's reason if the client disconnects */
   async *#changes({ caller, signal }: Waiter, request: WatchRequest): AsyncGenerator<Change, void> {
-    const watch = await this.#ports.watches.open(caller(), request);
+    const watch = await this.#options.watches.open(caller(), request);
     const close = (): void => watch.close();
     signal.addEventListener("abort", close);
     try {

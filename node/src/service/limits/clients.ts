@@ -79,7 +79,7 @@ export interface ClientUsage {
   rejected: number;
 }
 
-export interface ClientsPorts {
+export interface ClientsOptions {
   /** Maximum number of requests in flight for all clients together. */
   readonly requestsInFlightMax: number;
   readonly queue: FairQueue;
@@ -91,7 +91,7 @@ export interface ClientsPorts {
 type FindEnded = (leases: readonly bigint[]) => Promise<readonly bigint[]>;
 
 export class Clients {
-  readonly #ports: ClientsPorts;
+  readonly #options: ClientsOptions;
   readonly #known = new Map<string, ClientUsage>();
   readonly #lines = new LineLimit(LINES_MAX);
   readonly #rejected = new Map<ClientLimitName, number>(clientLimitNames.map((name) => [name, 0]));
@@ -100,8 +100,8 @@ export class Clients {
   #requests = 0;
   #delayedRejections = 0;
 
-  constructor(ports: ClientsPorts) {
-    this.#ports = ports;
+  constructor(options: ClientsOptions) {
+    this.#options = options;
   }
 
   /** The number of clients that are tracked in memory. */
@@ -242,15 +242,15 @@ export class Clients {
 
   /** Drops ended leases, at most once a second: there can be thousands, and clients retry. */
   async #forgetLeases(client: ClientUsage, findEnded: FindEnded): Promise<void> {
-    if (this.#ports.nowMs() - client.leasesCheckedMs < LEASES_CHECK_MS) return;
-    client.leasesCheckedMs = this.#ports.nowMs();
+    if (this.#options.nowMs() - client.leasesCheckedMs < LEASES_CHECK_MS) return;
+    client.leasesCheckedMs = this.#options.nowMs();
     const leases = [...client.leases];
     for (let at = 0; at < leases.length; at += LEASES_PER_TURN) {
       if (at > 0) await nextTurn();
       const ended = await findEnded(leases.slice(at, at + LEASES_PER_TURN));
       for (const lease of ended) client.leases.delete(lease);
     }
-    client.leasesCheckedMs = this.#ports.nowMs();
+    client.leasesCheckedMs = this.#options.nowMs();
     client.leasesCheckedFrom = Math.max(LEASES_CHECKED_MIN, 2 * client.leases.size);
   }
 
@@ -261,7 +261,7 @@ export class Clients {
 
   /** Rejects a client that has too many of the request slots. @throws ApiError OVERLOADED */
   #checkShare({ requests }: ClientUsage): void {
-    const { requestsInFlightMax } = this.#ports;
+    const { requestsInFlightMax } = this.#options;
     if (requests < REQUESTS_PER_FREE_SLOT * (requestsInFlightMax - this.#requests)) return;
     const own = `this client has ${requests} of ${this.#requests} requests in flight`;
     const why = `limits.requestsInFlightMax is ${requestsInFlightMax}, and the rest is for others`;
@@ -272,10 +272,10 @@ export class Clients {
     this.#rejected.set(name, (this.#rejected.get(name) ?? 0) + 1);
     client.rejected += 1;
     const { subject, issuer } = client.identity;
-    const suppressed = this.#lines.admit(this.#ports.nowMs());
+    const suppressed = this.#lines.admit(this.#options.nowMs());
     if (suppressed !== null) {
       const about = { limit: name, subject, issuer, suppressed };
-      this.#ports.log.info(about, "a client has reached its limit");
+      this.#options.log.info(about, "a client has reached its limit");
     }
     const detail = `${subject} may use ${client.limits[name]} ${limitWords[name]} on each node`;
     // Don't delay a rejection for too many watches or leases: that would tie up a request slot.
@@ -286,7 +286,7 @@ export class Clients {
 
   /** Returns a delay, of up to a second, for the error response to an often-rejected client. */
   #delayRejection(client: ClientUsage): Pick<ApiErrorExtras, "delay"> {
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#options.nowMs();
     const endMs = Math.max(client.rejectionsEndMs, nowMs) + 1000 / REJECTIONS_PER_SECOND;
     client.rejectionsEndMs = Math.min(endMs, nowMs + 2 * BURST_MS);
     const waitMs = client.rejectionsEndMs - BURST_MS - nowMs;
@@ -311,7 +311,7 @@ export class Clients {
 
   #add(name: string, identity: Identity): ClientUsage {
     if (this.#known.size >= this.#forgetAt) this.#forget();
-    const { nowMs, queue } = this.#ports;
+    const { nowMs, queue } = this.#options;
     const rate = (): Rate => new Rate(BURST_MS, nowMs);
     const client = {
       ...{ identity, limits: noLimits, requests: 0, calls: 0, watches: 0 },

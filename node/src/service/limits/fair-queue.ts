@@ -61,7 +61,7 @@ type Queues = Readonly<Record<"requests" | "messages" | "slices", Set<Waiter>>>;
 /** The client to serve next, its queues, and those of its waiting calls that will start. */
 type Choice = readonly [Lane, Queues, readonly Waiter[]];
 
-export interface FairQueuePorts {
+export interface FairQueueOptions {
   /** A monotonic clock. */
   readonly nowMs: () => number;
   /** The total time for which the event loop has been busy. */
@@ -76,7 +76,7 @@ function unitsOf(bytes: number): number {
 export class FairQueue {
   /** The one queue in which all clients without any permission wait together. */
   readonly anonymous: Lane;
-  readonly #ports: FairQueuePorts;
+  readonly #options: FairQueueOptions;
   /** The clients with waiting work. The first one is served next. */
   readonly #waiting = new Map<Lane, Queues>();
   /** Maps each low-traffic client that has a single running request to that request's start. */
@@ -96,10 +96,10 @@ export class FairQueue {
   /** Measurements since the per-client concurrency limit was last adjusted. */
   #period = { startMs: 0, busyMs: 0, wasFull: false };
 
-  constructor(ports: FairQueuePorts) {
-    this.#ports = ports;
+  constructor(options: FairQueueOptions) {
+    this.#options = options;
     this.anonymous = this.createLane();
-    this.#pauses = new Rate(PAUSE.burstMs, ports.nowMs);
+    this.#pauses = new Rate(PAUSE.burstMs, options.nowMs);
     this.#pauses.perSecond = PAUSE.msPerSecond;
   }
 
@@ -109,7 +109,7 @@ export class FairQueue {
   }
 
   createLane(): Lane {
-    const rate = new Rate(QUIET.burstMs, this.#ports.nowMs);
+    const rate = new Rate(QUIET.burstMs, this.#options.nowMs);
     rate.perSecond = QUIET.unitsPerSecond;
     return { rate, running: null, lastLongTurn: 0 };
   }
@@ -117,14 +117,14 @@ export class FairQueue {
   /** Records that a latency-sensitive client is active, so that other clients leave it time. */
   noteActive(lane: Lane): void {
     if (lane !== this.#last) [this.#last, this.#otherAtMs] = [lane, this.#lastAtMs];
-    this.#lastAtMs = this.#ports.nowMs();
+    this.#lastAtMs = this.#options.nowMs();
   }
 
   /** Waits until a request may start. It counts against its client's limit until it ends. */
   startRequest(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
     const isLarge = bytes > LARGE_REQUEST_BYTES;
     if (!isLarge && this.#isFree(lane)) return undefined;
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#options.nowMs();
     const units = unitsOf(bytes);
     const running = windowOf(lane, nowMs);
     if (!this.#isQuiet(lane, units) || isLarge || running.size >= this.#windowAt(nowMs))
@@ -142,7 +142,7 @@ export class FairQueue {
   endRequest(lane: Lane, call: Waits): void {
     if (this.#urgent.size > 0) this.#urgent.delete(lane);
     const quiet = this.#quiet.get(lane);
-    if (quiet?.call === call) quiet.untilMs = this.#ports.nowMs() + ACTIVE_MS;
+    if (quiet?.call === call) quiet.untilMs = this.#options.nowMs() + ACTIVE_MS;
     if (lane.running?.delete(call)) this.#schedule();
   }
 
@@ -165,7 +165,7 @@ export class FairQueue {
   }
 
   #isFree(lane: Lane): boolean {
-    return !this.isContended && this.#isAlone(lane, this.#ports.nowMs());
+    return !this.isContended && this.#isAlone(lane, this.#options.nowMs());
   }
 
   #isAlone(lane: Lane, nowMs: number): boolean {
@@ -220,7 +220,7 @@ export class FairQueue {
 
   #serve(): void {
     clearTimeout(this.#timer);
-    const nowMs = this.#ports.nowMs();
+    const nowMs = this.#options.nowMs();
     const pauseMs = this.#pauseMs(nowMs);
     if (pauseMs === 0 && this.#serveLanes(nowMs)) this.#schedule();
     else if (this.isContended)
@@ -292,7 +292,7 @@ export class FairQueue {
   #adjustWindow(nowMs: number): void {
     const { startMs, busyMs, wasFull } = this.#period;
     if (nowMs - startMs < GROWTH.intervalMs) return;
-    this.#period = { startMs: nowMs, busyMs: this.#ports.busyMs(), wasFull: false };
+    this.#period = { startMs: nowMs, busyMs: this.#options.busyMs(), wasFull: false };
     const utilization = (this.#period.busyMs - busyMs) / (nowMs - startMs);
     const grows = wasFull && utilization < GROWTH.utilizationMax;
     const window = grows ? this.#window * GROWTH.factor : this.#window / GROWTH.factor;

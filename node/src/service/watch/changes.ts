@@ -11,7 +11,7 @@ import { ApiError } from "../api-error.ts";
 import type { KeyOfRange } from "../kv/read-view.ts";
 import type { Sealer } from "../sealer.ts";
 
-export interface ChangePorts {
+export interface ChangeOptions {
   readonly events: ReplicaPort["events"];
   /** Reads the record of a changed key, at the change's revision or the one before it. */
   readonly read: (change: Change, revision: Revision) => Promise<GetResult>;
@@ -49,17 +49,17 @@ export class Change {
   readonly previousRevision: Revision;
   /** Among consecutive deletes, the last key whose previous value one scan can prefetch. */
   readAheadTo = "";
-  readonly #ports: ChangePorts;
+  readonly #options: ChangeOptions;
   #hasPrevious: boolean;
 
   /** Copies the event's fields, because its key would keep a whole storage block in memory. */
-  constructor(event: EventPosition & StoredEvent, ports: ChangePorts) {
+  constructor(event: EventPosition & StoredEvent, options: ChangeOptions) {
     this.type = event.type;
     this.order = toOrder(event.key);
     this.revision = event.revision;
     this.sub = event.sub;
     this.previousRevision = event.previousRevision;
-    this.#ports = ports;
+    this.#options = options;
     this.#hasPrevious = !this.created;
   }
 
@@ -77,7 +77,7 @@ export class Change {
     if (this.type === "delete") return null;
     const found = await this.#at(this.revision);
     if (found !== "compacted") return found;
-    const rest = await this.#ports.events({ revision: this.revision, sub: 0 }, 0);
+    const rest = await this.#options.events({ revision: this.revision, sub: 0 }, 0);
     // Throw REVISION_COMPACTED. The oldest revision that it reports must be after this one.
     throw compacted(rest.type === "compacted" ? rest.revision : this.revision + 1);
   }
@@ -85,7 +85,7 @@ export class Change {
   /** Returns the key before the change, or null if it didn't exist or was compacted. */
   async previous(): Promise<KeyOfRange | null> {
     if (!this.#hasPrevious) return null;
-    const record = await this.#ports.deleted.find(this);
+    const record = await this.#options.deleted.find(this);
     if (record !== undefined) return this.#withRecord(record);
     const found = await this.#at(toRevision(this.revision - 1));
     return found === "compacted" ? null : found;
@@ -93,13 +93,13 @@ export class Change {
 
   /** Returns a copy without the previous value, for a watch opened after that was compacted. */
   withoutPrevious(): Change {
-    const change = new Change(this, this.#ports);
+    const change = new Change(this, this.#options);
     change.#hasPrevious = false;
     return change;
   }
 
   async #at(revision: Revision): Promise<KeyOfRange | "compacted" | null> {
-    const result = await this.#ports.read(this, revision);
+    const result = await this.#options.read(this, revision);
     if (result.type === "failed") return "compacted";
     if (result.type === "absent") return null;
     return this.#withRecord(result.record);
@@ -107,6 +107,6 @@ export class Change {
 
   #withRecord(record: KvRecord): KeyOfRange {
     const { key } = this;
-    return { key, metadata: record, value: () => this.#ports.sealer.open(key, record.value) };
+    return { key, metadata: record, value: () => this.#options.sealer.open(key, record.value) };
   }
 }

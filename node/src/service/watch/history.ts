@@ -3,7 +3,7 @@ import { LRUCache } from "lru-cache";
 import { type EventPosition, type Revision, toRevision } from "../../kv/index.ts";
 import { onBehalfOf } from "../limits/scheduler.ts";
 import { Semaphore } from "../limits/semaphore.ts";
-import { Change, type ChangePorts, compacted } from "./changes.ts";
+import { Change, type ChangeOptions, compacted } from "./changes.ts";
 
 /** The size of stored events after which one read step of the history ends. */
 const STEP_BYTES = 64 * 1024;
@@ -26,7 +26,7 @@ export interface Step {
 
 /** Reads and caches events. Reads throw ApiError REVISION_COMPACTED for compacted events. */
 export class History {
-  readonly #ports: ChangePorts;
+  readonly #options: ChangeOptions;
   /** Cached batches of the latest changes. They hold consecutive, complete revisions. */
   #recent: Step[] = [];
   #recentChanges = 0;
@@ -34,8 +34,8 @@ export class History {
   /** Serializes reads of the event history, because one's cached result often serves the next. */
   readonly #reads = new Semaphore(1);
 
-  constructor(ports: ChangePorts, cacheBytes: number) {
-    this.#ports = ports;
+  constructor(options: ChangeOptions, cacheBytes: number) {
+    this.#options = options;
     this.#older = new LRUCache({
       max: OLDER_STEPS_MAX,
       maxSize: cacheBytes,
@@ -102,9 +102,9 @@ export class History {
   }
 
   async #load(from: EventPosition): Promise<Step> {
-    const result = await this.#ports.events(from, STEP_BYTES);
+    const result = await this.#options.events(from, STEP_BYTES);
     if (result.type === "compacted") throw compacted(result.revision);
-    const list = result.events.map((event) => new Change(event, this.#ports));
+    const list = result.events.map((event) => new Change(event, this.#options));
     return { from, next: result.next, list };
   }
 }

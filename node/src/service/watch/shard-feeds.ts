@@ -23,7 +23,7 @@ import { ValueReadAhead } from "./read-ahead.ts";
 const FEEDS_MAX = 48;
 const NARROW_MS = 100;
 
-interface FeedPorts {
+interface FeedOptions {
   readonly shards: Shards;
   readonly tasks: TaskQueue;
   readonly sealer: Sealer;
@@ -34,23 +34,23 @@ interface FeedPorts {
 
 export class ShardFeeds {
   readonly values: ValueReadAhead;
-  readonly #ports: FeedPorts;
+  readonly #options: FeedOptions;
   readonly #deleted: DeletedRecords;
   readonly #open = new Map<ShardSet, { readonly dispatcher: Dispatcher; readonly feed: Feed }>();
   /** Watches that still follow a shard which no longer owns any of their keys. */
   readonly #tooWide = new Set<Watch>();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(ports: FeedPorts) {
-    const { reads, topology } = ports.shards;
-    this.#ports = ports;
+  constructor(options: FeedOptions) {
+    const { reads, topology } = options.shards;
+    this.#options = options;
     this.values = new ValueReadAhead(reads);
     this.#deleted = new DeletedRecords((request) => reads.scanAt(request, request.revision));
     topology.listeners.add((moved) => this.#onMoved(moved));
   }
 
   get isSharded(): boolean {
-    return this.#ports.shards.topology.isSharded;
+    return this.#options.shards.topology.isSharded;
   }
 
   get dispatchers(): readonly Dispatcher[] {
@@ -59,7 +59,7 @@ export class ShardFeeds {
 
   /** Adds a watch to the feed that it needs, or moves it there. */
   place(watch: Watch): void {
-    const { topology } = this.#ports.shards;
+    const { topology } = this.#options.shards;
     const interval = intervalOf(watch.range);
     const set = topology.holders(interval, watch.progress + 1);
     const { dispatcher } = this.#feedOf(set);
@@ -72,7 +72,7 @@ export class ShardFeeds {
       this.#tooWide.delete(watch);
     else {
       this.#tooWide.add(watch);
-      this.#timer ??= setTimeout(() => this.#narrow().catch(this.#ports.fail), NARROW_MS).unref();
+      this.#timer ??= setTimeout(() => this.#narrow().catch(this.#options.fail), NARROW_MS).unref();
     }
   }
 
@@ -92,7 +92,7 @@ export class ShardFeeds {
    * any that are down. Otherwise they could write below it, and the watch would miss that.
    */
   async prepare(range: WatchedRange<Watch>, revision: number): Promise<void> {
-    const { topology, reads } = this.#ports.shards;
+    const { topology, reads } = this.#options.shards;
     const set = topology.holders(intervalOf(range));
     const holders = topology.membersOf(set);
     if (!this.isSharded || holders.every(({ position }) => position.revision >= revision)) return;
@@ -104,7 +104,7 @@ export class ShardFeeds {
 
   /** Returns a revision with all acknowledged writes to the watched keys, or null on an outage. */
   newest(watches: Iterable<Watch>, deadlineMs: number): Promise<number | null> {
-    const { topology, reads } = this.#ports.shards;
+    const { topology, reads } = this.#options.shards;
     const set = this.#feedsOf(watches).reduce((all, [one]) => all | one, 0);
     const shards = set === 0 ? [topology.own] : topology.membersOf(set);
     return reads.snapshot(shards, topology.deadline(deadlineMs)).catch(tolerate);
@@ -114,7 +114,7 @@ export class ShardFeeds {
   reach(watches: Iterable<Watch>, revision: number): boolean {
     const late = this.#feedsOf(watches).filter(([, one]) => one.dispatcher.dispatched < revision);
     const set = late.reduce((all, [one]) => all | one, 0);
-    for (const shard of this.#ports.shards.topology.membersOf(set))
+    for (const shard of this.#options.shards.topology.membersOf(set))
       shard.advanceTo(revision).catch(tolerate);
     return late.length === 0;
   }
@@ -125,7 +125,7 @@ export class ShardFeeds {
   }
 
   #feedOf(wanted: ShardSet): { readonly dispatcher: Dispatcher } {
-    const { shards, tasks, sealer, cacheBytes, fail } = this.#ports;
+    const { shards, tasks, sealer, cacheBytes, fail } = this.#options;
     const isSingle = (wanted & (wanted - 1)) === 0;
     const fits = isSingle || this.#open.has(wanted) || this.#open.size < FEEDS_MAX;
     const set = fits ? wanted : (1 << shards.topology.shards.length) - 1;
@@ -169,7 +169,10 @@ export class ShardFeeds {
   }
 
   async #narrow(): Promise<void> {
-    await this.#ports.tasks.map([...this.#tooWide], (watch) => watch.isClosed || this.place(watch));
+    await this.#options.tasks.map(
+      [...this.#tooWide],
+      (watch) => watch.isClosed || this.place(watch),
+    );
     if (this.#tooWide.size === 0) this.#timer = undefined;
     else this.#timer?.refresh();
   }

@@ -12,7 +12,7 @@ import {
   toBound,
 } from "../../kv/index.ts";
 import { sleep } from "../../replica/index.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import type { Census, Chunk } from "../rpc/calls.ts";
 
 /** Maximum length of a range's bound. It's limited because every shard state stores bounds. */
@@ -27,18 +27,18 @@ const REST_FACTOR = { step: 3, walk: 50 };
 const WAIT_MS = 500;
 
 export class CensusTaker {
-  readonly #setup: ShardsSetup;
+  readonly #options: ShardsOptions;
   #last: { chunks: readonly Chunk[]; layout: string; revision: number; dueMs: number } | null =
     null;
   #walking: Promise<void> | null = null;
 
-  constructor(setup: ShardsSetup) {
-    this.#setup = setup;
+  constructor(options: ShardsOptions) {
+    this.#options = options;
   }
 
   async take(): Promise<Census> {
-    const { runtime } = this.#setup;
-    const { state, revision } = this.#setup.driver().reader.position();
+    const { runtime } = this.#options;
+    const { state, revision } = this.#options.driver().reader.position();
     if (state === null) return { chunks: [], isCurrent: false };
     const last = this.#last;
     const layout = layoutOf(state);
@@ -55,7 +55,7 @@ export class CensusTaker {
   }
 
   async #walk(state: ShardState, revision: number): Promise<void> {
-    const { runtime } = this.#setup;
+    const { runtime } = this.#options;
     const chunks = new Chunks(state.map.prefixes);
     let busyMs = 0;
     for (const region of regionsOf(state)) {
@@ -64,7 +64,7 @@ export class CensusTaker {
         const startedMs = runtime.monotonicMs();
         const range = { start: fromBound(start), end: fromBound(region.end) };
         const sizes =
-          start < region.end ? await this.#setup.driver().reader.sizes(range, KEYS_PER_STEP) : [];
+          start < region.end ? await this.#options.driver().reader.sizes(range, KEYS_PER_STEP) : [];
         for (const { key, bytes } of sizes) chunks.add(toBound(key), bytes);
         start = keyInterval(toBound(sizes.at(-1)?.key ?? range.start)).end;
         count = sizes.length;

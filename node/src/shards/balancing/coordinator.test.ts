@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ShardMachine } from "../../../testing/mvcc/shard-machine.ts";
 import { type Move, prefixInterval, type ShardMap, type ShardStep } from "../../kv/index.ts";
 import { CANCELED_BY_ADMIN } from "../admin.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import type { Topology } from "../routing/topology.ts";
 import { Coordinator } from "./coordinator.ts";
 
@@ -21,7 +21,7 @@ async function goalAfter(cancelReason: string, goal: ShardMap["goal"]): Promise<
   const home = { ...map.shards[0], position: shard, step };
   const setup = { runtime: { monotonicMs: () => 0 }, log: { info: () => undefined } };
   const topology = { map, home, shards: [home] } as unknown as Topology;
-  assert.ok(await new Coordinator(setup as unknown as ShardsSetup, topology).step());
+  assert.ok(await new Coordinator(setup as unknown as ShardsOptions, topology).step());
   return shard.state.map.goal;
 }
 

@@ -14,7 +14,7 @@ import {
 } from "../../kv/index.ts";
 import { tolerate } from "../../replica/index.ts";
 import { CANCELED_BY_ADMIN } from "../admin.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { BACKGROUND_MS } from "../tasks.ts";
@@ -70,15 +70,15 @@ function laterGoal({ goal, cancelReason }: ShardMap, move: Move): ShardMap["goal
 export class Coordinator {
   /** The hotspots that the last survey of the shards found. */
   hotspots: readonly Hotspot[] = [];
-  readonly #setup: ShardsSetup;
+  readonly #options: ShardsOptions;
   readonly #topology: Topology;
   #surveyed = { version: 0, atMs: 0 };
   #imbalance = { name: "", sinceMs: 0 };
   #pausedUntilMs = 0;
   #movedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(setup: ShardsSetup, topology: Topology) {
-    this.#setup = setup;
+  constructor(options: ShardsOptions, topology: Topology) {
+    this.#options = options;
     this.#topology = topology;
   }
 
@@ -103,7 +103,7 @@ export class Coordinator {
       const { id, from, to, reason, size } = move;
       const { cancelReason = "" } = change.last ?? {};
       const outcome = cancelReason === "" ? "finished" : `canceled: ${cancelReason}`;
-      this.#setup.log.info(
+      this.#options.log.info(
         { move: id, from, to, reason, ...size },
         `move ${change.move ? "started" : outcome}`,
       );
@@ -129,7 +129,7 @@ export class Coordinator {
     // The move isn't finished until the source shard has decided it and deleted its copy.
     if (decided.move !== move.id || garbage.some((one) => one.move === move.id)) return null;
     const ended = { move: null, cancelReason: "" };
-    this.#movedAtMs = this.#setup.runtime.monotonicMs();
+    this.#movedAtMs = this.#options.runtime.monotonicMs();
     if (decided.until !== null) return { ...ended, last: { move, cancelReason: "" } };
     const last = { move, cancelReason: map.cancelReason };
     if (move.reason === "manual") return { ...ended, last, goal: laterGoal(map, move) };
@@ -138,7 +138,7 @@ export class Coordinator {
   }
 
   async #plan(map: ShardMap): Promise<Change> {
-    const { runtime } = this.#setup;
+    const { runtime } = this.#options;
     const topology = this.#topology;
     const { shards } = topology;
     const nowMs = runtime.monotonicMs();
@@ -193,17 +193,17 @@ export class Coordinator {
       return this.#start(map, map.balances ? fill(facts, filling) : null) ?? { shards };
     }
     const move = map.balances ? rebalance(facts) : null;
-    const nowMs = this.#setup.runtime.monotonicMs();
+    const nowMs = this.#options.runtime.monotonicMs();
     const name = move === null ? "" : `${move.reason} ${move.from}`;
     if (name !== this.#imbalance.name) this.#imbalance = { name, sinceMs: nowMs };
     if (move?.reason === "requests" && nowMs - this.#movedAtMs < SETTLE_MS) return null;
-    return nowMs - this.#imbalance.sinceMs >= this.#setup.imbalanceMs
+    return nowMs - this.#imbalance.sinceMs >= this.#options.imbalanceMs
       ? this.#start(map, move)
       : null;
   }
 
   #start({ version }: ShardMap, move: Proposal | null): Change {
-    const startedAtMs = Math.floor(this.#setup.runtime.wallMs());
+    const startedAtMs = Math.floor(this.#options.runtime.wallMs());
     return move && { move: { ...move, id: version + 1, startedAtMs } };
   }
 
@@ -215,7 +215,7 @@ export class Coordinator {
     if (last === undefined || last.owned.length > 0) return null;
     if (states.some(({ incoming, garbage }) => incoming !== null || garbage.length > 0))
       return null;
-    if (this.#setup.runtime.wallMs() < last.decided.atMs + map.retainMs) return null;
+    if (this.#options.runtime.wallMs() < last.decided.atMs + map.retainMs) return null;
     const revision = Math.max(last.floor, ...last.past.map(({ until }) => until));
     await Promise.all(shards.map((shard) => shard.step({ type: "forget", revision })));
     // Raise shard 0's revision to the highest one, so clients never see the revision go back.

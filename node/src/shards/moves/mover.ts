@@ -2,7 +2,7 @@
 import { type CommandResult, type Incoming, toRevision } from "../../kv/index.ts";
 import { sleep } from "../../replica/index.ts";
 import { updateMap } from "../admin.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import { BACKGROUND_MS, TICK_MS } from "../tasks.ts";
 import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
@@ -19,13 +19,13 @@ const CLOCK_MS = 1000;
 const FORGET_MS = 120_000;
 
 /** Returns how long a move of keys between shards, or a backup, may block writes, in ms. */
-export function freezeMsOf({ electionTimeoutMs }: ShardsSetup): number {
+export function freezeMsOf({ electionTimeoutMs }: ShardsOptions): number {
   return Math.max(FREEZE_MS_MAX, electionTimeoutMs / 2);
 }
 
 /** Moves key ranges between shards. Each method takes one step, and reports if it did anything. */
 export class Mover {
-  readonly #setup: ShardsSetup;
+  readonly #options: ShardsOptions;
   readonly #topology: Topology;
   readonly #freezeMs: number;
   /** On a move's source: the current write freeze, and when this node first saw it. */
@@ -36,15 +36,15 @@ export class Mover {
   #freezes = { move: 0, count: 0, revision: 0 };
   #compaction = { revision: 0, seenMs: 0, forgotten: 0 };
 
-  constructor(setup: ShardsSetup, topology: Topology) {
-    this.#setup = setup;
+  constructor(options: ShardsOptions, topology: Topology) {
+    this.#options = options;
     this.#topology = topology;
-    this.#freezeMs = freezeMsOf(setup);
+    this.#freezeMs = freezeMsOf(options);
   }
 
   async stepAsTarget(): Promise<boolean> {
     const { own, shards } = this.#topology;
-    const nowMs = this.#setup.runtime.monotonicMs();
+    const nowMs = this.#options.runtime.monotonicMs();
     const facts = this.#facts();
     const isFirst = this.#lastFreeze.move !== facts.own.begun;
     const thawedMs = THAWED_FACTOR * this.#freezeLimitMs(facts);
@@ -57,7 +57,7 @@ export class Mover {
   }
 
   async stepOwn(): Promise<boolean> {
-    const { runtime } = this.#setup;
+    const { runtime } = this.#options;
     const { own } = this.#topology;
     const nowMs = runtime.monotonicMs();
     const facts = this.#facts();
@@ -92,7 +92,7 @@ export class Mover {
       const command = { type: "compact", revision } as const;
       await own.call("propose", { command, writer: null }, topology.deadline(BACKGROUND_MS));
     }
-    await sleep(this.#setup.runtime, CLOCK_MS);
+    await sleep(this.#options.runtime, CLOCK_MS);
     return false;
   }
 
@@ -113,7 +113,7 @@ export class Mover {
   }
 
   async #copy({ move, cursor, steps }: Incoming): Promise<boolean> {
-    const { runtime, keys } = this.#setup;
+    const { runtime, keys } = this.#options;
     const { own, shards } = this.#topology;
     const source = shards[move.from];
     if (source === undefined) return false;
@@ -150,7 +150,7 @@ export class Mover {
 
   /** Throttles bulk work to half of the time, so that it slows down on a busy shard. */
   #restAfter(startedMs: number): Promise<void> {
-    const { runtime } = this.#setup;
+    const { runtime } = this.#options;
     return sleep(runtime, Math.min(this.#freezeMs, runtime.monotonicMs() - startedMs));
   }
 }

@@ -2,7 +2,7 @@
  * The dry run of sharding. While a store has prefixes and one shard, each node notes the clients
  * whose requests a second shard would reject with CROSS_PARTITION. It rejects nothing.
  */
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 
 /** Maximum clients tracked. A further client replaces the least recently seen one. */
 export const DRY_RUN_CLIENTS_MAX = 32;
@@ -18,11 +18,11 @@ export interface DryRunClient {
 }
 
 export class DryRun {
-  readonly #setup: Pick<ShardsSetup, "runtime" | "log">;
+  readonly #setup: Pick<ShardsOptions, "runtime" | "log">;
   readonly #clients = new Map<string, DryRunClient>();
   #prefixes = "";
 
-  constructor(setup: Pick<ShardsSetup, "runtime" | "log">) {
+  constructor(setup: Pick<ShardsOptions, "runtime" | "log">) {
     this.#setup = setup;
   }
 

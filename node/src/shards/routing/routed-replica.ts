@@ -47,7 +47,7 @@ import {
   type StateAge,
   tolerate,
 } from "../../replica/index.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
 import { READ_MS } from "../tasks.ts";
 import type { DryRun } from "./dry-run.ts";
@@ -57,7 +57,7 @@ import { SplitWrite } from "./split-write.ts";
 import { highestRevision, shardsOf, stateOf, type Topology } from "./topology.ts";
 
 export interface Router {
-  readonly setup: ShardsSetup;
+  readonly options: ShardsOptions;
   readonly topology: Topology;
   readonly reads: Reads;
   readonly leases: ShardedLeases;
@@ -233,7 +233,7 @@ export class RoutedReplica implements ReplicaPort {
       revision: toRevision(Math.max(this.#floor, lowest)),
       compactRevision: toRevision(Math.max(...shards.map((one) => one.position.compactRevision))),
       leases,
-      importSteps: this.#router.setup.driver().status().state.settings.import?.sequence ?? 0,
+      importSteps: this.#router.options.driver().status().state.settings.import?.sequence ?? 0,
     };
   }
 
@@ -347,7 +347,7 @@ export class RoutedReplica implements ReplicaPort {
   /** Whether to retry a write that went to the wrong shard or used another encryption key. */
   #isRetried(code: string, before: ShardClient["report"]): boolean {
     if (code !== "SEALING_KEY_REPLACED") return code === "WRONG_SHARD";
-    const { sealingKey } = this.#router.setup.driver().status().state.settings;
+    const { sealingKey } = this.#router.options.driver().status().state.settings;
     return !isSameKey(sealingKey, before?.sealingKey ?? null);
   }
 

@@ -28,7 +28,7 @@ interface Item extends Interval {
   readonly operation?: PutOperation | DeleteOperation;
 }
 
-export interface SplitPorts {
+export interface SplitOptions {
   readonly topology: Topology;
   readonly deadline: Deadline;
   /** Proposes one shard's part. Returns null if it had no effect and must be routed again. */
@@ -37,14 +37,14 @@ export interface SplitPorts {
 
 export class SplitWrite {
   readonly #command: Splittable;
-  readonly #ports: SplitPorts;
+  readonly #options: SplitOptions;
   readonly #total = { revision: 0, puts: 0, deletes: 0 };
   readonly #errors: unknown[] = [];
   #failed: Failed | null = null;
 
-  constructor(command: Splittable, ports: SplitPorts) {
+  constructor(command: Splittable, options: SplitOptions) {
     this.#command = command;
-    this.#ports = ports;
+    this.#options = options;
   }
 
   /**
@@ -54,12 +54,12 @@ export class SplitWrite {
   async run(): Promise<CommandResult> {
     const command = this.#command;
     if (command.type === "batch" && hasDuplicateKey(command.operations)) {
-      const revision = toRevision(this.#ports.topology.revision);
+      const revision = toRevision(this.#options.topology.revision);
       return { type: "failed", code: "DUPLICATE_KEY", revision, current: toRevision(0) };
     }
     await this.#applyAll().catch((error: unknown) => this.#errors.push(error));
     if (this.#hasFailed) return this.#failure();
-    const revision = toRevision(this.#total.revision || this.#ports.topology.revision);
+    const revision = toRevision(this.#total.revision || this.#options.topology.revision);
     return command.type === "batch"
       ? { type: "batch", ...this.#total, revision }
       : { type: "deleted", revision, count: this.#total.deletes };
@@ -70,7 +70,7 @@ export class SplitWrite {
   }
 
   async #applyAll(): Promise<void> {
-    const { topology, deadline } = this.#ports;
+    const { topology, deadline } = this.#options;
     for (let items = itemsOf(this.#command); ; ) {
       const parts = byOwner(topology, items);
       if (typeof parts !== "string") {
@@ -86,7 +86,7 @@ export class SplitWrite {
   /** Writes one shard's part, and records any error. Returns the items for other shards. */
   async #apply(shard: ShardClient, part: readonly Item[]): Promise<readonly Item[]> {
     try {
-      const result = await this.#ports.propose(shard, commandFor(this.#command, part));
+      const result = await this.#options.propose(shard, commandFor(this.#command, part));
       if (result === null) return part;
       if (result.type === "failed") this.#failed ??= result;
       else this.#count(result);

@@ -18,7 +18,7 @@ import {
 } from "../../kv/index.ts";
 import { Deadline, ReplicaError } from "../../replica/index.ts";
 import type { Host } from "../host.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import { ShardClient } from "../rpc/shard-client.ts";
 import { Signal, TICK_MS } from "../tasks.ts";
 
@@ -71,15 +71,15 @@ export class Topology {
   readonly changed: Signal = new Signal();
   /** Called with the keys that have moved between shards, before any later revision is used. */
   readonly listeners: Set<(moved: readonly Interval[]) => void> = new Set();
-  readonly #setup: ShardsSetup;
+  readonly #options: ShardsOptions;
   readonly #host: Host;
   readonly #cutOffMs = new Map<number, number>();
   #isClosed = false;
 
-  constructor(setup: ShardsSetup, host: Host) {
-    this.#setup = setup;
+  constructor(options: ShardsOptions, host: Host) {
+    this.#options = options;
     this.#host = host;
-    this.own = this.#createClient(setup.shard, setup.clusterId, host);
+    this.own = this.#createClient(options.shard, options.clusterId, host);
   }
 
   get isSharded(): boolean {
@@ -107,7 +107,7 @@ export class Topology {
   }
 
   deadline(ms: number): Deadline {
-    return new Deadline(this.#setup.runtime, ms);
+    return new Deadline(this.#options.runtime, ms);
   }
 
   tick(): void {
@@ -259,7 +259,7 @@ export class Topology {
   }
 
   #createClient(number: number, clusterId: string, host: Host | null): ShardClient {
-    const shard: ShardClient = new ShardClient(this.#setup, {
+    const shard: ShardClient = new ShardClient(this.#options, {
       number,
       clusterId,
       local: host?.handlers ?? null,

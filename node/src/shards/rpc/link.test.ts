@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type CommandResult, toRevision } from "../../kv/index.ts";
 import { unknownOutcome } from "../../replica/index.ts";
-import type { ChannelAcceptor, ChannelHandlers, ShardsSetup } from "../ports.ts";
+import type { ChannelAcceptor, ChannelHandlers, ShardsOptions } from "../ports.ts";
 import { TICK_MS } from "../tasks.ts";
 import type { Handlers } from "./calls.ts";
 import { CallError, Link } from "./link.ts";
@@ -21,7 +21,7 @@ async function pauseAfter(attemptMs: number, random: number): Promise<number> {
   const runtime = { monotonicMs: () => nowMs, random: () => random };
   const link = new Link(
     { name: "a", peerAddress: "a:1", clusterId: "" },
-    { runtime, network: { connect } } as unknown as ShardsSetup,
+    { runtime, network: { connect } } as unknown as ShardsOptions,
     { onPosition: () => undefined, onStatus: () => undefined },
   );
   await nextTurn();
@@ -63,7 +63,7 @@ function connectTo(propose: Handlers["propose"], clock: { readonly nowMs: number
     runtime: { monotonicMs: () => clock.nowMs, random: () => 0, defer: queueMicrotask },
     network: { connect },
     driver: () => ({ reader: { position } }),
-  } as unknown as ShardsSetup;
+  } as unknown as ShardsOptions;
   const server = new ShardServer(setup, { propose } as Handlers);
   const listener = { onPosition: () => undefined, onStatus: () => undefined };
   return new Link({ name: "a", peerAddress: "a:1", clusterId: "" }, setup, listener);

@@ -1,7 +1,7 @@
 /** A router's connection to one member of a shard. It reconnects, but never repeats a call. */
 import { ByteReader, ByteWriter } from "../../codec/index.ts";
 import { type LateOutcome, LateOutcomes, type ShardPosition } from "../../replica/index.ts";
-import type { Channel, ChannelHandlers, ShardAddress, ShardsSetup } from "../ports.ts";
+import type { Channel, ChannelHandlers, ShardAddress, ShardsOptions } from "../ports.ts";
 import { TICK_MS } from "../tasks.ts";
 import {
   type Failure,
@@ -81,7 +81,7 @@ export class Link {
   problem: string | null = null;
   /** The last log index that the member has applied. */
   index = 0;
-  readonly #setup: ShardsSetup;
+  readonly #options: ShardsOptions;
   readonly #listener: LinkListener;
   readonly #pending = new Map<number, Pending>();
   readonly #late = new LateOutcomes(LATE_OUTCOMES_MAX);
@@ -97,9 +97,9 @@ export class Link {
   #isDialing = false;
   #isClosed = false;
 
-  constructor(address: ShardAddress, setup: ShardsSetup, listener: LinkListener) {
+  constructor(address: ShardAddress, options: ShardsOptions, listener: LinkListener) {
     this.address = address;
-    this.#setup = setup;
+    this.#options = options;
     this.#listener = listener;
     void this.#connect();
   }
@@ -110,7 +110,7 @@ export class Link {
     request: RequestOf<M>,
     { deadlineMs, minIndex }: { readonly deadlineMs: number; readonly minIndex: number },
   ): Promise<ResponseOf<M>> {
-    const { runtime } = this.#setup;
+    const { runtime } = this.#options;
     if (this.#frame === null) runtime.defer(this.#flush);
     this.#frame ??= new ByteWriter(method === "propose" ? 4096 : 1024, "pooled");
     const frame = this.#frame;
@@ -136,12 +136,12 @@ export class Link {
   tick(): void {
     this.#silentMs += TICK_MS;
     if (this.#pending.size > 0) {
-      const nowMs = this.#setup.runtime.monotonicMs();
+      const nowMs = this.#options.runtime.monotonicMs();
       this.#abandon("it didn't respond in time", ({ endsAtMs }) => endsAtMs <= nowMs);
     }
     if (this.#channel === null) {
       if (!this.#isDialing && this.#silentMs >= this.#reconnectMs) void this.#connect();
-    } else if (this.#silentMs > REPORT_MS.other + 2 * this.#setup.electionTimeoutMs) {
+    } else if (this.#silentMs > REPORT_MS.other + 2 * this.#options.electionTimeoutMs) {
       this.problem = `silent for ${this.#silentMs} ms`;
       this.#channel.close(this.problem);
     }
@@ -158,10 +158,10 @@ export class Link {
   }
 
   async #connect(): Promise<void> {
-    const { runtime } = this.#setup;
+    const { runtime } = this.#options;
     const startedMs = runtime.monotonicMs();
     this.#isDialing = true;
-    this.problem = await this.#setup.network.connect(this.address, (one) => this.#accept(one));
+    this.problem = await this.#options.network.connect(this.address, (one) => this.#accept(one));
     this.#isDialing = false;
     const failedMs = this.problem === null ? 0 : runtime.monotonicMs() - startedMs;
     const backoffMs = Math.min(BACKOFF_MS_MAX, BACKOFF_FACTOR * failedMs);
@@ -208,7 +208,7 @@ export class Link {
     }
     const { position, report, clockMs } = trailerFormat.read(reader);
     reader.end();
-    this.#aheadMs = clockMs - this.#setup.runtime.monotonicMs();
+    this.#aheadMs = clockMs - this.#options.runtime.monotonicMs();
     this.#silentMs = 0;
     this.#state = position.state ?? this.#state;
     this.index = position.index;

@@ -7,7 +7,7 @@ import {
   type ShardPosition,
   tolerate,
 } from "../../replica/index.ts";
-import type { Channel, ChannelHandlers, ShardsSetup } from "../ports.ts";
+import type { Channel, ChannelHandlers, ShardsOptions } from "../ports.ts";
 import { Signal } from "../tasks.ts";
 import {
   FORMATS,
@@ -54,7 +54,7 @@ function encodeTrailer(trailer: Trailer): Uint8Array {
 }
 
 export class ShardServer {
-  readonly #setup: ShardsSetup;
+  readonly #options: ShardsOptions;
   readonly #handlers: Handlers;
   readonly #sessions = new Set<Session>();
   readonly #flushed = new Signal();
@@ -64,8 +64,8 @@ export class ShardServer {
   #proposals = 0;
   #isFlushDue = false;
 
-  constructor(setup: ShardsSetup, handlers: Handlers) {
-    this.#setup = setup;
+  constructor(options: ShardsOptions, handlers: Handlers) {
+    this.#options = options;
     this.#handlers = handlers;
   }
 
@@ -97,7 +97,7 @@ export class ShardServer {
 
   #receive(session: Session, frame: Uint8Array): void {
     const reader = new ByteReader(frame);
-    const nowMs = this.#setup.runtime.monotonicMs();
+    const nowMs = this.#options.runtime.monotonicMs();
     while (reader.remaining > 0) {
       const id = reader.u64();
       const method = methodFormat.read(reader);
@@ -129,7 +129,7 @@ export class ShardServer {
       if (frame.length >= FRAME_BYTES) this.#flush([session], null);
     } catch (error) {
       const code = codeOf(error);
-      if (code === "") this.#setup.log.warn({ err: error, method }, "a router's call failed");
+      if (code === "") this.#options.log.warn({ err: error, method }, "a router's call failed");
       const message = error instanceof Error ? error.message : String(error);
       failureFormat.write(this.#begin(session, call).u8(0), { code, message });
       if (method === "propose") this.#respondLate(session, call.id, lateOutcomeOf(error));
@@ -157,7 +157,7 @@ export class ShardServer {
   #begin(session: Session, { id, method }: Pick<Call<Method>, "id" | "method">): ByteWriter {
     session.frame ??= new ByteWriter(1024, "pooled");
     methodFormat.write(session.frame.u64(id), method);
-    if (!this.#isFlushDue) this.#setup.runtime.defer(this.#flushAll);
+    if (!this.#isFlushDue) this.#options.runtime.defer(this.#flushAll);
     this.#isFlushDue = true;
     return session.frame;
   }
@@ -181,7 +181,7 @@ export class ShardServer {
       this.close("this node can't read its state");
       return;
     }
-    const clockMs = Math.floor(this.#setup.runtime.monotonicMs());
+    const clockMs = Math.floor(this.#options.runtime.monotonicMs());
     // The state can list hundreds of ranges, so it's encoded once for all routers.
     const trailers = new Map<ShardPosition["state"], Uint8Array>();
     for (const session of sessions) {
@@ -199,7 +199,7 @@ export class ShardServer {
   }
 
   #position(): ShardPosition {
-    const position = this.#setup.driver().reader.position();
+    const position = this.#options.driver().reader.position();
     this.#index = position.index;
     return position;
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Deadline, ReplicaError } from "../../replica/index.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import type { Handlers } from "./calls.ts";
 import { ShardClient } from "./shard-client.ts";
 
@@ -10,7 +10,7 @@ test("if a shard's current revision can't be read from disk, a read fails but an
     throw new ReplicaError("CORRUPT", "a damaged row");
   };
   const runtime = { monotonicMs: () => 0 };
-  const setup = { runtime, driver: () => ({ reader: { position } }) } as unknown as ShardsSetup;
+  const setup = { runtime, driver: () => ({ reader: { position } }) } as unknown as ShardsOptions;
   const result = { type: "settings", revision: 2 };
   const local = { propose: async () => result, countLeases: async () => 0 } as unknown as Handlers;
   const shard = new ShardClient(setup, { number: 0, clusterId: "", local, onState: () => {} });

@@ -13,7 +13,7 @@ import {
   tolerate,
   unknownOutcome,
 } from "../../replica/index.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import { BACKGROUND_MS, Signal, TICK_MS } from "../tasks.ts";
 import {
   type Handlers,
@@ -69,7 +69,7 @@ export class ShardClient {
   };
   /** The latest report of the shard's leader. It's kept while the shard is down. */
   report: Report | null = null;
-  readonly #setup: ShardsSetup;
+  readonly #setup: ShardsOptions;
   readonly #options: ShardClientOptions;
   readonly #links = new Map<string, Link>();
   readonly #changed = new Signal();
@@ -84,7 +84,7 @@ export class ShardClient {
   #isPolling = false;
   #isClosed = false;
 
-  constructor(setup: ShardsSetup, options: ShardClientOptions) {
+  constructor(setup: ShardsOptions, options: ShardClientOptions) {
     this.number = options.number;
     this.clusterId = options.clusterId;
     this.#setup = setup;

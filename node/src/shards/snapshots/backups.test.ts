@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ShardMachine } from "../../../testing/mvcc/shard-machine.ts";
 import type { ShardStep } from "../../kv/index.ts";
 import { Deadline } from "../../replica/index.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import type { Topology } from "../routing/topology.ts";
 import { Backups } from "./backups.ts";
 import { OPEN_SNAPSHOTS_MAX, OpenSnapshots, SNAPSHOT_IDLE_MS } from "./open-snapshots.ts";
@@ -23,7 +23,7 @@ function makeStore() {
       done();
     },
   };
-  const setup = { runtime, electionTimeoutMs: 700 } as unknown as ShardsSetup;
+  const setup = { runtime, electionTimeoutMs: 700 } as unknown as ShardsOptions;
   const makeShard = (number: number) => {
     const shard = new ShardMachine(number);
     const snapshots = new OpenSnapshots({

@@ -6,7 +6,7 @@
 import { isSharded, type ShardState } from "../../kv/index.ts";
 import { codeOf, type Deadline, ReplicaError, sleep, tolerate } from "../../replica/index.ts";
 import { freezeMsOf } from "../moves/mover.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import { first } from "../routing/reads.ts";
 import { stateOf, type Topology } from "../routing/topology.ts";
 import type { ShardClient } from "../rpc/shard-client.ts";
@@ -39,15 +39,15 @@ interface Attempt {
 }
 
 export class Backups {
-  readonly #setup: ShardsSetup;
+  readonly #options: ShardsOptions;
   readonly #topology: Topology;
   /** This shard's current backup pause, and when this node first saw it. */
   #paused = { revision: 0, seenMs: 0 };
   /** How often this node recently timed out a backup's pause of writes, and when it last did. */
   #overdue = { count: 0, atMs: 0 };
 
-  constructor(setup: ShardsSetup, topology: Topology) {
-    this.#setup = setup;
+  constructor(options: ShardsOptions, topology: Topology) {
+    this.#options = options;
     this.#topology = topology;
   }
 
@@ -63,7 +63,7 @@ export class Backups {
    * @throws ReplicaError SHARD_UNAVAILABLE, NOT_BOOTSTRAPPED, OVERLOADED
    */
   async open(deadlineMs: number): Promise<StoreSnapshot | null> {
-    const { runtime } = this.#setup;
+    const { runtime } = this.#options;
     const topology = this.#topology;
     const deadline = topology.deadline(deadlineMs);
     while (!this.hasWholeStore()) {
@@ -89,12 +89,12 @@ export class Backups {
   /** Ends this leader's overdue backup pause. Returns whether it changed anything. */
   async endOverduePause(): Promise<boolean> {
     const { own } = this.#topology;
-    const nowMs = this.#setup.runtime.monotonicMs();
+    const nowMs = this.#options.runtime.monotonicMs();
     const revision = stateOf(own).pausedAt;
     if (revision !== this.#paused.revision) this.#paused = { revision, seenMs: nowMs };
     const { seenMs } = this.#paused;
     const count = seenMs - this.#overdue.atMs < DOUBLED_MS ? this.#overdue.count : 0;
-    const limitMs = freezeMsOf(this.#setup) * 2 ** Math.min(count, PAUSE_DOUBLINGS_MAX);
+    const limitMs = freezeMsOf(this.#options) * 2 ** Math.min(count, PAUSE_DOUBLINGS_MAX);
     if (revision === 0 || nowMs - seenMs <= limitMs || !(await resume(own, revision))) return false;
     this.#overdue = { count: count + 1, atMs: nowMs };
     return true;
@@ -125,7 +125,7 @@ export class Backups {
     const states = shards.map(stateOf);
     const { parts, pauses, deadline } = attempt;
     for (const shard of shards)
-      parts.push(new RemoteSnapshot(this.#setup.runtime, shard, pauses.get(shard) ?? 0));
+      parts.push(new RemoteSnapshot(this.#options.runtime, shard, pauses.get(shard) ?? 0));
     const opened = await Promise.all(parts.map((part) => part.open(deadline)));
     const revision = Math.max(...opened.map((one) => one.revision));
     return { ...first(opened), clusterId: home.clusterId, revision, states, parts };

@@ -3,7 +3,7 @@
  * by the revision at which its shard paused, and is closed if its coordinator stops reading.
  */
 import { nextChunk, ReplicaError, type SnapshotSource, tolerate } from "../../replica/index.ts";
-import type { ShardsSetup } from "../ports.ts";
+import type { ShardsOptions } from "../ports.ts";
 import type { RequestOf, ResponseOf } from "../rpc/calls.ts";
 
 /** Maximum open snapshots. Each keeps old data on disk and one chunk in memory. */
@@ -17,24 +17,24 @@ interface OpenSnapshot {
   last: { readonly sequence: number; readonly chunk: Promise<Uint8Array | null> } | null;
 }
 
-type Setup = Pick<ShardsSetup, "openSnapshot"> & {
-  readonly runtime: Pick<ShardsSetup["runtime"], "monotonicMs">;
+type Options = Pick<ShardsOptions, "openSnapshot"> & {
+  readonly runtime: Pick<ShardsOptions["runtime"], "monotonicMs">;
 };
 
 export class OpenSnapshots {
-  readonly #setup: Setup;
+  readonly #options: Options;
   readonly #open = new Map<number, OpenSnapshot>();
 
-  constructor(setup: Setup) {
-    this.#setup = setup;
+  constructor(options: Options) {
+    this.#options = options;
   }
 
   async open(pause: number): Promise<ResponseOf<"openSnapshot">> {
     this.close(pause);
     if (this.#open.size >= OPEN_SNAPSHOTS_MAX)
       throw new ReplicaError("OVERLOADED", `${this.#open.size} backups are already in progress`);
-    const source = this.#setup.openSnapshot();
-    this.#open.set(pause, { source, usedAtMs: this.#setup.runtime.monotonicMs(), last: null });
+    const source = this.#options.openSnapshot();
+    this.#open.set(pause, { source, usedAtMs: this.#options.runtime.monotonicMs(), last: null });
     const { revision, metadata } = await source;
     return { revision, index: metadata.index, term: metadata.term };
   }
@@ -45,7 +45,7 @@ export class OpenSnapshots {
       open.last = { sequence, chunk: open.source.then(nextChunk) };
     if (open?.last?.sequence !== sequence)
       throw new ReplicaError("DEADLINE_EXCEEDED", "the backup's snapshot is no longer open");
-    open.usedAtMs = this.#setup.runtime.monotonicMs();
+    open.usedAtMs = this.#options.runtime.monotonicMs();
     return await open.last.chunk;
   }
 
@@ -57,6 +57,6 @@ export class OpenSnapshots {
 
   tick(): void {
     for (const [pause, { usedAtMs }] of this.#open)
-      if (this.#setup.runtime.monotonicMs() - usedAtMs > SNAPSHOT_IDLE_MS) this.close(pause);
+      if (this.#options.runtime.monotonicMs() - usedAtMs > SNAPSHOT_IDLE_MS) this.close(pause);
   }
 }

@@ -5,7 +5,7 @@ import type { Grant, Problem } from "@kvcluster/protocol";
 import type { InjectOptions, LightMyRequestResponse } from "fastify";
 import { pino } from "pino";
 import { createHttpServer } from "../../../src/api/http/create.ts";
-import type { ApiServer, ServerSetup } from "../../../src/api/http/http-server.ts";
+import type { ApiServer, ServerOptions } from "../../../src/api/http/http-server.ts";
 import { openAuditLog } from "../../../src/auth/audit/open-audit.ts";
 import { type Auth, openAuth } from "../../../src/auth/index.ts";
 import { type Config, loadConfig, tuningRules } from "../../../src/config/index.ts";
@@ -20,7 +20,7 @@ import { makeSealer } from "../../service/sealer.ts";
 export interface TestApi extends AsyncDisposable {
   readonly server: ApiServer;
   /** The dependencies that the server was built from. */
-  readonly setup: ServerSetup;
+  readonly setup: ServerOptions;
   readonly node: MemoryNode;
   readonly peers: ScriptedPeers;
   readonly config: Config;
@@ -123,7 +123,7 @@ export async function makeApiWith(
   const everyone = bearer();
   return {
     server,
-    setup: server.setup,
+    setup: server.options,
     node,
     peers,
     config,

@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Socket } from "node:net";
 import { abortHttp1, hasTooManyHeaders, limitParsers } from "../../../tls/index.ts";
 import {
-  type ConnectionSetup,
+  type ConnectionOptions,
   type RequestHeaders,
   type StreamListener,
   WAITING_BYTES_MAX,
@@ -15,8 +15,8 @@ export const PIPELINED_MAX = 8;
 /** Maximum total size of the headers of all queued pipelined requests. */
 const PIPELINED_CHARS_MAX = 8192;
 
-interface Http1Setup
-  extends Omit<ConnectionSetup, "handle" | "holdTooLarge" | "unfinished" | "frameQueue"> {
+interface Http1Options
+  extends Omit<ConnectionOptions, "handle" | "holdTooLarge" | "unfinished" | "frameQueue"> {
   /** Handles a request. It must not throw. */
   readonly handle: (exchange: Exchange) => StreamListener;
 }
@@ -37,20 +37,20 @@ class Http1Exchange implements Exchange {
   readonly headers: RequestHeaders;
   idleMsMax: number;
   readonly #response: ServerResponse;
-  readonly #setup: Http1Setup;
+  readonly #options: Http1Options;
   #listener: StreamListener | null = null;
   #idleMs = 0;
   #isChunked = false;
   /** Bytes that remain to be written in the current chunk. */
   #chunkBytes = 0;
 
-  constructor(response: ServerResponse, setup: Http1Setup) {
-    this.headers = toHeaders(response.req, setup.headerNames);
+  constructor(response: ServerResponse, options: Http1Options) {
+    this.headers = toHeaders(response.req, options.headerNames);
     // Drop the original headers, because only the copied ones count against the memory budget.
     Object.assign(response.req, { headers: {}, rawHeaders: [] });
-    this.idleMsMax = setup.stalledMs;
+    this.idleMsMax = options.stalledMs;
     this.#response = response;
-    this.#setup = setup;
+    this.#options = options;
   }
 
   get isFull(): boolean {
@@ -63,7 +63,7 @@ class Http1Exchange implements Exchange {
 
   start(): void {
     const request = this.#response.req;
-    const listener = this.#setup.handle(this);
+    const listener = this.#options.handle(this);
     this.#listener = listener;
     this.#response.once("close", () => listener.closed());
     request.once("end", () => listener.ended());
@@ -117,7 +117,7 @@ class Http1Exchange implements Exchange {
 
   end(): void {
     if (!this.#isOpen) return;
-    [this.#idleMs, this.idleMsMax] = [0, this.#setup.stalledMs];
+    [this.#idleMs, this.idleMsMax] = [0, this.#options.stalledMs];
     this.#response.end(this.#isChunked ? "0\r\n\r\n" : "");
     // Keep reading, as many clients read the response only after sending the whole request.
     this.requestMore();
@@ -147,17 +147,17 @@ class Http1Exchange implements Exchange {
 export class Http1Connection {
   isAuthenticated = false;
   readonly #socket: Socket;
-  readonly #setup: Http1Setup;
+  readonly #options: Http1Options;
   /** The connection's requests in order. The first one is being served. */
   readonly #exchanges: Http1Exchange[] = [];
   #isDraining = false;
   #idleMs = 0;
   #idleMsMax: number;
 
-  constructor(socket: Socket, setup: Http1Setup) {
+  constructor(socket: Socket, options: Http1Options) {
     this.#socket = socket;
-    this.#setup = setup;
-    this.#idleMsMax = setup.prefaceMs;
+    this.#options = options;
+    this.#idleMsMax = options.prefaceMs;
   }
 
   get isBusy(): boolean {
@@ -183,12 +183,12 @@ export class Http1Connection {
 
   enqueue(response: ServerResponse): void {
     if (hasTooManyHeaders(response.req)) {
-      this.#setup.onRejected("HEADERS_TOO_LARGE");
+      this.#options.onRejected("HEADERS_TOO_LARGE");
       if (!this.isBusy) response.writeHead(431, { connection: "close" }).end();
       abortHttp1(this.#socket);
       return;
     }
-    const exchange = new Http1Exchange(response, this.#setup);
+    const exchange = new Http1Exchange(response, this.#options);
     const pipelined = [...this.#exchanges, exchange].slice(1);
     const text = pipelined.flatMap(({ headers }) => [...headers.values()]).join("");
     if (pipelined.length > PIPELINED_MAX || text.length > PIPELINED_CHARS_MAX) {
@@ -203,7 +203,7 @@ export class Http1Connection {
   }
 
   #startNext(): void {
-    [this.#idleMs, this.#idleMsMax] = [0, this.#setup.keepAliveMs];
+    [this.#idleMs, this.#idleMsMax] = [0, this.#options.keepAliveMs];
     if (this.#isDraining) this.#exchanges[0]?.makeLast();
     if (this.#socket.writable) this.#exchanges[0]?.start();
   }
@@ -223,7 +223,7 @@ export class Http1Server {
     limitParsers(this.#server, "connection");
   }
 
-  serve(socket: Socket, setup: Http1Setup): Http1Connection {
+  serve(socket: Socket, setup: Http1Options): Http1Connection {
     const connection = new Http1Connection(socket, setup);
     this.#connections.set(socket, connection);
     this.#server.emit("connection", socket);

@@ -20,7 +20,7 @@ const STEP_BYTES = 8 * 1024;
 /** JSON size per protobuf byte. Base64 adds a third, and the rest is for field names. */
 const JSON_BYTES_PER_BYTE = 1.5;
 
-export interface JsonCallSetup extends Intake {
+export interface JsonCallOptions extends Intake {
   /** The method to call, or undefined if the request is rejected or is a health probe. */
   readonly method: Method | undefined;
   /** Maximum number of objects, arrays, fields and items in a request. */
@@ -40,7 +40,7 @@ interface Outgoing {
 
 export class JsonCall extends CallStream {
   readonly #exchange: Exchange;
-  readonly #setup: JsonCallSetup;
+  readonly #options: JsonCallOptions;
   readonly #reader: JsonReader;
   readonly #isStream: boolean;
   #hasRead = false;
@@ -51,18 +51,18 @@ export class JsonCall extends CallStream {
   /** The last conversion that is queued or running. It never rejects. */
   #converting: Promise<void> = Promise.resolve();
 
-  constructor(exchange: Exchange, setup: JsonCallSetup) {
-    const { messageBytesMax, partsMax, method } = setup;
+  constructor(exchange: Exchange, options: JsonCallOptions) {
+    const { messageBytesMax, partsMax, method } = options;
     const reader = new JsonReader(Math.ceil(messageBytesMax * JSON_BYTES_PER_BYTE), partsMax);
-    super(exchange, reader, setup);
+    super(exchange, reader, options);
     this.#exchange = exchange;
-    this.#setup = setup;
+    this.#options = options;
     this.#reader = reader;
     this.#isStream = method !== undefined && method.streams !== "nothing";
   }
 
   override async read(): Promise<Uint8Array | null> {
-    const { queue, messageBytesMax } = this.#setup;
+    const { queue, messageBytesMax } = this.#options;
     const { codecs, streams } = this.#method;
     const json = await super.read();
     const isRequired = !this.#hasRead && streams !== "both";
@@ -130,8 +130,8 @@ export class JsonCall extends CallStream {
   }
 
   get #method(): Method {
-    if (this.#setup.method === undefined) throw new Error("this request has no messages");
-    return this.#setup.method;
+    if (this.#options.method === undefined) throw new Error("this request has no messages");
+    return this.#options.method;
   }
 
   get #envelope(): readonly [before: string, after: string] {
@@ -162,7 +162,7 @@ export class JsonCall extends CallStream {
     convert: (step: Uint8Array) => Promise<void> | undefined,
   ): Promise<void> {
     for (let at = 0; (at === 0 || at < part.length) && !this.destroyed; at += STEP_BYTES) {
-      await this.#setup.queue.run(() => convert(part.subarray(at, at + STEP_BYTES)));
+      await this.#options.queue.run(() => convert(part.subarray(at, at + STEP_BYTES)));
     }
   }
 

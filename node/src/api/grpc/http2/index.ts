@@ -1,5 +1,5 @@
 /** Exports of the HTTP/2 server. */
-export { Connection, type ConnectionSetup } from "./connection.ts";
+export { Connection, type ConnectionOptions } from "./connection.ts";
 export { FrameQueue } from "./frame-queue.ts";
 export { encodeHeaders } from "./hpack.ts";
 export type { RequestHeaders } from "./request-headers.ts";

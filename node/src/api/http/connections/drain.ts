@@ -57,22 +57,22 @@ const leavingPhases: ReadonlySet<NodePhase> = new Set<NodePhase>([
   "corrupt",
 ]);
 
-export interface ConnectionDrainPorts {
+export interface ConnectionDrainOptions {
   readonly phase: () => NodePhase;
   /** Connections without a request in flight. */
   readonly unused: () => readonly Socket[];
 }
 
 export class ConnectionDrain {
-  readonly #ports: ConnectionDrainPorts;
+  readonly #options: ConnectionDrainOptions;
   /** Bytes that each unused connection had received at the last check. */
   #received: ReadonlyMap<Socket, number> = new Map();
   #isActive = false;
   #isEnding = false;
   #timer: NodeJS.Timeout | null = null;
 
-  constructor(ports: ConnectionDrainPorts) {
-    this.#ports = ports;
+  constructor(options: ConnectionDrainOptions) {
+    this.#options = options;
   }
 
   /** Whether clients should connect to another node. */
@@ -97,13 +97,13 @@ export class ConnectionDrain {
   }
 
   #check(): void {
-    this.#isActive = this.#isEnding || leavingPhases.has(this.#ports.phase());
+    this.#isActive = this.#isEnding || leavingPhases.has(this.#options.phase());
     // Read pending input before closing idle connections: after a pause, timers fire first.
     setImmediate(() => this.#closeUnused());
   }
 
   #closeUnused(): void {
-    const unused = this.#isActive ? this.#ports.unused() : [];
+    const unused = this.#isActive ? this.#options.unused() : [];
     for (const socket of unused) {
       if (this.#received.get(socket) === socket.bytesRead) socket.destroySoon();
     }

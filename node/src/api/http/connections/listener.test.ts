@@ -118,7 +118,7 @@ test(
     const certificate = await issue(ca);
     await using api = await makeApiWith([], { current: () => certificate, start: () => undefined });
     const upload = "x".repeat(300_000);
-    const server = createListener(api.server.setup, (request, response) => {
+    const server = createListener(api.server.options, (request, response) => {
       // The response exceeds the kernel's buffers, so it can't drain until the client reads.
       if (request.method === "GET") response.end(Buffer.alloc(32 * 1_048_576));
       else request.resume().once("end", () => response.end("uploaded"));

@@ -21,7 +21,7 @@ const HELD_BYTES_MAX = 131_072;
 /** Memory that each buffered piece takes in addition to its bytes. */
 const PIECE_BYTES = 256;
 
-export interface PlainPorts {
+export interface PlainOptions {
   /** Whether every client needs a certificate. */
   readonly needsCertificate: boolean;
   readonly headBytesMax: number;
@@ -32,7 +32,7 @@ export interface PlainPorts {
 export class PlainConnections {
   readonly server: Server;
   readonly headBytesMax: number;
-  readonly serve: PlainPorts["serve"];
+  readonly serve: PlainOptions["serve"];
   /** Header lines of a response that keeps the connection open. */
   readonly keepAliveHeaders: string;
   /** How long an idle connection is kept open. */
@@ -42,7 +42,7 @@ export class PlainConnections {
   #heldMs = 0;
 
   /** Replaces node:http's connection listener. Listeners that are added later aren't affected. */
-  constructor(server: Server, { needsCertificate, headBytesMax, serve }: PlainPorts) {
+  constructor(server: Server, { needsCertificate, headBytesMax, serve }: PlainOptions) {
     this.server = server;
     this.headBytesMax = Math.min(headBytesMax, PLAIN_HEAD_BYTES_MAX);
     this.serve = serve;

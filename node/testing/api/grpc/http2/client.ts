@@ -1,7 +1,7 @@
 /** An HTTP/2 test client that sends arbitrary bytes to a server connection, without a socket. */
 
 import { setImmediate as turn } from "node:timers/promises";
-import { Connection, type ConnectionSetup } from "../../../../src/api/grpc/http2/connection.ts";
+import { Connection, type ConnectionOptions } from "../../../../src/api/grpc/http2/connection.ts";
 import { FrameQueue } from "../../../../src/api/grpc/http2/frame-queue.ts";
 import {
   encodeFrame,
@@ -56,7 +56,7 @@ export class RawClient {
   state: "open" | "ended" | "destroyed" = "open";
   readonly #reader = new FrameReader();
 
-  constructor(setup: Partial<ConnectionSetup> = {}) {
+  constructor(setup: Partial<ConnectionOptions> = {}) {
     const wire = {
       write: (bytes: Buffer) => this.#take(bytes, "open"),
       end: (bytes: Buffer) => this.#take(bytes, "ended"),
@@ -83,7 +83,7 @@ export class RawClient {
     });
   }
 
-  static async connect(setup: Partial<ConnectionSetup> = {}): Promise<RawClient> {
+  static async connect(setup: Partial<ConnectionOptions> = {}): Promise<RawClient> {
     const client = new RawClient(setup);
     await client.send(preface, framesOf(frameTypes.settings)(0));
     client.received.length = 0;
