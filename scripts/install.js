@@ -51,7 +51,7 @@ function showProgress() {
 }
 
 async function installPackages(scope) {
-  // Remove the stamps first, because an interrupted npm leaves an incomplete installation.
+  // Delete the "installed" marker files first, in case npm is interrupted partway through.
   for (const stale of ["all", "run"]) rmSync(stampOf(stale), { force: true });
   const flags = ["--loglevel=error", "--no-progress", ...(scope === "run" ? flagsToRun() : [])];
   await run("npm", ["ci", ...flags]).finally(showProgress());

@@ -144,7 +144,7 @@ function alone(version: string): Plugin {
   };
 }
 
-/** Reports whether this Node can be embedded. Node 24 and conda-forge's shared build can't. */
+/** Whether the running Node.js can go into a single executable. Node 24 and shared builds can't. */
 function canEmbedRunningNode(): boolean {
   const build: Readonly<Record<string, unknown>> = process.config.variables;
   return build["node_use_lief"] === true && build["node_shared"] === false;
@@ -193,7 +193,7 @@ export async function makeExecutable(
     const output = join(target, `kv-${platform}`);
     const settings = {
       ...{
-        // The executable contains this path, so it must not name the temporary directory.
+        // Use a relative script path, so that the executable doesn't embed a temporary directory.
         main: "kv.js",
         output,
         mainFormat: "module",

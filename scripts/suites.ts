@@ -236,7 +236,7 @@ const SHARING_SUITES: ReadonlySet<string> = new Set([
   "tidy",
 ]);
 
-/** Files that get a process of their own: they modify it, run other tests, or take minutes. */
+/** Test files that run in their own process, as they alter it, run other tests or are slow. */
 const ISOLATED_FILES = /^(scripts|console\/src)\/[^/]+$|\.long\.test\.ts$/;
 
 /**

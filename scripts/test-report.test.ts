@@ -16,7 +16,7 @@ async function runFiles(contents: readonly string[]): Promise<{ totals: Report; 
   let text = "";
   const out = { write: (chunk: string) => (text += chunk) };
   try {
-    // Unset this variable, because node:test refuses to run files from inside another test.
+    // Unset this variable, because node:test won't run files from inside another test.
     delete process.env["NODE_TEST_CONTEXT"];
     const only = files.length === 1 ? files[0] : undefined;
     const totals = await report(run({ files }), { root: directory, out, only });

@@ -83,7 +83,7 @@ export function repeatFailures(failures: readonly string[]): string {
 export interface ReportOptions {
   readonly root: string;
   readonly out: Sink;
-  /** The test files that share the process, which a wrapper file without tests imports. */
+  /** The test files that run together in one process, imported by a single wrapper file. */
   readonly imported?: readonly string[];
   /** The run's only test file. Tests that other modules declare count as its own. */
   readonly only?: string | undefined;

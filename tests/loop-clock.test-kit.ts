@@ -34,7 +34,7 @@ class LoopClock {
     this.#realTurnStartMs = realNow();
   }
 
-  /** Returns a real timer, so `clearTimeout` and `unref` work as usual. */
+  /** Schedules a callback on the test clock, using a real timer so that `clearTimeout` works. */
   schedule(run: () => void, delayMs: number, repeats: boolean): NodeJS.Timeout {
     const ms = delayMs >= 1 && delayMs <= DELAY_MS_MAX ? delayMs : 1;
     let dueMs = this.now() + ms;

@@ -9,7 +9,7 @@ const root = join(import.meta.dirname, "..");
 /** Whether the test runner has bundled the programs, which cuts their start time to a third. */
 const isBundled = process.env["KVCLUSTER_TEST_BUNDLES"] !== undefined;
 
-/** Returns the file to run for a program. @param source such as `node/src/bin/main.ts` */
+/** Returns a program's bundle if the test runner built one, and otherwise its source file. */
 export function programOf(source: string): string {
   const bundled = source.replace(/^(\w+)\/src\/(?:.*\/)?(\w[\w-]*)\.ts$/, "$1/dist/$2.js");
   return join(root, isBundled ? bundled : source);

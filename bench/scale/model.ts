@@ -7,7 +7,7 @@ export interface Model {
   readonly nodes: number;
   /** The round-trip time between any two nodes in µs, without the time to transmit a message. */
   readonly roundTripUs: number;
-  /** The replicas' options, except for `origin`, which each node picks at random. */
+  /** Every simulated replica's options, without the `origin` ID that each picks at random. */
   readonly options: Omit<ReplicaOptions, "origin">;
   /** The nodes' storage options. The default is `STORAGE`. */
   readonly storage?: StorageOptions;

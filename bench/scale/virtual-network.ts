@@ -145,7 +145,7 @@ export class VirtualNetwork {
   }
 }
 
-/** Copies forwarded proposals, because the sender may still modify their bytes. */
+/** Clones a message's forwarded proposals, because the sender may still modify their bytes. */
 function copied(message: PeerMessage): PeerMessage {
   return message.type === "forward"
     ? {

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
-// Starts `kv` on whichever Node.js the shell found. It runs the bundle, which an installed package
-// has, and a clone too after `make build` or `make run`. If a clone's TypeScript sources are newer,
-// they run instead, and an old Node.js hands over to the version that make has chosen.
+// Starts `kv` on whichever Node.js the shell found. It runs the prebuilt bundle, unless this is a
+// Git clone whose TypeScript sources are newer. Those run directly. If this Node.js is too old to
+// run them, it starts the Node.js version that make has chosen.
 import * as nodeModule from "node:module";
 
 // Uses `require`, because importing a built-in module loads all its exports, which is slow.

@@ -50,7 +50,7 @@ const GROUP_OR_OTHERS_CAN_WRITE = 0o022;
 
 export function contextPath(env: Environment): string | null {
   if (env["KV_CONFIG"] !== undefined) return env["KV_CONFIG"];
-  // A relative path counts as unset, because it would point into the working directory.
+  // Ignore a relative XDG_CONFIG_HOME or HOME, which would point into the working directory.
   const directory = [env["XDG_CONFIG_HOME"], join(env["HOME"] ?? "", ".config")].find(
     (path) => path !== undefined && isAbsolute(path),
   );

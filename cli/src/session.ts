@@ -104,7 +104,7 @@ export class Session {
     });
   }
 
-  /** Asks for confirmation, but only on a terminal. @throws Error unless the answer is yes */
+  /** Asks for confirmation, but only on a terminal. @throws Error unless the user says yes */
   async confirm(question: string): Promise<void> {
     if (!this.#canAsk) return;
     const ask = this.streams.shell?.ask ?? ((text: string) => this.#ask(text));

@@ -73,7 +73,7 @@ export function dataDir(env: Environment): string {
 const CONNECTION =
   /^KV_(CONTEXT|ENDPOINTS|TOKEN|PASSWORD|USER|(TOKEN|PASSWORD|SECRET|CA|CERT|KEY)_FILE)$/;
 
-/** With `--context`, ignores the environment variables that were set for another cluster. */
+/** Returns the environment, without its connection variables if `--context` is given. */
 function environmentFor(flags: GlobalFlags, env: Environment): Environment {
   return flags.context === undefined
     ? env
@@ -194,11 +194,11 @@ export function clientOptions(flags: GlobalFlags, shell: Environment): KVStoreCl
   const context = contextOf(flags, shell);
   const env = environmentFor(flags, shell);
   const endpoints = flags.endpoints ?? env["KV_ENDPOINTS"] ?? context?.endpoints;
-  // The local cluster has a ca.pem file only while it uses TLS.
+  // Use TLS for the local cluster if it has a ca.pem file, which exists only with TLS on.
   const caFile = join(dataDir(env), "ca.pem");
   const isLocalWithTls = endpoints === undefined && existsSync(caFile);
   return {
-    // The default has no scheme, because the TLS settings decide it.
+    // Omit the default endpoint's scheme, so that the TLS settings choose http or https.
     endpoints: endpoints ?? new URL(DEFAULT_ENDPOINTS).host,
     auth: resolveAuth(flags, env, context),
     limits: {

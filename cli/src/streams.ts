@@ -10,7 +10,7 @@ export interface CliStreams {
   readonly stdout: Terminal;
   readonly stderr: Terminal;
   readonly env: Readonly<NodeJS.ProcessEnv>;
-  /** Set only for commands that `kv shell` runs. */
+  /** The interrupt signal and prompt of `kv shell`. Absent if a command runs outside of it. */
   readonly shell?: ShellStreams;
 }
 

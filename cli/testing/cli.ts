@@ -35,7 +35,7 @@ export interface Given {
   readonly columns?: number;
   readonly env?: NodeJS.ProcessEnv;
   readonly stdin?: string | Buffer;
-  /** Called when the command writes something, before it ends. */
+  /** Called with each piece of output while the command is still running. */
   readonly onOutput?: (text: string) => void;
   /** The program to run. Defaults to `kv`. */
   readonly run?: typeof runCli;

@@ -92,7 +92,7 @@ export function checkFields(
   }
 }
 
-/** Checks of the common options. They may be `undefined`, because omitting them is harmless. */
+/** Validators for `signal` and `timeoutMs`, the only options that may be `undefined`. */
 const callChecks: Checks<object> & Record<keyof CallOptions, Check> = {
   signal: ruleOf("an AbortSignal", (value) => value === undefined || value instanceof AbortSignal),
   timeoutMs: ruleOf(
@@ -101,7 +101,7 @@ const callChecks: Checks<object> & Record<keyof CallOptions, Check> = {
   ),
 };
 
-/** Validates all options of a method. @returns the options that all calls have in common */
+/** Validates a client method's options, and returns just `signal` and `timeoutMs`. */
 export function callOptionsOf<T extends CallOptions>(options: T, checks: Checks<T>): CallOptions {
   checkFields("the options", options, { ...checks, ...callChecks });
   const { signal, timeoutMs } = options;

@@ -1,5 +1,5 @@
 /**
- * Interprets one attempt for the retry policy, the endpoint's stats and the caller's error. Pure. A
+ * Classifies the result of one attempt to send a request, to decide on retries and errors. Pure. A
  * write counts as having no effect only if a response says so, or if no byte was sent.
  */
 import { concernsNode, errorInfo, isErrorCode, type Problem } from "@kvcluster/protocol";
@@ -15,14 +15,14 @@ export interface AttemptView {
   readonly outcome: ExchangeOutcome;
 }
 
-/** The reasons on the client's side for which an attempt may have ended. */
+/** Whether the caller's abort, closing the client, or the deadline ended a request attempt. */
 export interface Endings {
   readonly isCaller: boolean;
   readonly isClosed: boolean;
   readonly isDeadline: boolean;
 }
 
-/** Returns null for a success. `accept` lists the statuses beyond 2xx that aren't errors. */
+/** Classifies how an attempt failed. Null for a 2xx status or a status listed in `accept`. */
 export function classify(view: AttemptView, accept: readonly number[]): AttemptFailure | null {
   if (view.outcome.type === "failed") {
     if (view.outcome.error instanceof ResponseTooLargeError && view.call.kind === "read") {
@@ -33,7 +33,7 @@ export function classify(view: AttemptView, accept: readonly number[]): AttemptF
   const { response } = view.outcome;
   const problem = decodeProblem(response);
   if (response.status < 300) return null;
-  // A 404 without a problem document comes from another server, so it doesn't mean "no such key".
+  // Never read a 404 as "no such key" unless it has KVCluster's JSON error body.
   const isOurs = response.status !== 404 || problem !== null;
   if (isOurs && accept.includes(response.status)) return null;
   return problem === null ? classifyForeign(response) : classifyProblem(problem, response);
@@ -53,7 +53,7 @@ function isWithoutEffect(problem: Problem): boolean {
   return problem.code === "VALUE_UNREADABLE";
 }
 
-/** Classifies a proxy's response, which has no problem document. A 5xx leaves the outcome open. */
+/** Classifies a response without a KVCluster error body. After a 5xx, the outcome is unknown. */
 function classifyForeign(response: HttpResponse): AttemptFailure {
   return { type: response.status >= 500 ? "broken" : "final" };
 }

@@ -23,7 +23,7 @@ test("a write that was rejected without effect is retried, preferably on another
   assert.ok(a.received.length < 10, "a node that rejects is left alone for a while");
 });
 
-test("a single node that rejects a request is retried until it succeeds", async () => {
+test("a client with one endpoint retries a write after NO_LEADER errors until it succeeds", async () => {
   const node = await startBackend("a");
   let rejections = 3;
   node.behaviour = (request, response, body) => {

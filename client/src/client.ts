@@ -111,7 +111,7 @@ const WATCHES_PER_ENDPOINT_MAX = 10_000;
  * nothing, unless the error is an `UnknownOutcomeError`.
  */
 export class KVStoreClient implements AsyncDisposable {
-  /** Bootstrap, membership, leadership and access rules. */
+  /** The admin API: bootstraps the cluster, and manages members, leadership and access rules. */
   readonly admin: ClusterAdmin;
   /** Leases by ID, without automatic renewal. */
   readonly leases: Leases;
@@ -618,7 +618,7 @@ export class KVStoreClient implements AsyncDisposable {
   }
 
   #post(path: string, body: Uint8Array, options: CallOptions): Promise<HttpResponse> {
-    // Compaction is safe to repeat, and the node rejects an idempotency key for it.
+    // Send every POST with an idempotency key, except a compaction, which the node would reject.
     const kind = path === "/v1/compact" ? "write" : "idempotentWrite";
     const call = { kind, method: "POST", path, headers: jsonHeaders, body } as const;
     return this.#requester.send(call, options);

@@ -73,7 +73,7 @@ function memberPath(member: MemberRef): string {
 export interface AccessQuestion {
   /** Selects only the rules that allow this verb. `read` and `write` need a `key`. */
   readonly verb?: Verb;
-  /** The key to which the verb applies. */
+  /** The key to check: only rules that allow reading or writing it are selected. */
   readonly key?: Bytes;
   /** Selects only the rules that match a token with these claims, such as `{ iss, sub }`. */
   readonly as?: Claims;

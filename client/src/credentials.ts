@@ -48,7 +48,7 @@ const FILE_CHECK_INTERVAL_MS = 1_000;
 const MINTED_TOKEN_TTL_SECONDS = 600;
 /** A minted token is replaced this long before it expires, well beyond any clock skew. */
 const MINTED_TOKEN_RENEW_MS = 120_000;
-/** A token that is rejected this soon after its first use isn't refetched for a retry. */
+/** If a node rejects an auth token younger than this, no new one is fetched for a retry. */
 const NEW_TOKEN_MS = 60_000;
 const SECRET_BYTES_MIN = 32;
 

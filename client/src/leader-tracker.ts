@@ -69,7 +69,7 @@ export class LeaderTracker {
   async #probe(url: string): Promise<ProbedEndpoint> {
     const responded = this.#responded(url);
     const outcome = await probeReadiness(this.#dispatcher, url, this.#settings.probeTimeoutMs);
-    // If the probe fails while the node answers other requests, the node is busy and not down.
+    // A node that fails the probe but responds to other requests counts as busy, not down.
     const isBusy = outcome.type === "unreachable" && this.#responded(url) !== responded;
     if (outcome.type !== "ready" && !isBusy) {
       const isSilent = outcome.type === "unreachable";

@@ -71,7 +71,7 @@ test("a lease survives even if the response to its grant took most of its TTL", 
   client.abort();
 });
 
-test("the owner learns at once that the lease has ended", async () => {
+test("a client marks its lease as lost as soon as a renewal fails with LEASE_NOT_FOUND", async () => {
   const { node, client, lease } = await open();
   node.behaviour = reject("LEASE_NOT_FOUND", { status: 404, retryable: false });
   assert.match(await lost(lease), /LEASE_NOT_FOUND/);

@@ -191,7 +191,7 @@ export class Lease implements AsyncDisposable {
     }
   }
 
-  /** Time until the next renewal. A slow grant or renewal has already used some of it. */
+  /** Returns the time until the lease's next renewal, counted from when the last was sent. */
   #dueInMs(): number {
     const dueInMs = this.ttlMs / RENEWALS_PER_TTL - (this.ttlMs - this.remainingMs());
     return Math.min(Math.max(RETRY_MS, dueInMs), TIMER_MS_MAX);
@@ -248,7 +248,7 @@ export async function revokeLease(
   return await requester.send(call, options);
 }
 
-/** Returns a random lease ID. Knowing it, the client can retry or revoke an unanswered grant. */
+/** Returns a random lease ID, so the client can retry or revoke a grant that got no response. */
 function newLeaseId(): string {
   const [id = 0n] = crypto.getRandomValues(new BigUint64Array(1));
   // Keeps the ID positive for etcd's clients, whose IDs are signed.
@@ -279,9 +279,9 @@ export async function grantLease(
     return { ...decodeLeaseSummary(response), endsAtMs };
   } catch (error) {
     const code = error instanceof KVClientError ? error.code : "";
-    // An earlier attempt, whose response was lost, has created the lease.
+    // Treat LEASE_EXISTS as success: an earlier attempt created the lease but got no response.
     if (code === "LEASE_EXISTS") return { id, ttlMs, endsAtMs };
-    // Revokes the lease in case it was created. If that fails too, it expires.
+    // If the grant was aborted, try to revoke the lease in case it was created anyway.
     if (code === "ABORTED") {
       await revokeLease(requester, id, { timeoutMs: ABANDON_TIMEOUT_MS }).catch(() => undefined);
     }

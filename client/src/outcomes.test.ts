@@ -83,7 +83,7 @@ test("after a write's response is lost, a rejected retry means an unknown outcom
     reject("NO_LEADER"),
     reject("FORBIDDEN", { status: 403, retryable: false }),
     reject("REVISION_COMPACTED", { status: 410, retryable: false }),
-    // This error leaves the outcome unknown, because it means that a proxy altered an attempt.
+    // This error means that a proxy altered a retry, so the original write may have succeeded.
     reject("IDEMPOTENCY_KEY_REUSED", { status: 422, retryable: false }),
   ]) {
     assert.ok((await after(rejection)) instanceof UnknownOutcomeError);

@@ -37,7 +37,7 @@ export interface Call {
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | null;
-  /** Whether a read should go to the leader, which knows the most. Writes always prefer it. */
+  /** Whether to send this read to the leader, whose view is the most complete, if it's known. */
   readonly prefersLeader?: boolean;
   /** Whether the call reads one key, which costs a node little however long it takes. */
   readonly isPointRead?: boolean;
@@ -210,7 +210,7 @@ export class Requester {
     return { type: "again", afterMs: this.#pauseBefore(state, failure) };
   }
 
-  /** Gets the call's auth token. @throws CREDENTIALS, or an earlier attempt's unknown outcome */
+  /** Gets the auth token. @throws CREDENTIALS, or UnknownOutcomeError if a write may have run */
   async #tokenFor(state: CallState): Promise<string | null> {
     const { call, signal, isUncertain, lastError } = state;
     if (call.isLogin === true) return null;
@@ -288,7 +288,7 @@ export class Requester {
     return true;
   }
 
-  /** Returns the pause before a retry. There is none if another endpoint is still untried. */
+  /** Returns the pause before a retry, or 0 if there is an endpoint that wasn't tried yet. */
   #pauseBefore(state: CallState, failure: { readonly type: string }): number {
     const { picker, limits } = this.#parts;
     const retryAfterMs =
@@ -330,13 +330,13 @@ function kindOf({ call, idempotencyKey }: CallState): RequestKind {
 /** Error codes that a retry can get even though an earlier attempt took effect. */
 const copyCodes: ReadonlySet<string> = new Set<ErrorCode>([
   "REVISION_COMPACTED",
-  // Our idempotency keys are random, so this means that a proxy altered one attempt of a write.
+  // Idempotency keys are random, so this error means that a proxy altered a retry of a write.
   "IDEMPOTENCY_KEY_REUSED",
 ]);
 
 /**
- * Whether a rejection proves that no attempt of this write took effect. That holds for errors
- * caused by the stored data, which the cluster remembers under the write's idempotency key.
+ * Whether an error proves that no attempt of a write took effect. Errors such as a failed condition
+ * do, because the cluster returns a write's original result to each of its retries.
  */
 function isSettled({ outcome }: AttemptView): boolean {
   if (outcome.type !== "response") return false;

@@ -61,7 +61,7 @@ export interface SetOptions extends CallOptions {
 /** The result of `compareAndSet`. */
 export type CompareAndSetResult =
   | { readonly type: "set"; readonly revision: number; readonly created: boolean }
-  /** Nothing was changed; `revision` is the key's modRevision now, 0 when it does not exist. */
+  /** The comparison failed. `revision` is the key's current modRevision, or 0 if it's absent. */
   | { readonly type: "conflict"; readonly revision: number };
 
 export const setChecks: Checks<SetOptions> = {

@@ -44,7 +44,7 @@ test("a read is retried on another node if the first stalls in the middle of a v
   assert.equal((await open([a, b], limits).get("k"))?.text(), "half and half");
 });
 
-test("a deadline beyond the longest timer doesn't expire at once", async () => {
+test("a call doesn't time out immediately if its timeout exceeds the longest delay that Node's timers support", async () => {
   const node = await startBackend("a");
   node.behaviour = (_request, response) => {
     setTimeout(() => response.end('{"revision":7,"created":false}'), 50);

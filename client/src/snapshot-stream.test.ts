@@ -58,7 +58,7 @@ test("a backup skips endpoints that are down, blank, silent or without a leader"
   for (let run = 0; run < 3; run += 1) assert.equal(await sourceOf(nodes, "linearizable"), "good");
 });
 
-test("a backup isn't repeated when the token is rejected", async () => {
+test("a backup download isn't retried on another node after a FORBIDDEN error", async () => {
   const forbidden = reject("FORBIDDEN", { status: 403, retryable: false });
   const nodes = [await nodeThat("a", forbidden), await nodeThat("b", forbidden)];
   assert.equal((await failure(open(nodes).snapshot())).code, "FORBIDDEN");
@@ -77,7 +77,7 @@ test("a backup with stale consistency is downloaded from the healthy member with
   assert.equal(await sourceOf(nodes, "stale"), "best");
 });
 
-test("if the most up-to-date member refuses a stale backup, the client doesn't try a member with fewer writes", async () => {
+test("if the most up-to-date member rejects a stale-consistency backup request, the client tries no member that is behind", async () => {
   const nodes = [
     await member("behind", [3, 40, 40]),
     await member("restarted", [3, 50, 10], reject("STALENESS_EXCEEDED")),

@@ -106,7 +106,7 @@ export async function openSnapshot(
 
 function isWorthAnotherEndpoint(error: unknown): boolean {
   if (!(error instanceof KVClientError)) return false;
-  // Don't fall back to another member: its backup would lack writes that this member has.
+  // If the most up-to-date member is too stale for a backup, don't try one further behind.
   if (error.code === "STALENESS_EXCEEDED") return false;
   return error.retryable || concernsNode(error.code) || (error.status ?? 0) >= 500;
 }

@@ -73,7 +73,7 @@ export type TransactionOperationResult =
   | { readonly type: "get"; readonly entries: readonly Entry[]; readonly more: boolean }
   | ({ readonly type: "txn" } & TransactionBranchResult);
 
-/** Which branch ran, and its results. */
+/** The result of a transaction: whether its conditions held, and its operations' results. */
 export interface TransactionBranchResult {
   /** Whether all conditions held. */
   readonly succeeded: boolean;

@@ -153,7 +153,7 @@ export async function* watchChanges(
       Math.random,
     );
     position.failures += 1;
-    // The first failure needs no pause, because another endpoint can be tried.
+    // Reconnect immediately after the first failure, since another endpoint may work.
     if (position.failures > 1) await pause(pauseMs, signal);
   }
   if (parts.closing.aborted) throw new KVClientError("CLOSED", { message: "the client is closed" });
@@ -162,7 +162,7 @@ export async function* watchChanges(
 interface Position {
   /** The first revision that wasn't delivered yet; null until a node reports where it starts. */
   from: number | null;
-  /** The ID of the cluster that the revision belongs to, or null before the first response. */
+  /** The ID of the cluster being watched, or null before the first response. */
   clusterId: string | null;
   /** The number of consecutive connections that delivered nothing. */
   failures: number;
@@ -196,7 +196,7 @@ async function* follow(
   try {
     for await (const event of readServerEvents(body, parts.limits.responseBytesMax)) {
       const delivered = toRevision(event, url);
-      // Reset the failure count on progress. A stream's empty first event isn't progress.
+      // Reset the failure count, unless this is just the empty event that opens every stream.
       if (!isFirst || delivered.changes.length > 0) position.failures = 0;
       if (isFirst) parts.onStatus(null);
       isFirst = false;
@@ -230,7 +230,7 @@ async function connect(
       headers: token === null ? {} : { authorization: `Bearer ${token}` },
       headersTimeout: limits.timeoutMs,
       bodyTimeout: SILENCE_MS,
-      // Don't reuse the connection: behind a Service, only a new one can reach another node.
+      // Close the connection after the watch, so a retry through a Service can reach another node.
       reset: true,
       signal,
     });

@@ -15,7 +15,7 @@ export interface Route {
   readonly query: URLSearchParams;
 }
 
-/** Parses a route. @param url a path with its query */
+/** Splits a console URL into its page name, remaining path and query parameters. */
 export function readRoute(url: string): Route {
   const { pathname, searchParams } = new URL(url, "http://console");
   const [page = "", ...rest] = pathname.slice(HOME.length + 1).split("/");

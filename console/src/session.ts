@@ -10,7 +10,7 @@ import { messageOf } from "./api/error-message.ts";
 import { fetchJson, onTokenRejected, setToken } from "./api/request.ts";
 import { HOME, navigate } from "./route.ts";
 
-/** True when a verb is granted on any key at all; `admin` counts for the whole cluster only. */
+/** Whether the user has a permission on any key or, for `admin`, on the whole cluster. */
 function grantsVerb(grants: readonly Grant[], verb: Verb): boolean {
   return grants.some(
     ({ prefix, verbs }) => verbs.includes(verb) && (verb !== "admin" || prefix === ""),
@@ -119,7 +119,7 @@ export async function begin(): Promise<void> {
   }
   const code = new URLSearchParams(location.hash.slice(1)).get("code");
   if (code !== null) {
-    // The code works once and must not stay in the browser's history.
+    // Remove the one-time sign-in code from the URL, so it isn't kept in the browser's history.
     history.replaceState(null, "", `${location.pathname}${location.search}`);
     await exchangeCode(code);
     return;

@@ -31,7 +31,7 @@ async function work(id: string): Promise<boolean> {
   if (claimed === null) return false;
   const job = await store.get(`jobs/waiting/${id}`);
   if (job === null) {
-    // Another worker finished the job just before this claim.
+    // Drop the claim: another worker finished the job just before this one claimed it.
     await store.delete(`jobs/claimed/${id}`);
     return false;
   }

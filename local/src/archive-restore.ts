@@ -1,6 +1,6 @@
 /**
- * Builds a new local cluster from a backup archive, all or nothing. A standby is a restore that
- * keeps applying new backups until `kv promote` writes the file with its promotion plan.
+ * Restores a new local cluster from a backup archive, all or nothing. For a standby cluster, it
+ * keeps applying new backups until the user runs `kv promote`.
  */
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -39,8 +39,8 @@ interface Source extends RecoveryParts {
 }
 
 /**
- * Sets up archiving. A new cluster is first restored from RESTORE, FOLLOW, or a non-empty ARCHIVE.
- * @returns whether it has restored one
+ * Sets up backups. A new cluster is first restored if RESTORE, FOLLOW or ARCHIVE has backups.
+ * @returns whether the cluster was restored
  */
 export async function prepareArchive(parts: RecoveryParts): Promise<boolean> {
   const { settings, directory, print } = parts;
@@ -128,7 +128,7 @@ function shardsOf({ shards }: RestorePlan): readonly number[] {
 /** Restores the data of a shard's first node from the archive. @returns the tool's output */
 function buildShard(source: Source, shard: number, flags: readonly string[]): Promise<string> {
   const { settings, directory, url } = source;
-  // List a first node for every possible shard, as a standby can't know how many there will be.
+  // Describe node 1 of every possible shard, as a standby can't know the final shard count.
   const members = Array.from({ length: SHARDS_MAX }, (_, at) => describeNode(settings, 1, at));
   const node = describeNode(settings, 1, shard);
   const target = shardDirectory(join(directory.path, UNFINISHED), shard);
@@ -142,7 +142,7 @@ function buildShard(source: Source, shard: number, flags: readonly string[]): Pr
   return runBackupTool(source, words, node);
 }
 
-/** Restores the shards that aren't built yet. @param built results of the finished shards */
+/** Restores the remaining shards from the archive. @param built output for the finished ones */
 async function finish(source: Source, plan: RestorePlan, built: readonly string[]): Promise<void> {
   const { directory } = source;
   const outputs: string[] = [];

@@ -16,7 +16,7 @@ const STATUS = { timeoutMs: 3_000 } as const;
 const POLL_MS = { running: 2_000, stopping: 100 } as const;
 
 interface WatchOptions extends Pick<RecoveryParts, "directory" | "print" | "signal"> {
-  /** The client, which the archive watch closes when it ends. */
+  /** The client that polls the backup status. It's closed when the monitoring ends. */
   readonly client: Pick<KVStoreClient, "close"> & {
     readonly admin: Pick<KVStoreClient["admin"], "backupStatus" | "flushBackup">;
   };
@@ -42,7 +42,7 @@ export class ArchiveWatch {
     this.#watching = poll(() => this.#report(), forever);
   }
 
-  /** Archives the last writes. Call it after the signal has fired, and before the nodes stop. */
+  /** Backs up the last writes. Call it after monitoring is aborted and before the nodes stop. */
   async finish(): Promise<void> {
     const { client, print } = this.#options;
     const flushed = this.#watching.then(() => this.#flush());
@@ -60,7 +60,7 @@ export class ArchiveWatch {
   async #report(): Promise<null> {
     const { client, directory, print } = this.#options;
     const status = await client.admin.backupStatus(STATUS).catch((error: unknown) => {
-      // Ignore a failed status request, as when a shard has no leader. The screen shows that.
+      // Ignore a failed backup status request. The live display already shows a missing leader.
       if (error instanceof KVClientError) return null;
       throw error;
     });

@@ -25,7 +25,7 @@ export function recoveryKeyOf({ settings, directory }: RecoveryParts): string {
   );
 }
 
-/** Tests only a new archive URL, so an outage of a known archive doesn't block the start. */
+/** Checks the backup settings. Contacts the archive only if its URL is new to this cluster. */
 export async function checkArchive(parts: RecoveryParts): Promise<void> {
   const { recoveryKeyFile } = parts.settings;
   if (recoveryKeyFile !== null && !existsSync(recoveryKeyFile)) {
@@ -40,7 +40,7 @@ export async function checkArchive(parts: RecoveryParts): Promise<void> {
   });
 }
 
-/** Records the archive and its recovery key, which is created if there is none. */
+/** Saves the archive's URL and the public key for its backups, creating a key if needed. */
 export async function recordArchive(parts: RecoveryParts): Promise<void> {
   const { settings, directory } = parts;
   const url = archiveUrlOf(parts);
@@ -84,7 +84,7 @@ export function storeNameOf({ env, directory }: RecoveryParts): StoreName {
       .slice(-63)
       .replace(/^[_.-]+/, "");
   const { path } = directory;
-  // Most data directories are called .data, so a hidden one is named after its parent.
+  // Name the backups after the data directory, or after its parent if it's hidden like .data.
   const name = basename(basename(path).startsWith(".") ? dirname(path) : path);
   return {
     name: env["KVCLUSTER_BACKUP_NAME"] ?? clean(name),

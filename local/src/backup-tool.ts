@@ -56,7 +56,7 @@ export async function runBackupTool(
   }
 }
 
-/** Prints only notices and stages that take a while, so a standby that keeps up is silent. */
+/** Returns a progress callback that prints only the backup tool's notices and slow stages. */
 function progressPrinter(print: (line: string) => void): (progress: BackupProgress) => void {
   let last = { stage: "", total: 0, atMs: 0 };
   return ({ stage, done, total }) => {

@@ -49,15 +49,15 @@ export interface ClusterRecord {
   readonly nodes: number;
   /** The number of shards that the user last requested. More shards may still have data. */
   readonly shards: number;
-  /** Base of the peer ports. Members store them, so it can't change in a multi-node cluster. */
+  /** The first peer port. It can't change in a multi-node cluster, as members store addresses. */
   readonly peerPortBase: number;
   /** The archive's URL and the public half of the recovery key. `kv backup` reads them too. */
   readonly archive: { readonly url: string; readonly recipient: string } | null;
   /** The backup history (timeline) that the cluster last reported, if any, for `kv backup`. */
   readonly timeline: string | null;
-  /** The backup that this cluster was restored from. Cleared once the user sets ARCHIVE. */
+  /** The backup this cluster was restored from, kept to warn until the user turns backups on. */
   readonly unarchivedSource: string | null;
-  /** The last value of RECOVERY_KEY, or null to use the key in `secrets/`. */
+  /** Path of the key file that decrypts backups (RECOVERY_KEY), or null for the default file. */
   readonly recoveryKeyFile: string | null;
   /** The archive that a standby follows until promoted. The timeline is empty unless given. */
   readonly standby: { readonly url: string; readonly timeline: string } | null;
@@ -84,7 +84,7 @@ function decodeClusterRecord(text: string): ClusterRecord | { readonly error: st
   try {
     document = Object(JSON.parse(text));
   } catch {
-    // The file is from an interrupted write, or belongs to another tool.
+    // Invalid JSON means that a write was interrupted, or that another tool owns the file.
     return { error: "it is not JSON" };
   }
   const { format, version, createdAt, clusterId, nodes, shards = 1, peerPortBase } = document;
@@ -133,7 +133,7 @@ function lockDirectory(directory: string): DirectoryLock {
     throw new LaunchError(`${path} cannot be opened: ${messageOf(cause)}`, { cause });
   }
   try {
-    // Nothing is ever written, so SQLite needs no journal file.
+    // Take SQLite's exclusive lock. Nothing is written, so no journal file is needed.
     database.exec("PRAGMA journal_mode = MEMORY; PRAGMA locking_mode = EXCLUSIVE; BEGIN EXCLUSIVE");
   } catch (cause) {
     database.close();
@@ -332,7 +332,7 @@ function listDirectory(path: string): string[] {
   }
 }
 
-/** Returns advice for a missing or damaged file. @param record null if it's unreadable */
+/** Returns advice on restoring a missing or damaged file of the cluster's data directory. */
 function adviceFor(settings: LaunchSettings, record: ClusterRecord | null): string {
   const advice = adviseWithoutData({ settings, record, secrets: secretFilesOf(settings.dataDir) });
   return `Put it back from a copy if you have one.\n${advice}`;

@@ -18,7 +18,7 @@ interface PollOptions {
   readonly signal: AbortSignal;
 }
 
-/** How the polling ended. */
+/** The result of polling for a value: it was found, time ran out, or the wait was aborted. */
 type PollOutcome<T> =
   | { readonly type: "found"; readonly value: T }
   | { readonly type: "timedOut" }
@@ -56,7 +56,7 @@ export const defaultFormationLimits: FormationLimits = {
   requestMs: 10_000,
 };
 
-/** The view of a node's process that is needed to form the cluster. */
+/** What the code that forms a cluster needs from a node's process: its state and a reset. */
 export interface FormationNode {
   readonly node: LocalNode;
   readonly isRunning: boolean;
@@ -85,7 +85,7 @@ export interface FormationOptions {
 
 interface ObservedNode {
   readonly process: FormationNode;
-  /** The node's phase, or null if the node doesn't respond. */
+  /** The node's lifecycle phase, such as "serving", or null if the node doesn't respond. */
   readonly phase: NodePhase | null;
   readonly isReady: boolean;
   readonly reasons: readonly string[];
@@ -387,10 +387,10 @@ function reasonsOf(seen: readonly ObservedNode[]): string {
     .join("; ");
 }
 
-/** Reports whether a retry may succeed after this error, or find that the change was made. */
+/** Whether a membership change should be retried after this error. */
 export function isTransient(error: unknown): boolean {
   if (!(error instanceof KVClientError)) return false;
   if (error.code === "CHANGE_REJECTED") return transientReasons.has(error.problem?.reason ?? "");
-  // An unknown outcome is transient too: the next observation shows whether the change was made.
+  // Retry an unknown outcome too: the next status check shows whether the change was made.
   return error.retryable || error.code === "OUTCOME_UNKNOWN";
 }

@@ -7,7 +7,7 @@ import { LaunchError } from "./launch-error.ts";
 interface BackupSettings {
   /** The URL of the archive for continuous backups, or "off". */
   readonly archive: string | null;
-  /** A backup file to begin a new cluster with. */
+  /** The backup file from which to restore a new cluster, or null. */
   readonly restoreFile: string | null;
   /** An archive to begin a new cluster with. */
   readonly restoreUrl: string | null;
@@ -28,13 +28,13 @@ export interface LaunchSettings extends BackupSettings {
   readonly metricsPortBase: number;
   readonly etcdPortBase: number;
   readonly balancerPort: number;
-  /** Whether to start a new cluster from the most advanced survivor of a lost quorum. */
+  /** Whether to recover from a lost quorum, using the node with the most up-to-date log. */
   readonly recovers: boolean;
   /** Whether a recovery ignores the archive and uses only the survivors' data. */
   readonly skipsArchive: boolean;
   /** Whether clients connect with TLS. */
   readonly isSecure: boolean;
-  /** Whether to run sample requests. If null, they run only at a first, non-terminal start. */
+  /** Whether to run demo requests. If null, they run only for a new store without a terminal. */
   readonly showsSamples: boolean | null;
 }
 

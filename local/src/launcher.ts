@@ -52,7 +52,7 @@ export class Launcher {
   #directory: ClusterDirectory | null = null;
   #isNew = false;
   #wanted: ReadonlySet<number> = new Set();
-  /** The wanted number of shards, and the number known from earlier runs, which may have data. */
+  /** How many shards the user wants, and how many may still have data from earlier runs. */
   #shards = { wanted: 1, known: 1 };
   /** Cluster IDs by shard number. The ID of shard 0 is in `cluster.json` instead. */
   readonly #clusterIds = new Map<number, string>();
@@ -157,7 +157,7 @@ export class Launcher {
     await this.#archiveWatch?.start();
   }
 
-  /** Computes how many shards exist and are wanted. @param restored the backup's shard count */
+  /** Counts existing and requested shards. @param restored the restored backup's shard count */
   #countShards(restored: number): void {
     const directory = this.#openDirectory;
     const stored = Math.max(restored, directory.record.shards);
@@ -189,7 +189,7 @@ export class Launcher {
     await this.#dropFormer();
   }
 
-  /** Starts the other shards and the balancer, which serves while data moves between shards. */
+  /** Starts the shards after shard 0 and the balancer, and rebalances data between shards. */
   async #startShards(directory: ClusterDirectory): Promise<void> {
     const { settings, print } = this.#options;
     const { known } = this.#shards;
@@ -296,7 +296,7 @@ export class Launcher {
     return adviseWithoutData({ settings: this.#options.settings, record, secrets });
   }
 
-  /** Puts a backup into the first node; the others join it and receive its state. */
+  /** Restores a backup file into node 1. The other nodes get the data when they join. */
   async #restore(directory: ClusterDirectory, shards: number): Promise<void> {
     const { settings, env, print } = this.#options;
     const { restoreFile } = settings;
@@ -325,7 +325,7 @@ export class Launcher {
     this.#startNodes(this.#nodesToRun(0));
   }
 
-  /** Starts the shards after shard 0 one by one. Returns false once a shard has no quorum. */
+  /** Starts the shards one by one to check their quorums. False as soon as one has none. */
   async #hasQuorums(directory: ClusterDirectory): Promise<boolean> {
     for (const shard of [0, ...directory.shardNumbers()]) {
       if (shard > 0) this.#startNodes(this.#nodesToRun(shard));
@@ -347,7 +347,7 @@ export class Launcher {
     if (this.#stopping.signal.aborted) throw new LaunchError("interrupted");
   }
 
-  /** Returns the wanted nodes and the last run's members, which must run until they're removed. */
+  /** Returns the nodes to start: the requested ones, plus old members not yet removed. */
   #nodesToRun(shard: number): readonly LocalNode[] {
     const directory = this.#openDirectory;
     const former = directory.record.clusterId === null ? [] : directory.nodeIds(shard);

@@ -8,7 +8,7 @@ export interface LogEnd {
 }
 
 export interface LostQuorum {
-  /** Names of all voters, and of those whose data is gone or damaged. */
+  /** The names of all voters. `lost` lists those whose data is gone or damaged. */
   readonly voters: readonly string[];
   readonly lost: readonly string[];
 }

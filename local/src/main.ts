@@ -44,7 +44,7 @@ function waitForStop(): Promise<StopReason> {
     for (const stream of [process.stdout, process.stderr]) {
       stream.on("error", () => resolve({ error: null }));
     }
-    // The nodes are separate processes, which would keep running if the launcher just crashed.
+    // Stop the nodes after an uncaught error, or their processes would outlive the launcher.
     process.on("uncaughtException", (error) => resolve({ error }));
   });
 }

@@ -55,7 +55,7 @@ export interface RecoveryParts {
   readonly print: (line: string) => void;
 }
 
-/** The result of `backup-tool salvage --dry-run`. */
+/** What the backup tool finds in a node's data directory: nothing, a member's log, or damage. */
 type Contents =
   | { readonly state: "blank" }
   | ({ readonly state: "member"; readonly clusterId: string } & LogEnd)
@@ -66,7 +66,7 @@ export async function recover(parts: RecoveryParts): Promise<void> {
   const { settings, directory, print } = parts;
   const survivors: LocalNode[] = [];
   for (const shard of [0, ...directory.shardNumbers()]) {
-    // Skip a shard without a surviving node. The backup tool restores it from the archive.
+    // Pick each shard's most up-to-date node. A shard with none is restored from the archive.
     const best = await chooseSurvivor(parts, shard);
     if (best !== undefined) survivors.push(best);
   }
@@ -122,7 +122,7 @@ function cannotSalvage(what: string, cause: unknown, advice: string): LaunchErro
   return new LaunchError(`${problem}.\nNothing was changed.`, { cause });
 }
 
-/** Prints where each shard's data came from. @param shards the tool's report per shard */
+/** Prints whether each shard was recovered from a surviving node or from the backup archive. */
 function reportSources(
   { directory, print }: RecoveryParts,
   shards: readonly { readonly source: string; readonly reason: string }[],
@@ -166,7 +166,7 @@ export async function restoreShards(
   commit(parts, outputs, "Restored");
 }
 
-/** Builds the first node of each shard. @returns the backup tool's output for each shard */
+/** Restores a backup file into each shard's first node, and returns the backup tool's outputs. */
 async function buildShards(
   parts: RecoveryParts,
   restoreFile: string,
@@ -191,7 +191,7 @@ async function buildShards(
   return outputs;
 }
 
-/** Finishes a recovery or restore. @param outputs the backup tool's output for each shard */
+/** Commits a recovery or restore: the rebuilt node directories replace the old ones. */
 export function commit(parts: RecoveryParts, outputs: readonly string[], verb: string): void {
   const { directory, print } = parts;
   const shards = outputs.map((output) => JSON.parse(output));
@@ -214,7 +214,7 @@ export function finishRecovery({ settings, directory, print }: RecoveryParts): b
   else discardUnfinished(directory);
   const committed = join(directory.path, COMMITTED);
   if (!existsSync(committed)) return false;
-  // Saving the new cluster ID also syncs the directory, so the recovery is committed durably.
+  // Save the new cluster ID. That also syncs the directory, making the recovery durable.
   directory.update({ clusterId: readFileSync(join(committed, CLUSTER_ID_FILE), "utf8") });
   for (const shard of [...directory.shardNumbers(), 0]) {
     const built = shardDirectory(committed, shard);
@@ -247,7 +247,7 @@ function undoPromotion({ path }: ClusterDirectory): void {
 /** Reports what each node has, and returns the member with the most advanced log. */
 async function chooseSurvivor(parts: RecoveryParts, shard: number): Promise<LocalNode | undefined> {
   const { settings, directory, print } = parts;
-  // Only shard 0's cluster ID is in `cluster.json`. The backup tool checks the other shards' IDs.
+  // Check the nodes' cluster ID only for shard 0. The backup tool checks the other shards'.
   const clusterId = shard === 0 ? directory.record.clusterId : null;
   const survivors: (LogEnd & { readonly node: LocalNode })[] = [];
   for (const node of directory.nodeIds(shard).map((id) => describeNode(settings, id, shard))) {

@@ -7,10 +7,10 @@ import type { ShardAddress, ShardsResponse } from "@kvcluster/protocol";
 import { defaultFormationLimits, isTransient, poll } from "./formation.ts";
 import { LaunchError } from "./launch-error.ts";
 
-/** How long a drained shard is kept, so that open watches can read its last events. */
+/** How long a shard is kept after its keys have moved away, so watches get its last events. */
 const RETAIN_MS = 2_000;
 const POLL_MS = 200;
-/** Time without progress after which the user gets a hint. The store keeps serving. */
+/** If changing the shard count makes no progress for this long, a hint is printed. */
 const STALL_MS = 60_000;
 
 export interface ReshardingOptions {

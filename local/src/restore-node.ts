@@ -47,7 +47,7 @@ export async function countShards(file: string): Promise<number> {
     const { shards } = JSON.parse(String(await read(start.length, bytes)));
     return Array.isArray(shards) ? Math.max(1, shards.length) : 1;
   } catch {
-    // The backup tool reads the file next, and reports what is wrong with it.
+    // If the header is unreadable, assume one shard. The backup tool reports the error later.
     return 1;
   }
 }

@@ -13,7 +13,7 @@ interface StandbyReport {
 
 export const BEHIND: StandbyReport = { state: "behind", line: "The standby is behind the archive" };
 
-/** Reads a follower's status file. Returns null while the follower is behind. */
+/** Reads the point up to which a standby's shard is restored. Null while it's catching up. */
 export function readPoint(file: string): RestorePoint | null {
   try {
     return JSON.parse(readFileSync(file, "utf8"));

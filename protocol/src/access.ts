@@ -84,7 +84,7 @@ export const claimsSchema: JsonSchema<{ readonly [claim: string]: string | reado
     ),
   );
 
-/** Grants verbs to tokens whose claims match, and limits what each of their subjects may use. */
+/** An access policy: the permissions and per-client limits of tokens with matching claims. */
 export type Policy = DocumentOf<typeof policy>;
 const policy = jsonObject(
   {

@@ -137,21 +137,21 @@ export interface RestorePlan {
   readonly timeline: string;
   readonly target: RestoreTarget;
   readonly shards: number;
-  /** The declared prefixes of a sharded store; null if they are too long to list here. */
+  /** The key prefixes configured for sharding. Null if they are too long to list here. */
   readonly prefixes: readonly string[] | null;
-  /** When the plan was made. The new store's IDs are derived from this time. */
+  /** When the restore was planned. The restored store's IDs are derived from this time. */
   readonly plannedAtMs: number;
   /** The first revision of the new store. It's above every revision in the archive. */
   readonly firstRevision: number;
-  /** Set if the restored store continues as the archived one, so a standby can still replace it. */
+  /** Set if the restored store continues the backed-up one, whose standby can still take over. */
   readonly resumes?: boolean;
   /** Why the new store begins read-only. Absent if it accepts writes. */
   readonly readOnlyReason?: string;
-  /** The latest restorable point at the time of planning. */
+  /** The latest point that the archive could restore when the restore was planned. */
   readonly latest: RestorePoint;
   /** The outcome of promoting a standby. Present only with `--promote`. */
   readonly promotion?: {
-    /** The longest period before `plannedAtMs` whose writes may be lost. 0 if none are lost. */
+    /** The most time's worth of writes, in ms, that promoting the standby may lose. 0 if none. */
     readonly lostMsMax: number;
     /** Why the marker that demotes the old primary couldn't be written; empty if it was. */
     readonly fenceError: string;
@@ -162,13 +162,13 @@ export interface RestorePlan {
 export interface TimelineSummary extends StoreName {
   readonly timeline: string;
   readonly origin: TimelineOrigin;
-  /** The parent timeline (null if there is none), and the last revision that both share. */
+  /** The backup history that this one forked from, or null, and their last shared revision. */
   readonly parent: string | null;
   readonly parentRevision: number | null;
   readonly beganAtMs: number;
-  /** When the timeline's cluster was last known to be running. */
+  /** When the cluster that wrote this backup history was last known to be running. */
   readonly endMs: number;
-  /** Whether the timeline ends with a demotion, so that the archive has all of its writes. */
+  /** Whether the cluster was made read-only at the end, so the archive has all its writes. */
   readonly isDemoted: boolean;
   /** Whether a standby has taken over from this timeline's cluster. */
   readonly isReplaced: boolean;
@@ -228,6 +228,6 @@ export interface BackupProgress {
   readonly stage: string;
   readonly unit: "bytes" | "entries" | "keys" | "objects";
   readonly done: number;
-  /** The estimated total work of the stage. 0 while the tool is only waiting. */
+  /** The estimated total work of the backup tool's current stage. 0 while it's only waiting. */
   readonly total: number;
 }

@@ -23,7 +23,7 @@ export function auditFullName(name: string, number: number): string {
 export const auditExtras = ["reads", "rejections"] as const;
 export type AuditExtra = (typeof auditExtras)[number];
 
-/** The name of an overflow log of the log `name`. It has its own chain and rotated files. */
+/** Returns the name of the separate audit log for entries that exceed their share of `name`. */
 export function auditOverflowName(name: string, extra: AuditExtra): string {
   return `${name}.more-${extra}`;
 }
@@ -42,14 +42,14 @@ export function auditFullNames(name: string, files: readonly string[]): readonly
     .sort((one, other) => auditFullNumber(name, one) - auditFullNumber(name, other));
 }
 
-/** The position up to which a log is sealed. */
+/** A position in the audit log: the number of lines so far, and the hash that covers them. */
 export interface AuditPosition {
   readonly lines: number;
   /** The hash of the seal, in hexadecimal. Empty at the start of the log. */
   readonly hash: string;
 }
 
-/** The position of an empty log. */
+/** The line count and hash of an empty audit log. */
 export const auditStart: AuditPosition = { lines: 0, hash: "" };
 
 /** The type of an audit log line, which is its first field. The file header lists the types. */

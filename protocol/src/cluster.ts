@@ -108,8 +108,8 @@ export const nodeIdentitySchema = jsonObject(
 );
 
 /**
- * Body of `POST /v1/cluster/join`, taken from the {@link AddMemberResponse}. `members` includes the
- * new member. The node rejects the request unless its own incarnation is listed there.
+ * Body of `POST /v1/cluster/join`, taken from the {@link AddMemberResponse}. The node rejects the
+ * request unless `members` lists it with the unique ID of its current data directory.
  */
 export type JoinBody = DocumentOf<typeof joinBodySchema>;
 export const joinBodySchema = jsonObject(

@@ -37,9 +37,9 @@ interface Connection {
 }
 
 /**
- * Closes a timed-out request's connection as soon as more input arrives. Otherwise node:http would
- * parse the rest of the rejected request, which could take effect. Closing at once could reset the
- * connection before the client has read the response.
+ * Closes a timed-out request's connection as soon as more input arrives, so that node:http can't
+ * parse the rest of the request and execute it. It doesn't close any earlier, because that could
+ * reset the connection before the client has read the response.
  */
 export function closeOnInput(socket: Connection): void {
   socket.removeAllListeners("data");

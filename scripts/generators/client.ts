@@ -71,7 +71,7 @@ function declarationsOf(path: string): Item[] {
   });
 }
 
-/** Returns the main classes, and then the declarations that they refer to. */
+/** Returns the client's main classes, followed by the types that their signatures use. */
 function publicItems(): Item[] {
   const paths = globSync("**/*.ts", { cwd: SOURCES, exclude: ["**/*.test.ts"] }).sort();
   const declared = new Map(paths.flatMap(declarationsOf).map((item) => [item.name, item]));

@@ -29,8 +29,8 @@ func (r ranks) ofWrite(revision int64) int64 {
 	return r.ofState(revision)
 }
 
-// renumber replaces the revisions in the reports by their ranks. It drops compactions, because they
-// reach the shards one by one, and two that succeed can have the same revision.
+// renumber makes the revisions in the clients' reports consecutive. It drops compactions, because
+// they reach the shards one by one, and two that succeed can have the same revision.
 func (r ranks) renumber(reports []report.ClientReport) {
 	for i := range reports {
 		one := &reports[i]

@@ -26,7 +26,7 @@ function adapt(source: string): string {
     source
       .replace(/^package \w+$/m, "package recipes_test")
       .replaceAll("exampleEndpoints()", "shared().Endpoints, Token: shared().Token")
-      // Remove the test that creates etcd users and roles, but keep its import "sync" in use.
+      // Replace the test of etcd's users and roles with a stub that keeps "sync" imported.
       .replace(/^func TestElectionWithAuthEnabled\(.*?^}/ms, "var _ sync.Mutex")
   );
 }

@@ -28,7 +28,7 @@ import (
 // calm is how long traffic runs undisturbed before a fault, and after it.
 const calm = 2 * time.Second
 
-// load is etcd's low traffic profile, because nodes, clients and validators share one machine.
+// load is the traffic that clients send. It's light, because the whole test shares one machine.
 var load = traffic.Profile{
 	KeyValue:   &traffic.KeyValueMedium,
 	Watch:      &traffic.WatchDefault,
@@ -47,7 +47,7 @@ var faults = []string{"kill", "pause", "cutOff", "killAll"}
 
 func TestRobustness(t *testing.T) { runAll(t, 1) }
 
-// TestMovingPartition has all keys in one partition, which moves back and forth between two shards.
+// TestMovingPartition runs the robustness tests while all keys move back and forth between shards.
 func TestMovingPartition(t *testing.T) {
 	// With shards, raise the timeout and lower the load: writes wait for moves, and more nodes run.
 	timeout, keyValue := traffic.RequestTimeout, load.KeyValue

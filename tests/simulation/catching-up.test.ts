@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { startTrio } from "./three-nodes.test-kit.ts";
 
 const LIMITS = { logEntriesKept: 10, logEntriesKeptMax: 50, logTrimEntries: 10 };
-/** The writes between two pauses. About a thousand writes happen during a snapshot transfer. */
+/** How many writes the test sends at a time, between short pauses. */
 const BURST = 10;
 const PAUSE_US = 10_000;
 

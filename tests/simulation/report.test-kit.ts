@@ -47,7 +47,7 @@ export interface Stats {
   readonly seeds: number;
   readonly steps: number;
   readonly faults: number;
-  /** The seconds that were simulated event by event. */
+  /** The simulated seconds that were run in full, excluding idle time that was skipped. */
   readonly playedS: number;
   /** The simulated days that were skipped while the cluster was idle. */
   readonly leaptDays: number;

@@ -8,7 +8,7 @@ import { loadSystem, type System, shippedSource } from "./system.test-kit.ts";
 /** The minimum number of completed requests for a run to be meaningful. */
 const RESPONSES_MIN = 50;
 
-/** The minimum coverage counts for thirty seeds, scaled for fewer. Real counts are far higher. */
+/** How often thirty seeds must reach each situation. The minimum is scaled for fewer seeds. */
 const REACHED_MIN: Readonly<Record<string, number>> = {
   "admin addLearner done": 50,
   "admin demote done": 1,
@@ -48,7 +48,7 @@ const REACHED_MIN: Readonly<Record<string, number>> = {
   "states checked after a start": 100,
   "votes rejected": 10,
 };
-/** The kinds of disk damage. Each is rare, because only a minority may be lost for good. */
+/** The kinds of disk damage to inject. They're rare, as a majority of disks must survive. */
 const DAMAGES = ["flipBit", "misdirect", "loseVolume", "corruptState"] as const;
 const DAMAGES_MIN = 6;
 const YEARS_MIN = 0.5;
@@ -102,7 +102,7 @@ export class SeedRange {
   /** Asserts that the runs together have reached the minimum coverage counts. */
   assertReached(): void {
     const reached = this.#reached;
-    // Scales the minimums to the number of seeds. Under 30 seeds, it also divides them by four.
+    // For a run of under 30 seeds, require proportionally lower coverage counts.
     const part = this.#count < 30 ? this.#count / 120 : 1;
     const missed = Object.entries(REACHED_MIN)
       .map(([what, least]) => [what, Math.floor(least * part)] as const)

@@ -223,7 +223,7 @@ test("the TypeScript project references match the allowed layer imports", () => 
 });
 
 test("each layer has one entry point", () => {
-  // Nothing imports the kv command.
+  // Skip the layer "cli" (the kv command): nothing imports it, so it needs no index.ts.
   for (const layer of Object.keys(layers).filter((name) => name !== "cli")) {
     const top = layer === "node" ? "node/src/server" : `${layer}/src`;
     const directory = layer.includes("/") ? directoryOf(layer) : top;

@@ -38,7 +38,7 @@ export interface Load {
   readonly seconds?: number;
   /** The time limit for the whole load. The default is two minutes. */
   readonly timeoutMs?: number;
-  /** Selects the large-store test's key format, with this many keys in each directory. */
+  /** If set, keys are named as in the large-store test, with this many under each prefix. */
   readonly keysPerDirectory?: number;
   /** The process that the load `failover` kills. */
   readonly leaderPid?: number;

@@ -27,7 +27,7 @@ import { withSignal } from "./tool.ts";
 const POLL_MS = 250;
 /** How long a command keeps waiting while the cluster or its archive fails. */
 const OUTAGE_MS_MAX = 60_000;
-/** Maximum number of requests for one full backup. A new leader needs the request again. */
+/** How many times the same full backup may be requested. A new leader must be asked again. */
 const FULL_REQUESTS_MAX = 4;
 /** Archive lag above which a shard counts as lagging. The alerts use the same threshold. */
 const LAG_MS_MAX = 300_000;
@@ -114,7 +114,7 @@ function warningsOf({
 
 interface Wait {
   readonly start: (admin: ClusterAdmin) => Promise<BackupStatus>;
-  /** Returns the progress to display, or null when the wait is over. */
+  /** Returns the progress to display for a backup status, or null if the wait can end. */
   readonly progressOf: (status: BackupStatus) => BackupProgress | null;
   /** Tells the user what state the cluster is left in if the command stops waiting. */
   readonly otherwise: string;
@@ -153,7 +153,7 @@ function uploadProblemOf(status: BackupStatus): string | null {
   return problem && escapeControls(`${problem.code}: ${problem.message}`);
 }
 
-/** Waits until each shard's leader has listed the archive again and found the revision in it. */
+/** Waits until each shard's leader confirms, by listing the archive, that it has a revision. */
 function confirmArchived(
   session: Session,
   revision: number,
@@ -264,7 +264,7 @@ export async function demote(
   await session.print(result, "the store is read-only, and all its writes are archived");
 }
 
-/** Ends a demotion and waits until that's archived. Fails if the archive reports errors. */
+/** Makes a demoted store writable and waits until that's archived. Fails on archive errors. */
 export function endDemotion(session: Session, force: boolean): Promise<BackupStatus> {
   const isPending = ({ demotion }: ShardBackupStatus): boolean => demotion === "canceling";
   return startAndWait(session, {
@@ -285,7 +285,7 @@ export function endDemotion(session: Session, force: boolean): Promise<BackupSta
   });
 }
 
-/** Whether the archive has a shard's switch to read-only: all revisions, and no pending entry. */
+/** Whether a shard that was made read-only has archived all its revisions and log entries. */
 function isDemotionArchived(shard: ShardBackupStatus, revision: number): boolean {
   return shard.isRestorable && shard.lagMs === 0 && shard.archivedRevision >= revision;
 }

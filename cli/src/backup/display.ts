@@ -52,7 +52,7 @@ const ORIGINS: Readonly<Record<TimelineOrigin, string>> = {
   branch: "branched from",
 };
 
-/** Returns a table row with a timeline's parent and their last common revision. */
+/** Returns a table row that says which backup history, at which revision, this one continues. */
 export function originRow(parent: {
   readonly origin: TimelineOrigin;
   readonly timeline: string;

@@ -27,7 +27,7 @@ import { withSignal } from "./tool.ts";
 const STATUS_MS_MAX = 2_000;
 const FLUSH_MS_MAX = 20_000;
 const POLL_MS = 100;
-/** Polls between repeated requests to archive the latest writes. The leader's clock may lag. */
+/** After this many status polls, the cluster is asked again to archive its latest writes. */
 const POLLS_PER_FLUSH = 20;
 
 /**
@@ -44,7 +44,7 @@ export async function ownReaderFlags(
   const given = readerFlags(session, flags);
   if (record.standby?.url === url)
     return { ...given, timeline: flags.timeline ?? (record.standby.timeline || undefined) };
-  // If the user names an archive, assume it's the local cluster's only if KV_DATA is set.
+  // Treat an archive that the user named as the local cluster's only if KV_DATA is set.
   const isNamed = (words[0] ?? env["KV_ARCHIVE"]) !== undefined;
   const isLocal = record.archive?.url === url && (!isNamed || env["KV_DATA"] !== undefined);
   const isLocalRunning = isRunning(dataDir(env));
@@ -65,7 +65,7 @@ function recordedTimeline({ timeline, clusterId }: LocalRecord): string | undefi
   return timeline ?? clusterId ?? undefined;
 }
 
-/** Asks the cluster for its history's ID in the archive. Null if it's down or the wrong one. */
+/** Asks a cluster for the ID of its backup history. Null if it's down or `isMeant` rejects it. */
 function queryTimeline(
   session: Session,
   isMeant: (status: BackupStatus) => boolean,
@@ -108,7 +108,7 @@ function reaches({ periods }: BackupStatus, goal: Goal): boolean {
   );
 }
 
-/** Has the cluster archive up to a time or revision. @returns its last status, even on timeout */
+/** Asks the cluster to archive up to a time or revision, waits, and returns its last status. */
 async function flush(
   admin: ClusterAdmin,
   { status, goal, signal }: { status: BackupStatus; goal: Goal; signal: AbortSignal },

@@ -63,7 +63,7 @@ function chooseAction(mode: Mode, archived: ArchivedKey | null, live: Entry | nu
   return mode === "add" ? "keepChanged" : "overwrite";
 }
 
-/** Plans a prefix restore. If it throws, discard the writes that it has already reported. */
+/** Plans the writes that restore a prefix. If it throws, the caller must discard those writes. */
 export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
   const keys = {
     add: new Tally(),
@@ -86,7 +86,7 @@ export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
   };
   // Read the cluster's keys only once the backup's keys arrive, which may take minutes.
   let next: IteratorResult<Entry, void> | undefined;
-  /** Plans the cluster's keys before `key` (all if null), and returns `key`'s current entry. */
+  /** Adds live keys before `key` (all if null) to the plan, and returns `key`'s live entry. */
   const advanceTo = async (key: Buffer | null): Promise<Entry | null> => {
     next ??= await parts.live.next();
     while (!next.done && (key === null || key.compare(next.value.key) >= 0)) {
@@ -104,7 +104,7 @@ export async function planPrefix(parts: PlanParts): Promise<PrefixPlan> {
   return { revision, keys };
 }
 
-/** Visits each key under its new name. @returns the dump's revision */
+/** Visits each backed-up key, renamed to the target prefix. @returns the backup's revision */
 async function readDump(
   parts: PlanParts,
   visit: (key: ArchivedKey) => Promise<void>,
@@ -114,7 +114,7 @@ async function readDump(
   let count = 0;
   let end: { readonly revision: number; readonly keys: number } | null = null;
   for await (const line of parts.dump) {
-    // Skips a truncated line without counting it, because the parser's error would quote a value.
+    // Skip a truncated line of the backup's key dump, as a JSON error would reveal a value.
     if (!line.endsWith("}")) continue;
     const row = JSON.parse(line);
     if (row.end === true) {

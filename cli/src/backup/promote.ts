@@ -31,7 +31,7 @@ export async function promote(
   const { standby } = localRecord(session);
   if (!standby) return await undoDemotion(session, flags);
   const directory = dataDir(session.streams.env);
-  // Checks that `make run` can start the standby, before the primary is locked out of the archive.
+  // Check that `make run` is running before the promotion stops the old primary's archiving.
   assertRunning(directory);
   const file = join(directory, "promotion.json");
   if (!existsSync(file)) {
@@ -61,7 +61,7 @@ export async function promote(
     await warn(session, "the new primary runs without backups: start it again with ARCHIVE");
 }
 
-/** Returns the standby's stored ID, by which a retried promotion recognizes its first attempt. */
+/** Returns the standby's ID, created on first use, so a retried promotion uses the same one. */
 function standbyId(directory: string): string {
   const file = join(directory, "standby-id");
   if (!existsSync(file)) writeFileSync(file, randomUUID(), { mode: 0o600, flush: true });

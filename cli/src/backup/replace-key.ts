@@ -28,12 +28,12 @@ export interface KeyRingDocument {
 export interface Replacement {
   /** The public keys for backup recovery in the nodes' settings, or null if they are unknown. */
   readonly configured: readonly string[] | null;
-  /** The leaked public key. If null, the only key in use is replaced. */
+  /** The public half of the leaked recovery key. If null, the only one in use is replaced. */
   readonly leaked: string | null;
   readonly recipient: string;
 }
 
-/** Parses a key ring. Errors never quote its contents. */
+/** Parses the file of encryption keys (the key ring). Errors never quote its contents. */
 export function readRing(text: string): KeyRingDocument {
   const document = parseDocument(text, { schema: "failsafe", prettyErrors: false });
   const ring = Object(document.errors.length === 0 ? document.toJS() : null);
@@ -95,7 +95,7 @@ async function publicKeyOf(session: Session, key: string, command: "keygen" | "r
   }
 }
 
-/** Reads the leaked and the new public key. Creates the new key's file if it doesn't exist. */
+/** Reads the public halves of the leaked and new recovery keys. Creates the new one if missing. */
 export async function readKeys(
   session: Session,
   key: string,
@@ -109,7 +109,7 @@ export async function readKeys(
   };
 }
 
-/** Waits until the new key is in use, and takes a full backup. @returns the report to print */
+/** Waits until backups use the new encryption key, takes a full backup, and returns a report. */
 export async function finishReplacement(
   session: Session,
   ring: KeyRingDocument,

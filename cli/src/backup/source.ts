@@ -54,7 +54,7 @@ export function readerFlags(session: Session, flags: SourceFlags): ToolFlags {
     "recovery-key": flags.recoveryKey ?? env["KV_RECOVERY_KEY_FILE"],
     "key-service": flags.keyService,
   };
-  // Use the local cluster's encryption keys only if the user gave none, so theirs gets tested.
+  // Use the local cluster's keys for decryption only if the user gave none of their own.
   const isGiven = Object.values(keys).some((key) => key !== undefined);
   const { timeline, scratch } = flags;
   return {

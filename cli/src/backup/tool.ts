@@ -49,7 +49,7 @@ export function runTool<T>(
   });
 }
 
-/** Yields the lines that the tool prints. It ends without an error only if the tool succeeds. */
+/** Runs the backup tool and yields its output lines. Throws if the tool fails. */
 export async function* toolOutput(
   session: Session,
   { words, flags }: ToolCall,
@@ -64,7 +64,7 @@ export async function* toolOutput(
   const child = spawn(process.execPath, [...args, ...toArguments({ scratch })], {
     env: session.streams.env,
   });
-  // Ignores pipe errors. If the tool exits before it has read its input, its own error is shown.
+  // Pipe stdin to the backup tool. Ignore a broken pipe, as the tool reports its own error.
   if (words.includes("-")) pipeline(session.streams.stdin, child.stdin).catch(() => {});
   const stop = (): boolean => child.kill();
   signal.addEventListener("abort", stop);

@@ -15,8 +15,8 @@ export interface AuditChainOptions {
   /** Where the audit log should end, according to the node's `.head` file. Null if unknown. */
   readonly head: AuditPosition | null;
   /**
-   * Whether the chain restarts with each start of the node, as on standard output. The first lines
-   * may then be missing, because log collectors delete the oldest ones.
+   * Whether the audit log's hash chain restarts whenever the node does, as in a log written to
+   * standard output. Its first lines may then be missing, as log collectors delete old ones.
    */
   readonly restartsWithNode: boolean;
 }
@@ -33,20 +33,20 @@ export class AuditChain {
   readonly problems: string[] = [];
   /** The number of recorded requests, including rejected ones. */
   entries = 0;
-  /** Requests that were only counted, without an entry of their own. */
+  /** The number of requests that the audit log only counted, without an entry for each. */
   suppressed = 0;
   /** The time of the oldest line, in RFC 3339; null if there is none. */
   beginsAt: string | null = null;
   /** Entries that the node dropped because its buffer was full. */
   lost = 0;
-  /** Lines at the beginning and at the end that no seal covers. */
+  /** The number of lines at the log's start and end that no checksum line (seal) protects. */
   unsealed = 0;
   /** The number of lines in older files that the node has already deleted. */
   deleted = 0;
   readonly #options: AuditChainOptions;
   #file = "";
   #lineOfFile = 0;
-  /** The last sealed position in the log, or null before the first line. */
+  /** The position of the log's last checksum line (seal), or null before the first line. */
   #sealed: AuditPosition | null = null;
   #hash: Hash = createHash("sha256");
   #unsealed = 0;
@@ -106,7 +106,7 @@ export class AuditChain {
   finish(): void {
     const { head } = this.#options;
     if (this.#hasHead || head === null) {
-      // Unsealed last lines aren't an error, because the node may still be writing them.
+      // Accept final lines that no checksum line covers yet, as the node may still be writing.
       this.unsealed += this.#unsealed;
       return;
     }

@@ -83,7 +83,7 @@ async function checkInput({ streams }: Session): Promise<AuditChain> {
   return chain;
 }
 
-/** Verifies each overflow log that has at least one file. */
+/** Verifies the overflow logs, which hold reads and rejections beyond the main log's limits. */
 async function checkOverflows(path: string): Promise<readonly [string, AuditChain][]> {
   const files = await readdir(dirname(path));
   const found: [string, AuditChain][] = [];

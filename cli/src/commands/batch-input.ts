@@ -61,7 +61,7 @@ function parseFields(line: string, number: number): Fields {
   }
 }
 
-/** Returns null if a field is missing, malformed or unknown, so that no condition is ignored. */
+/** Converts JSON fields to a put or delete. Null if a field is missing, malformed or unknown. */
 function toItem({ type, key, keyBase64, value, valueBase64, ...others }: Fields): BatchItem | null {
   const keyBytes = readBytes(key, keyBase64);
   if (keyBytes === null || Object.keys(others).length > 0) return null;

@@ -60,13 +60,13 @@ export function leaderResponse(reports: readonly EndpointReport[]): EndpointStat
   return responsesOf(reports).find(({ cluster }) => cluster.node.role === "leader") ?? null;
 }
 
-/** Members that haven't responded, except those that the leader reports as unreachable. */
+/** Returns the members still to query: not heard from, and not known to be unreachable. */
 function missingMembers(reports: readonly EndpointReport[]): readonly ClusterMember[] {
   const responses = responsesOf(reports);
   const members = responses.flatMap(({ cluster }) => cluster.members);
   const isUnreachable = (name: string): boolean =>
     members.some((member) => member.name === name && member.healthy === false);
-  // A member counts only if both status responses name it, as a load balancer may mix nodes.
+  // Behind a load balancer, count a member only if it served both of the status requests.
   const hasResponded = (name: string): boolean =>
     responses.some(({ cluster, node }) => cluster.node.name === name && node.name === name);
   return [...new Map(members.map((member) => [member.name, member])).values()].filter(

@@ -50,7 +50,7 @@ export function addEncryptionCommands(program: Command, streams: CliStreams): vo
     .action(actionOf(streams, showStatus));
 }
 
-/** Declares the command that wraps keys. It needs a node's files instead of a cluster. */
+/** Declares `kv encryption wrap-keys`, which encrypts a file of keys with a key service. */
 export function addWrapKeysCommand(program: Command, streams: CliStreams): void {
   program.commands
     .find((command) => command.name() === "encryption")

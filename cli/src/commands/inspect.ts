@@ -33,7 +33,7 @@ export async function countOnce(
   throw new Error("a list has at least one page");
 }
 
-/** Counts keys. Reads them only if there are more than a node is willing to count. */
+/** Runs `kv count`. If the node stops counting at its limit, lists the keys to count them. */
 async function count(
   session: Session,
   _words: readonly string[],

@@ -122,7 +122,7 @@ async function get(
   else await printEntries(session, [entry], { keysOnly: false });
 }
 
-/** A table on a terminal, and otherwise lines that other programs can split at the tab. */
+/** Prints keys and values: as a table on a terminal, and otherwise as tab-separated lines. */
 export async function printEntries(
   session: Session,
   entries: readonly Entry[],
@@ -177,7 +177,7 @@ function describe(range: RangeToDelete): string {
   return `every key from ${JSON.stringify(range.start)} to before ${JSON.stringify(range.end)}`;
 }
 
-/** Tries a write atomically, which is safe to retry, or non-atomically if it spans partitions. */
+/** Tries a write atomically, and repeats it non-atomically if it spans shard partitions. */
 export async function acrossPartitions<T>(write: (options: BulkOptions) => Promise<T>): Promise<T> {
   try {
     return await write({});

@@ -54,7 +54,7 @@ test("a node that is added later gets the same CA and cluster name", async () =>
   assert.partialDeepStrictEqual(contentsOf(dir), before);
 });
 
-test("--renew replaces only the certificate, which never outlives the CA", async () => {
+test("kv peer-certs --renew replaces a node's certificate but not its key, and the new one never outlives the CA", async () => {
   const dir = newDir();
   await run(dir, "a", "--ttl", "2d");
   const first = assertIssued(dir, "a", "default");

@@ -41,7 +41,7 @@ async function start() {
   const [line] = await once(createInterface(child.stdout), "line");
   const pids = String(line).split(" ").map(Number);
   assert.equal(living(pids).length, 4);
-  // Only Linux can find an orphan in another session.
+  // Omit the process in another session except on Linux, the only system where kv finds it.
   return { child, pids: process.platform === "linux" ? pids : pids.slice(0, 3) };
 }
 

@@ -159,7 +159,7 @@ function startWatchdog(target: number): ChildProcess {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
   });
-  // Run without a watchdog if there's no shell. The container's exit then kills the command.
+  // Without a shell, go on without the watchdog. A container's exit kills the command anyway.
   watchdog.on("error", () => undefined).stdin?.on("error", () => undefined);
   watchdog.unref();
   return watchdog;

@@ -101,7 +101,7 @@ function spanOf({ start, end }: KeyBounds): Span {
   return { start: hex(start), end: end === null ? AFTER_ALL : hex(end) };
 }
 
-/** Infers a move's outcome from who owns the keys, as `lastMove` may describe a later move. */
+/** Infers whether a range move is running, done or canceled from which shards own its keys. */
 function outcomeOf(status: ShardsResponse, goal: MoveRequest): "running" | "arrived" | "canceled" {
   const prefix = Buffer.from(goal.prefix);
   const [start, end] = [prefix.toString("hex"), Buffer.from(prefixEnd(prefix)).toString("hex")];
@@ -111,7 +111,7 @@ function outcomeOf(status: ShardsResponse, goal: MoveRequest): "running" | "arri
   const { requested, move, shards } = status;
   if (requested?.shard === goal.shard && overlaps(requested)) return "running";
   if (move?.to === goal.shard && overlaps(move)) return "running";
-  // Look only at the ranges of shards that are up, because those of the others may be outdated.
+  // Check who owns the keys using only available shards, whose range lists are current.
   const ranges = status.ranges.filter((one) => overlaps(one) && shards[one.shard]?.available);
   if (ranges.some((one) => one.shard === goal.shard && encloses(one))) return "arrived";
   return ranges.some((one) => one.shard !== goal.shard) ? "canceled" : "running";

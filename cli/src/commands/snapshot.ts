@@ -77,7 +77,7 @@ interface SalvageFlags extends SourceFlags {
   readonly skipArchive?: boolean;
 }
 
-/** Returns the flags that compare a local cluster's data directory with its archive. */
+/** Returns the flags that let the backup tool compare a node's data with the local archive. */
 async function archiveFlags(
   session: Session,
   directory: string,

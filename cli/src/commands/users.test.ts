@@ -8,7 +8,7 @@ import { readPolicies } from "./policies-file.ts";
 
 const directory = makeDirectory();
 
-test("a password rotation keeps the newer hash, and edits keep the file's comments and mode", async () => {
+test("kv users rotate keeps the newer password hash, and edits keep the policies file's comments and permissions", async () => {
   const file = join(directory, "policies.yaml");
   writeFileSync(file, "# Ours\npolicies: []\n", { mode: 0o640 });
   const { mode } = statSync(file);

@@ -144,7 +144,7 @@ async function abandon({ session, target }: Run): Promise<void> {
   await session.print(document, `The target accepts clients now, with ${state}`);
 }
 
-/** Returns why the copy can't keep etcd's revisions, or null. @throws Error if it can't run */
+/** Returns why the copy can't keep etcd's revisions, or null. @throws Error if it can't copy */
 async function findReasonToMerge({ source, target, flags }: Run): Promise<string | null> {
   const id = await source.identify();
   try {
@@ -212,7 +212,7 @@ async function followUntilSignal(copy: Copy, run: Run): Promise<void> {
   while (!finish.signal.aborted) {
     const compared = await copy.synchronize();
     if (finish.signal.aborted) break;
-    // From now on, one signal ends the copy with a final comparison, and a second aborts it.
+    // From now on, a first Ctrl-C finishes the copy with a comparison, and a second aborts it.
     stops.pass = () => (finish.signal.aborted ? abort() : finish.abort());
     await note(session, `${describe(compared)}. ${FINISHING}`);
     if (compared.additional > 0) await note(session, `But ${describeOthers(compared)}`);

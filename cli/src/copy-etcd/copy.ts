@@ -7,7 +7,7 @@ export interface Compared {
   readonly keys: number;
   /** The number of puts and deletes that this run has made. */
   readonly changed: number;
-  /** The number of keys that only the target has, and the first one. */
+  /** The number of keys that are in the target store but not in the source store. */
   readonly additional: number;
   readonly firstAdditional: Uint8Array | null;
 }
@@ -15,9 +15,9 @@ export interface Compared {
 export interface Copy {
   /** The latest revision of the source that the target has. */
   readonly revision: bigint;
-  /** Catches up with the source's current revision, and compares all keys there. */
+  /** Copies up to the source's current revision, then compares all keys in both stores. */
   synchronize(): Promise<Compared>;
-  /** Replays changes until the signal fires, or until another `synchronize` is needed. */
+  /** Copies the source's changes live, until aborted or until the stores must be compared. */
   follow(signal: AbortSignal): Promise<void>;
   /** Copies the last changes and compares all keys, so that clients can switch to the target. */
   finish(): Promise<Compared>;

@@ -42,14 +42,14 @@ const channelOptions: ClientOptions = {
   // Turns off gRPC's retries, because `EtcdClient` retries by itself on a new connection.
   "grpc.enable_retries": 0,
   "grpc.use_local_subchannel_pool": 1,
-  // Only the command's arguments decide where data and credentials go, not DNS or $http_proxy.
+  // Ignore DNS service configs and $http_proxy, so they can't redirect data or credentials.
   "grpc.service_config_disable_resolution": 1,
   "grpc.enable_http_proxy": 0,
   // Turns off channelz, gRPC's debugging service, because the bundle omits a package it needs.
   "grpc.enable_channelz": 0,
 };
 
-/** The gRPC statuses that mean a broken connection, or a server that gave up. */
+/** The gRPC statuses that are retried: the connection broke, or the server gave up. */
 const TRANSIENT: ReadonlySet<status> = new Set([
   status.CANCELLED,
   status.UNKNOWN,
@@ -373,7 +373,7 @@ export class EtcdClient {
     return endpoints[this.#failovers % endpoints.length] ?? "";
   }
 
-  /** Switches endpoints, unless another call has done so since `failovers` was read. */
+  /** Moves to the next endpoint, unless a concurrent call has already failed over. */
   #failOver(failovers: number): void {
     if (failovers !== this.#failovers) return;
     this.#failovers += 1;

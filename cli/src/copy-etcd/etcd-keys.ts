@@ -21,7 +21,7 @@ const FIRST_PAGE_KEYS = 16;
 /** etcd's default limits for a transaction. */
 const TRANSACTION_OPERATIONS_MAX = 128;
 const TRANSACTION_BYTES_MAX = 1024 * 1024;
-/** Maximum attempts of a transaction. Each attempt can find that another lease has ended. */
+/** Maximum attempts of a transaction that fails because a lease of its keys has ended. */
 const LEASE_TRIES_MAX = 16;
 
 const nothing = new Uint8Array(0);
@@ -236,8 +236,8 @@ function explain(error: unknown, writes: readonly Write[]): unknown {
 }
 
 /**
- * Writes in as few transactions as possible. Changes of one revision stay together if they fit, and
- * keys that were created in different revisions never share one.
+ * Batches writes to the target store into few transactions. Keys that the source created in
+ * different revisions get separate transactions, which preserves their order of creation.
  */
 export class Writer {
   readonly #client: EtcdClient;
@@ -302,7 +302,10 @@ export class Writer {
     await this.#commit(sorted);
   }
 
-  /** Reads at the last revision before a create, so create revisions ascend across shards. */
+  /**
+   * Before creating a key, reads it at the last written revision, so that its shard catches up with
+   * that revision. This keeps create revisions in order across shards.
+   */
   async #keepOrder(writes: readonly Write[]): Promise<void> {
     const creation = writes.find((write) => write.type === "put" && write.createdAt !== null);
     if (creation === undefined) return;

@@ -35,7 +35,7 @@ export function findObstacle(progress: ImportProgress, source: string): string |
   return storeRevision > 1n ? "the target isn't new (it has had a write)" : null;
 }
 
-/** Returns a function that applies the steps after `progress`, one at a time. */
+/** Returns a function that sends numbered import requests, continuing after `progress`. */
 export function createStepper(target: EtcdClient, progress: ImportProgress) {
   const run = randomUUID();
   let { sequence } = progress;
@@ -50,7 +50,7 @@ export interface ImportOptions {
   readonly target: EtcdClient;
   /** Called for each key that was compared. */
   readonly onKey: () => Promise<void>;
-  /** Called if the source etcd gets a put while the import finishes. Throw to keep it active. */
+  /** Called if the source gets a put as the import finishes. Throwing keeps the import open. */
   readonly onLateWrite?: (key: Uint8Array) => Promise<void>;
 }
 
@@ -58,7 +58,7 @@ export class Import implements Copy {
   readonly #options: ImportOptions;
   readonly #apply: ReturnType<typeof createStepper>;
   #revision: bigint;
-  /** How many changes of a partly imported revision the target has. Null if it's complete. */
+  /** How many changes of the last revision were imported, or null if all of them were. */
   #partial: number | null;
   #isLoading: boolean;
   #keys = 0;
@@ -98,7 +98,7 @@ export class Import implements Copy {
 
   async follow(signal: AbortSignal): Promise<void> {
     try {
-      // Copies the leases now, in case the source is lost and the import is abandoned.
+      // Copy the leases early, so the target has them even if the source is lost mid-import.
       await this.#copyLeases();
       for await (const changes of this.#changes(signal)) await this.#replay(changes);
     } catch (error) {
@@ -109,7 +109,7 @@ export class Import implements Copy {
   finish(): Promise<Compared> {
     return this.#afterCatchingUp(async () => {
       await this.#verify();
-      // Copy the changes made while the stores were compared, such as expired leases' deletes.
+      // Copy the changes that the source made during the comparison, such as lease expirations.
       const verified = this.#revision;
       await this.#drain();
       const put = this.#lastPut;

@@ -20,7 +20,7 @@ const RENEWED_AFTER = 1 / 3;
 interface Copy {
   readonly ttlSeconds: bigint;
   renewAtMs: number;
-  /** Whether the copy was renewed since the last check that the original lease exists. */
+  /** Whether to check that the lease still exists in the source. Set when its copy is renewed. */
   needsCheck: boolean;
 }
 
@@ -55,7 +55,7 @@ export class LeaseCopies {
     return true;
   }
 
-  /** Copies a lease again, because the target may have lost it. */
+  /** Renews a lease's copy in the target store, and recreates the copy if it was lost. */
   async copyAgain(id: bigint, nowMs: number): Promise<boolean> {
     const copy = this.#copies.get(id);
     if (copy !== undefined) await this.#renewOne([id, copy], nowMs);

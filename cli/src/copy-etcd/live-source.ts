@@ -20,7 +20,7 @@ import { appendChange, type Changes, HistoryGapError, type Source } from "./sour
 
 const RECONNECT_PAUSE_MS = 250;
 const PROGRESS_INTERVAL_MS = 100;
-/** Time between progress requests to an old etcd, so that it sends a revision's events first. */
+/** Interval of watch progress requests to an old etcd, whose progress can overtake events. */
 const OLD_PROGRESS_INTERVAL_MS = 2_000;
 /** Maximum size of the changes that are read ahead. A revision is always read in full. */
 const READ_AHEAD_BYTES_MAX = 4 * 1024 * 1024;
@@ -63,7 +63,7 @@ export class LiveSource implements Source {
     return `etcd ${header?.clusterId.toString(16)} ${hash("sha256", Buffer.concat([start, end]))}`;
   }
 
-  /** Finds the oldest revision with a watch, the only way to get etcd's compact revision. */
+  /** Finds the source's oldest uncompacted revision by trying to watch from revision 1. */
   async oldestRevision(): Promise<bigint> {
     try {
       for await (const _ of this.changes(1n)) break;
@@ -83,7 +83,7 @@ export class LiveSource implements Source {
     return readKeys(this.client, this.range, revision);
   }
 
-  /** Yields all changes that arrived since the last yield, so a slow target gets larger parts. */
+  /** Yields the source's changes in batches. A batch has all that arrived since the last one. */
   async *changes(from: bigint, signal?: AbortSignal): AsyncGenerator<Changes, void, void> {
     const closed = new AbortController();
     const stopped = AbortSignal.any(signal ? [signal, closed.signal] : [closed.signal]);
@@ -152,7 +152,7 @@ export class LiveSource implements Source {
     let next = from;
     let fragment = false;
     while (!signal.aborted) {
-      // This read fails if the source is unreachable, and renews an expired token.
+      // Read before each watch, to detect an unreachable source and renew an expired auth token.
       const newest = await this.newestRevision();
       // If the source's revision went back, it was restored, and the watch can't be resumed.
       if (newest < next - 1n) throw new HistoryGapError(newest);
@@ -178,7 +178,7 @@ export class LiveSource implements Source {
     return response === null || hasOrderedProgress(response.version);
   }
 
-  /** Runs one watch. On an old etcd it watches all keys, so that every revision has an event. */
+  /** Watches the source. If its etcd is too old to report progress reliably, watches all keys. */
   async *#watch(
     from: bigint,
     signal: AbortSignal,

@@ -110,7 +110,7 @@ export class Merge implements Copy {
       try {
         return await this.#converge(await this.#options.source.newestRevision());
       } catch (error) {
-        // Retries if the source was compacted. Each retry is faster, as more keys are copied.
+        // Retry if the source compacted the revision being read. Keys already copied are kept.
         if (!isHistoryGap(error)) throw error;
       }
     }
@@ -218,7 +218,7 @@ export class Merge implements Copy {
     return writer.add(writes);
   }
 
-  /** Creates a writer to the target. Each task gets its own, so no stale writes carry over. */
+  /** Creates a batching writer for the target store, with no pending writes of earlier tasks. */
   #createWriter(): Writer {
     return new Writer(
       this.#options.target,

@@ -14,7 +14,7 @@ import { appendChange, type Changes, HistoryGapError, type Source } from "./sour
 const DIGEST_BYTES = 32;
 const DELETION_KEY_BYTES = 18;
 const PART_BYTES = 4 * 1024 * 1024;
-/** etcd's metadata keys for the compact revision. A scheduled compaction may be partly done. */
+/** The snapshot's metadata keys that hold etcd's finished and scheduled compact revisions. */
 const COMPACTION_ROWS = ["finishedCompactRev", "scheduledCompactRev"];
 
 /** Verifies the checksum. @throws Error unless the file ends with the digest of the rest */

@@ -23,11 +23,11 @@ export interface Source {
   keys(revision: bigint): AsyncGenerator<KeyValue, void, void>;
   /** Yields the history from a revision on, until it ends or the signal fires. */
   changes(from: bigint, signal?: AbortSignal): AsyncGenerator<Changes, void, void>;
-  /** Returns the source's leases with these IDs, even ended ones, plus those that have no keys. */
+  /** Returns the source's leases with these IDs, even if ended, and its leases without keys. */
   leases(ids: readonly bigint[]): Promise<readonly LeaseRecord[]>;
 }
 
-/** The history can't be replayed before `revision`, usually because of a compaction. */
+/** Thrown if the source lacks its history before `revision`, usually after a compaction. */
 export class HistoryGapError extends Error {
   override readonly name = "HistoryGapError";
   readonly revision: bigint;

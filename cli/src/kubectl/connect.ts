@@ -50,12 +50,12 @@ export async function findCluster(
   given: PluginFlags,
   streams: CliStreams,
 ): Promise<FoundCluster> {
-  // With an empty name, kubectl would list all KVClusters.
+  // Reject an empty name, because kubectl would then list all KVClusters.
   assertNamed("the name of the KVCluster", name);
   const current = (): Promise<string> =>
     new Kubectl(given, streams).run("config", "current-context").catch(() => "");
   const context = given.context ?? (await current()).trim();
-  // Pin kubectl to its current context, if it has one. Inside a pod, it doesn't.
+  // Pin kubectl to its current context, if any. Inside a pod, there is no current context.
   const there = context === "" ? given : { ...given, context };
   const found = await getCluster(new Kubectl(there, streams), name);
   const flags = { ...there, namespace: found.namespace };
@@ -67,7 +67,7 @@ export async function findCluster(
   return { cluster: { ...found, hasTls, audience, pausedBy }, shards, flags, kubectl };
 }
 
-/** Returns the pods to send requests to: those of available shards, the named shard's first. */
+/** Returns the available shards' pods, starting with those of the shard that the user named. */
 export function entryPods({ cluster, shards }: FoundCluster): readonly string[] {
   const joined = shards.filter(({ isJoined, pods }) => isJoined && pods.length > 0);
   const available = joined.filter(({ isAvailable }) => isAvailable);
@@ -77,7 +77,7 @@ export function entryPods({ cluster, shards }: FoundCluster): readonly string[] 
     .flatMap(({ pods }) => pods);
 }
 
-/** Returns the pods to report on: the named shard's, or all shards' if the store was named. */
+/** Returns the pods to report on: one shard's if the user named a shard, else all shards'. */
 export function reportedPods({ cluster, shards }: FoundCluster): readonly string[] {
   if (cluster.shard > 0) return cluster.pods;
   const joined = shards.filter(({ isJoined }) => isJoined);
@@ -98,7 +98,7 @@ async function acceptsPlainHttp(kubectl: Kubectl, pods: readonly string[]): Prom
 /** How often a token is replaced. It lasts an hour, and a lock or a watch may last longer. */
 const TOKEN_MS = 600_000;
 
-/** Returns a getter for a token that is kept fresh. @throws if the first token can't be had */
+/** Returns a getter that renews its auth token periodically. @throws if the first fetch fails */
 export async function keepFresh(ask: () => Promise<string>): Promise<() => Promise<string>> {
   let token = await ask();
   let askedAtMs = Date.now();
@@ -144,7 +144,7 @@ const TLS_ADVICE = "A store with TLS requires the right to get this ConfigMap.";
 
 function explain(advice: string) {
   return (error: unknown) => {
-    // Rethrows as a plain error, because the "not found" exit code would suggest a missing key.
+    // Rethrow "not found" as a plain error, as its exit code would mean a missing key in the store.
     if (error instanceof NotFoundError) throw new Error(error.message, { cause: error });
     if (!(error instanceof KVClientError) || error.code !== "FORBIDDEN") throw error;
     throw new KVClientError("FORBIDDEN", { message: `${error.message}\n${advice}`, cause: error });

@@ -62,7 +62,7 @@ export class Kubectl {
     const options = { env, timeout: RUN_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX };
     const running = promisify(execFile)("kubectl", all, options);
     const { child } = running;
-    // Ignores write errors. If kubectl exits without reading its input, its status explains why.
+    // Send the input, ignoring a broken pipe: kubectl's exit status explains an early exit.
     if (input !== null) child.stdin?.on("error", () => {}).end(input);
     // A browser that kubectl started for a sign-in would keep kubectl's standard error open.
     const closeStderr = (): void => void child.stderr?.destroy();
@@ -108,7 +108,7 @@ export class Kubectl {
   }
 }
 
-/** Returns null if the API server is unreachable, such as during its upgrade. */
+/** Awaits a kubectl call. Returns null if the API server is unreachable, as in an upgrade. */
 export async function unlessUnreachable<T>(reading: Promise<T>): Promise<T | null> {
   try {
     return await reading;

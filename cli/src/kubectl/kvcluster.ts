@@ -33,7 +33,7 @@ export interface KVCluster {
   readonly pausedBy: string | null;
 }
 
-/** A shard as its parent reports it. */
+/** A shard's state, as reported in the status of the sharded store's main KVCluster. */
 interface ShardReport {
   readonly name: string;
   /** Whether the shard is part of the store. False while it starts and after it's removed. */

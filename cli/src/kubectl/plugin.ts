@@ -41,7 +41,7 @@ Required rights: get kvclusters, create pods/portforward, and get the Secret
 NAME-auth. Without the Secret, --service-account NAME uses the rights that
 spec.auth.policies gives an account, and requires create serviceaccounts/token.`;
 
-/** The commands that look up the KVCluster themselves, instead of getting a connection. */
+/** Commands that find the KVCluster themselves, so the plugin opens no connection for them. */
 const ownCommands: ReadonlySet<string> = new Set([
   "restart",
   "recover",

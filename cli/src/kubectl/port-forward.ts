@@ -34,7 +34,7 @@ function end(child: ChildProcess): void {
     process.kill(-child.pid, "SIGTERM");
   } catch {
     child.kill();
-    // Closes the pipes, because a process outside the group may still hold them open.
+    // Close kubectl's pipes, because a process that it started may still hold them open.
     child.stdout?.destroy();
     child.stderr?.destroy();
   }

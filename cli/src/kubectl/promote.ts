@@ -25,7 +25,7 @@ interface Standby {
   readonly follows: boolean;
   readonly mode: string | undefined;
   readonly clusterId: string | undefined;
-  /** Whether the status describes the present spec. */
+  /** Whether the operator has updated the KVCluster's status since its spec last changed. */
   readonly isCurrent: boolean;
   readonly isReady: boolean;
   readonly isDemoted: boolean;
@@ -53,7 +53,7 @@ function decodeStandby(document: unknown): Standby {
     ...{ clusterId, follows: archive?.follow === true, mode: archive?.promote },
     isCurrent: status.observedGeneration === metadata.generation,
     isReady: ready.status === "True",
-    // Search the Degraded condition's message too, as its reason names only the worst problem.
+    // Look for a demotion in Degraded's message too, as its reason names only the worst problem.
     isDemoted:
       ["Demoted", "Replaced"].includes(degraded.reason) ||
       /\bdemoted\b/.test(degraded.message ?? ""),
@@ -72,7 +72,7 @@ interface Promotion {
   readonly deadlineMs: number;
 }
 
-/** Polls until `isDone` accepts a current status. @returns null at the deadline */
+/** Polls the standby's KVCluster until `isDone` accepts its status. Null at the deadline. */
 async function awaitStatus(
   { kubectl, name, deadlineMs }: Promotion,
   isDone: (standby: Standby) => boolean | Promise<boolean>,

@@ -25,7 +25,7 @@ interface RecoverFlags {
   readonly wait: string | false;
 }
 
-/** Points the user to the KVCluster's condition, in which the operator explains how to restore. */
+/** Error text that refers the user to the restore instructions in the Available condition. */
 const HOW_TO_RESTORE = "The KVCluster's condition Available says how";
 
 /** What a member's pod reports. */
@@ -101,7 +101,7 @@ async function queryMembers(
     const reached = await connectToPods(found, cluster.pods, parts);
     return await Promise.all(names.map((name) => queryMember(reached, cluster, name)));
   } catch (error) {
-    // It's fine if no pod is running, because the operator reads the volumes without them.
+    // If no pod is reachable, list all members as unknown. Recovery needs only their volumes.
     const why = messageOf(error);
     const isVoter = (name: string): boolean => !cluster.learners.includes(name);
     return names.map((name) => ({ name, isVoter: isVoter(name), state: "unknown", why }));
@@ -275,7 +275,7 @@ async function start(recovery: Recovery, parts: PluginParts): Promise<string | n
   return created.name;
 }
 
-/** Joins a running recovery. Adds any members or archive to skip that the user has named. */
+/** Attaches to a running KVRestore, and adds the user's skip options to its spec. */
 async function resume(recovery: Recovery, restore: Restore): Promise<string | null> {
   const { session, kubectl, flags, skipped } = recovery;
   await session.note(`KVRestore ${restore.name} is already in progress`);
@@ -332,7 +332,7 @@ async function follow(recovery: Recovery, name: string, waitMs: number): Promise
 async function printResult({ session, cluster }: Recovery, restore: Restore): Promise<void> {
   const { source, newest, keys, clusterId } = restore.status;
   const { source: kind, reason } = Object(newest);
-  // If the recovery didn't report its data source, say that it may have been the archive.
+  // If the KVRestore doesn't say where the data came from, name the archive as a possibility.
   const mayBeArchive = kind === undefined && cluster.hasArchive && !restore.skipArchive;
   const from =
     kind === "Archive" ? "the archive" : `${source}${mayBeArchive ? " or the archive" : ""}`;

@@ -24,7 +24,7 @@ async function replaceKey(
   const ring = keys.replaceInRing(before, change);
   if (ring !== before) {
     const owners: readonly { kind: string }[] = secret.metadata?.ownerReferences ?? [];
-    // Refuses a Secret that the operator doesn't own: its owner could overwrite the new key.
+    // Don't edit a Secret that the operator doesn't own: its owner could overwrite the edit.
     if (name !== `${store}-keyring` || owners.some(({ kind }) => kind !== "KVCluster")) {
       throw new Error(
         `the Secret ${name} isn't the operator's, so nothing was changed. Edit the key ring at ` +

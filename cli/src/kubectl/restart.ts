@@ -31,12 +31,12 @@ function annotationOf(statefulSet: unknown, name: string): unknown {
   return Object(statefulSet).spec?.template?.metadata?.annotations?.[name];
 }
 
-/** Returns the rollout progress of all shards, given the parent's StatefulSet first. Pure. */
+/** Sums the restart progress of all shards' StatefulSets. Shard 0's must come first. Pure. */
 export function storeRollOf([parent, ...others]: readonly unknown[]): Roll {
   const restartedAt = annotationOf(parent, "kubectl.kubernetes.io/restartedAt");
   return others.reduce<Roll>((sum, statefulSet) => {
     const { pods, restarted, ready, isDone } = rollOf(statefulSet);
-    // Check the annotation to see if the shard's restart has begun. Before that, it looks done.
+    // A shard that hasn't begun to restart looks finished, so check its restart annotation.
     const hasBegun = annotationOf(statefulSet, "kvcluster.io/parent-restarted-at") === restartedAt;
     return {
       pods: sum.pods + pods,

@@ -115,7 +115,7 @@ test("kubectl kv restart doesn't finish until the pods of every shard have resta
   assert.equal(out, "restarted 6 pods\n", err);
 });
 
-test("the recovery of a shard ends once the shard serves, or names the other shard that blocks it", async () => {
+test("kubectl kv recover succeeds once the recovered shard serves, or names the other shard that keeps it from serving", async () => {
   const out = {
     metadata: { name: "recovery" },
     spec: { cluster: "store-s1" },
@@ -139,7 +139,7 @@ test("the recovery of a shard ends once the shard serves, or names the other sha
   }
 });
 
-test("an attempt to recover a healthy shard names the shard that is broken", () => {
+test("kubectl kv recover on a healthy shard fails, and suggests recovering the shard that has lost its quorum", () => {
   const healthy = [{ isVoter: true, state: "intact" } as MemberReport];
   const broken = [{ shard: 2, name: "store-s2", availability: "QuorumLost" } as Shard];
   assert.throws(

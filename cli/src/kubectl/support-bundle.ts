@@ -122,7 +122,7 @@ function logsOf({ kubectl, pods }: Collection): Record<string, Contents> {
   );
 }
 
-/** The operator may run in any namespace, and the user may not have access to all of them. */
+/** Collects the operator's logs, searching all namespaces for its pods. */
 async function operatorLogs({ kubectl }: Collection): Promise<string> {
   const selector = "--selector=app.kubernetes.io/name=kvcluster-operator";
   const { items } = Object(await kubectl.get("pods", "--all-namespaces", selector));
@@ -145,7 +145,7 @@ async function readMetrics({ kubectl, forwards }: Collection, pod: string): Prom
   });
 }
 
-/** Lists the bundle's files that come from nodes. @param reached a connection or its error */
+/** Lists the support bundle's per-node files. @param reached a connection or its error */
 function nodesOf(
   collection: Collection,
   reached: ReachedCluster | Error,

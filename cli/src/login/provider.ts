@@ -167,7 +167,7 @@ export async function signIn(
   }
 }
 
-/** Gets new tokens without user interaction. @throws KVClientError CREDENTIALS */
+/** Renews a sign-in with its OAuth refresh token. @throws KVClientError CREDENTIALS */
 export async function renew(registration: Registration, before: Tokens): Promise<Tokens> {
   try {
     const { refreshToken } = before;

@@ -18,7 +18,7 @@ const RENEW_BEFORE_MS = 30_000;
 const LOCK_MS_MAX = 60_000;
 const LOCK_POLL_MS = 100;
 
-/** Returns the path of a saved login. @throws KVClientError CREDENTIALS without a directory */
+/** Returns the path of a saved login. @throws CREDENTIALS if there is no config directory */
 export function loginPath(env: Environment, context: string): string {
   const config = contextPath(env);
   if (config !== null) return join(dirname(config), "logins", `${context}.json`);
@@ -54,7 +54,7 @@ function isFresh(login: SavedLogin): boolean {
   return expiresAtMs(login) - Date.now() > RENEW_BEFORE_MS;
 }
 
-/** Runs a task under the token renewal lock. A lock left by a killed process expires. */
+/** Runs a task under the lock file for renewing login tokens. An abandoned lock expires. */
 async function withLock<T>(path: string, task: () => Promise<T>): Promise<T> {
   const lock = `${path}.lock`;
   for (;;) {

@@ -16,11 +16,11 @@ export function escapeControls(text: string): string {
 export async function toYaml(value: unknown): Promise<string> {
   // In a bundle, a CommonJS package that is loaded on demand has only a default export.
   const { Document, visit } = (await import("yaml")).default;
-  // kubectl reads YAML 1.1, where `no` is a boolean and `2026-01-01` is a date.
+  // Quote strings like `no`, which kubectl's YAML 1.1 parser would read as another type.
   const document = new Document(value, { compat: "yaml-1.1", aliasDuplicateObjects: false });
   visit(document, {
     Scalar(_key, scalar) {
-      // YAML escapes work only in double-quoted strings.
+      // Double-quote strings with control characters, as YAML allows escapes only there.
       const { value: text } = scalar;
       if (typeof text === "string" && escapeControls(text) !== text) scalar.type = "QUOTE_DOUBLE";
     },

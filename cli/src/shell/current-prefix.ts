@@ -46,7 +46,7 @@ function addToRange(command: Command, current: string): void {
   const { prefix, start, end, all } = command.opts<RangeFlags>();
   const isDeletion = command.options.some(({ long }) => long === "--all");
   for (const [name, key] of Object.entries({ prefix, start, end })) {
-    // Prepend the shell's prefix to range flags. An empty flag stays invalid, except in `get`.
+    // Prepend the `cd` prefix to range flags. Except in `get`, leave empty ones to be rejected.
     if (key !== undefined && (key !== "" || command.name() === "get"))
       command.setOptionValue(name, current + key);
   }

@@ -62,7 +62,7 @@ class Shell {
     this.#keepContext();
   }
 
-  /** Pins the context that the prompt shows, in case another terminal switches contexts. */
+  /** Pins the shell to the current context, so another terminal can't switch its cluster. */
   #keepContext(): void {
     const { shellContext: _before, ...flags } = this.#flags;
     if (flags.reached !== undefined) return;

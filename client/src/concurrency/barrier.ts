@@ -48,7 +48,7 @@ async function waitUntilOpen(
   name: string,
   { token, count, signal }: Wait,
 ): Promise<void> {
-  // This key records the barrier's last opening. It's no participant's, as no lease has the ID 0.
+  // The key NAME/0 records when the barrier last opened. Participants use NAME/<lease ID>.
   const key = `${name}/0`;
   for await (const { entries } of followRange(client, queueRange(name), { signal })) {
     const all = [...entries.values()];

@@ -5,7 +5,7 @@ import type { CallOptions } from "../options.ts";
 import { pause } from "../pause.ts";
 import type { Store } from "./store.ts";
 
-/** Options of `increment`. */
+/** Options of `client.increment`, which adds to a counter key. */
 export interface IncrementOptions extends CallOptions {
   /** The amount to add: 1 by default, and negative to count down. */
   readonly by?: number;
@@ -17,7 +17,7 @@ export const incrementChecks: Checks<IncrementOptions> = { by: wholeRule };
 /** Upper limit of the random pause after a conflict. */
 const PAUSE_MS_MAX = 50;
 
-/** Adds to a counter. @throws KVClientError INVALID_ARGUMENT unless both values are integers */
+/** Adds to a counter's decimal text. @throws INVALID_ARGUMENT unless the sum is a safe integer */
 function add(text: string, by: number): number {
   const sum = /^-?\d+$/.test(text) ? Number(text) + by : Number.NaN;
   if (Number.isSafeInteger(sum)) return sum;

@@ -60,7 +60,7 @@ test("the only waiter gets a released lock without another request", async () =>
   ]);
 });
 
-test("when the lock waiter ahead of it leaves, a client lists the remaining waiters at the revision of that deletion", async () => {
+test("a client waiting for a lock relists the queue at the revision at which its predecessor's key was deleted", async () => {
   assert.deepEqual(await takeLock(await startQueue(3, 5)), [
     "GET /v1/kv?prefix=job%2F",
     "GET /v1/watch?key=job%2F5&only=delete&revision=11",

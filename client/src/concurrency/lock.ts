@@ -19,7 +19,7 @@ export interface LockOptions extends LeaseOptions {
 
 /** Options of `elect`. */
 export interface ElectionOptions extends LockOptions {
-  /** What `leaders` shows to observers, such as this process's address. Empty by default. */
+  /** The value published while this process leads, such as its address. Empty by default. */
   readonly value?: Bytes;
 }
 
@@ -64,7 +64,7 @@ export async function takeLock(
 async function waitUntilFirst(client: Store, name: string, waiter: Waiter): Promise<void> {
   const { token, signal } = waiter;
   const ownId = idOf(toKey(waiter.key));
-  /** The revision at which the previous waiter left. Listing the queue there needs no quorum. */
+  /** The revision at which the waiter ahead left. The queue is relisted at that revision. */
   let leftAt: number | null = null;
   while (!signal.aborted) {
     const at = leftAt === null ? {} : { revision: leftAt };
@@ -75,8 +75,8 @@ async function waitUntilFirst(client: Store, name: string, waiter: Waiter): Prom
     );
     const before = earlier.at(-1);
     if (before === undefined) return;
-    // The waiter that is next for the lock watches the whole queue. It then sees whether its own
-    // key was deleted before the holder's, and so can take the lock without another request.
+    // If this client is next in line, watch the whole queue for deletions. When the holder's key is
+    // deleted, the client then knows whether its own key still exists, without another read.
     const isNext = earlier.length === 1;
     const watched = isNext ? queueRange(name) : { key: before.key };
     const watch = { ...watched, ...resumeAfter(listed), only: "delete", signal } as const;
@@ -102,7 +102,7 @@ export async function* followLeader(
   let last: Entry | null | undefined;
   for await (const { entries } of followRange(client, queueRange(name), options)) {
     const [leader = null] = inQueueOrder(entries.values());
-    // The cache reuses an unchanged key's entry, so the same object means the same leader.
+    // Skip updates that didn't change the leader's key, whose entry is then the same object.
     if (leader === last) continue;
     last = leader;
     yield leader;

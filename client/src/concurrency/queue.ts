@@ -24,18 +24,18 @@ export interface QueueOptions extends LeaseOptions {
   readonly name: string;
   /** The value of this waiter's key, which other clients can read. */
   readonly value?: Bytes;
-  /** Waits until this client is first in the queue. `signal` fires on a lost key or an abort. */
+  /** Waits for this client's turn. `signal` fires if its queue key is lost or it's aborted. */
   readonly wait: (waiter: Waiter, signal: AbortSignal) => Promise<void>;
 }
 
 export interface Waiter {
   readonly key: string;
   readonly lease: Lease;
-  /** The key's createRevision. */
+  /** The fencing token: the createRevision of this client's key in the lock queue. */
   readonly token: number;
-  /** Fires when the lease has ended or the key has been deleted. */
+  /** Fires when this client loses its place in the queue: its lease ended or its key is gone. */
   readonly signal: AbortSignal;
-  /** Aborts the waiter's signal. Called when the caller has found that the key is gone. */
+  /** Marks this client's place in the queue as lost, after its key was found to be deleted. */
   lose(): void;
 }
 
@@ -52,8 +52,8 @@ export function inQueueOrder(entries: Iterable<Entry>): readonly Entry[] {
 }
 
 /**
- * Joins the queue and waits. `wait` is called again after transient errors. After any other error,
- * the waiter leaves the queue.
+ * Joins a lock's or barrier's queue, and runs the `wait` callback. Transient errors are retried.
+ * After any other error, this client leaves the queue.
  */
 export async function queue(
   client: Store,
@@ -97,7 +97,7 @@ async function awaitDeletion(client: Store, { key, token, signal }: Waiter): Pro
       }
     }
     const watch = { key, only: "delete", signal, ...(from && resumeAfter(from)) } as const;
-    // If this watch fails, make the retry reread the key, as its deletion may have been missed.
+    // Forget the revision, so that a retry after a failed watch rereads the lock's key.
     from = null;
     for await (const _ of client.watch(watch)) return;
   }, signal);
@@ -140,7 +140,7 @@ interface OwnPut {
   readonly signal: AbortSignal;
 }
 
-/** Creates the waiter's key. If it exists, an earlier attempt by this waiter created it. */
+/** Creates this client's key in a lock queue, unless an earlier attempt has created it. */
 async function putOnce(client: Store, { key, value, ...options }: OwnPut): Promise<number> {
   try {
     return (await client.set(key, value, { ...options, ifAbsent: true })).revision;

@@ -16,7 +16,7 @@ import type { Store } from "./store.ts";
 /** The entries of a range, indexed by the string that `idOf` makes of each key. */
 export type Entries = ReadonlyMap<string, Entry>;
 
-/** A range at one revision, with the changes since the previous view. */
+/** The entries of a watched key range at one revision, and the changes that led to them. */
 export interface RangeView extends RevisionChanges {
   readonly entries: Entries;
 }
@@ -30,9 +30,9 @@ export function idOf(key: Uint8Array): string {
 }
 
 /**
- * Yields the range, then again after each change, until the signal fires. The map of entries is
- * updated in place. `timeoutMs` applies to the first list.
- * @throws KVClientError when the first list fails, or the caller loses its permission
+ * Yields all entries of a key range, and again after each change, until the signal fires. The map
+ * of entries is updated in place. `timeoutMs` limits only the initial read.
+ * @throws KVClientError if the initial read fails, or the caller loses its permission
  */
 export async function* followRange(
   client: Store,

@@ -1,4 +1,4 @@
-/** Rules that interpret a backup status. Messages that call the archive healthy rely on them. */
+/** Functions that decide from a backup status whether the archive is healthy and current. */
 import type { BackupProblem, BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 
 /** Returns the first problem that hinders archiving, ignoring failures to delete old backups. */
@@ -6,7 +6,7 @@ export function archivingProblemOf({ shards }: Pick<BackupStatus, "shards">): Ba
   return shards.flatMap(({ problems }) => problems).find(({ task }) => task !== "delete") ?? null;
 }
 
-/** Whether the shard is restorable up to its last upload, and no failure puts that in doubt. */
+/** Whether a shard's backups are restorable, and neither log uploads nor listings fail. */
 export function isArchiving({ isListed, isRestorable, problems }: ShardBackupStatus): boolean {
   return (
     isListed && isRestorable && !problems.some(({ task }) => task === "log" || task === "list")

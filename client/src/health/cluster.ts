@@ -24,7 +24,7 @@ export interface ClusterObservation {
   readonly status: ClusterStatus;
   /** The members' recent metrics. Without them, the rules about disks find nothing. */
   readonly history: ClusterHistory;
-  /** The pending changes that the leader reports in its `NodeStatus`. */
+  /** Cluster-wide changes, such as a new encryption key, that the leader reports as pending. */
   readonly pendingChanges?: readonly PendingChange[];
 }
 
@@ -67,7 +67,7 @@ function isReachable({ name, healthy }: ClusterMember, { silent }: ClusterHistor
   return healthy ?? (why === undefined || /responded with|too many queries/.test(why));
 }
 
-/** Returns a member's lag, from indexes that were sampled together so that they're comparable. */
+/** Returns how many log entries a member lags by, comparing indexes sampled at the same time. */
 function lagOf({ name, matchIndex }: ClusterMember, observed: ClusterObservation): number | null {
   const { members, silent } = observed.history;
   const current = members.filter((one) => !silent.some((other) => other.name === one.name));

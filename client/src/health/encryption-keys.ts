@@ -5,11 +5,11 @@ export interface KeyUse {
   readonly id: string;
   /** The key's role. "next" becomes active once all members have it. "unused" is deletable. */
   readonly use: "active" | "next" | "needed" | "unused";
-  /** The members that need the key or, for the next key, those that don't have it yet. */
+  /** The members that need this encryption key or, if it's the upcoming key, still lack it. */
   readonly members: readonly string[];
 }
 
-/** Returns each key's use. @param status the leader's, as only it knows who needs which key */
+/** Returns whether each encryption key is active, next, needed or unused, per the leader. */
 export function keyUses(status: ValueEncryption): readonly KeyUse[] {
   const { encryption, pendingChanges, sealingKey } = status;
   const awaited = pendingChanges.filter(({ change }) => change === "sealingKey");
@@ -36,7 +36,7 @@ export function describeUse({ use, members }: KeyUse): string {
   }
 }
 
-/** Describes the progress of a key rotation, or returns null if no older key is needed. */
+/** Describes an encryption key rotation's progress. Null if no older key is still needed. */
 export function describeRotation(status: ValueEncryption): string | null {
   const { encryption, keys, sealingKey } = status;
   const isNeeded = keyUses(status).some(({ use }) => use === "needed");

@@ -8,7 +8,7 @@ import type { Operated } from "./operator-managed.ts";
 const LIFETIME_LEFT_MIN = 0.2;
 /** A certificate that is overdue for renewal becomes critical this long before it expires. */
 const CRITICAL_MS = 7 * 86_400_000;
-/** Clock skew to warn about: above the 2 s a response may take, below the 30 s tokens allow. */
+/** Clock skew that causes a warning. Measuring can be 2 s off, and tokens tolerate 30 s. */
 const CLOCK_SKEW_MS_MAX = 10_000;
 
 export interface CertificateHealth {

@@ -64,26 +64,26 @@ import { type TransactionResult, toBranchResult } from "../transactions.ts";
 import { decodeNumberHeader, decodeProblem, decoderOf } from "./decode-response.ts";
 import type { HttpResponse } from "./exchange.ts";
 
-/** One page of a list. */
+/** One page of keys from a range read, with the token that fetches the next page. */
 export interface EntryPage {
   readonly entries: readonly Entry[];
   /** With `delimiter`: the common prefixes of the omitted keys, including the delimiter. */
   readonly prefixes: readonly Uint8Array[];
   readonly revision: number;
-  /** The cluster that the revision belongs to. */
+  /** The ID of the cluster that served this page of keys. */
   readonly clusterId: string | null;
   /** The token that continues the list, or null on the last page. */
   readonly continue: string | null;
-  /** The number of keys from this page on. null unless `count` was set. */
+  /** The number of keys in this page and all later ones. Null unless a count was requested. */
   readonly count: number | null;
-  /** Whether the node stopped counting, at a million keys by default. */
+  /** Whether the node stopped counting keys at its limit, which is a million by default. */
   readonly countTruncated: boolean;
 }
 
 /** A lease with its remaining time and its keys. */
 export interface LeaseDetails extends Omit<LeaseDetailsDocument, "keys"> {
   readonly keys: readonly Uint8Array[];
-  /** The subject and address of the client that created it. Only for administrators. */
+  /** The subject and address of the client that created the lease. Shown only to admins. */
   readonly creator?: string;
 }
 
@@ -98,7 +98,7 @@ function documentOf<T>(schema: JsonSchema<T>, title: string): Decode<T> {
   };
 }
 
-/** Decodes a write's response. If it's malformed, the write's outcome is unknown. */
+/** Creates a decoder for write responses, which reports a malformed one as an unknown outcome. */
 function outcomeOf<T>(schema: JsonSchema<T>, title: string): Decode<T> {
   const decode = decoderOf(schema);
   return (response) => {

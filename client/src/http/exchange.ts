@@ -34,7 +34,7 @@ export type ExchangeOutcome =
   /** The request failed. If `sent` is false, no byte left this process, so it had no effect. */
   | { readonly type: "failed"; readonly sent: boolean; readonly error: Error };
 
-/** The request waited too long for a connection: the deadline in its headers is out of date. */
+/** Thrown if a request waited so long for a connection that its deadline header is outdated. */
 export class QueuedTooLongError extends Error {
   override readonly name = "QueuedTooLongError";
 }
@@ -118,7 +118,7 @@ class ExchangeHandler implements Dispatcher.DispatchHandler {
     this.#settle({ type: "failed", sent: this.#isSent, error: explain(error) });
   }
 
-  /** Aborts the request. One that is still queued fails now, and is dropped when it would start. */
+  /** Aborts the request. If it's still queued, it fails immediately and is never sent. */
   #abort(reason: Error): void {
     if (this.#controller === null) this.fail(reason);
     else this.#controller.abort(reason);
@@ -167,7 +167,7 @@ export function exchange(
     try {
       dispatcher.dispatch({ origin, method, path, headers, body }, handler);
     } catch (error) {
-      // undici throws for a closed dispatcher and for what is not a valid HTTP request.
+      // Fail the request if undici throws, as it does for a closed pool or an invalid request.
       handler.fail(error instanceof Error ? error : new Error(String(error)));
     }
   });

@@ -5,7 +5,7 @@ import { decodeProblem } from "./decode-response.ts";
 
 const PROBLEM_BYTES_MAX = 65_536;
 
-/** Returns the error of a rejected stream request. @param what the request, for the message */
+/** Converts a failed streaming request's response to an error. @param what names the request */
 export async function rejectionOf(
   endpoint: string,
   what: string,

@@ -22,7 +22,7 @@ export interface EndpointView {
   readonly failed: number;
 }
 
-/** The assumed cost of an endpoint that has pending requests and has never responded (Finagle). */
+/** The latency assumed for an endpoint that has pending requests but has never responded. */
 const UNPROVEN_LATENCY_MS = 60_000;
 
 export interface EndpointSettings {

@@ -38,13 +38,13 @@ export interface PickRequest {
 export type AttemptOutcome =
   | { readonly type: "responded"; readonly latencyMs: number }
   | { readonly type: "failed"; readonly reason: string }
-  /** The caller gave up or the node shed load, which doesn't affect the endpoint's stats. */
+  /** The caller gave up or the node was overloaded. This isn't counted against the endpoint. */
   | { readonly type: "abandoned" };
 
 /** A pending request to an endpoint. `settle` is called exactly once. */
 export interface Picked {
   readonly url: string;
-  /** The endpoint's health when it was picked: `unreachable` is a last resort. */
+  /** The endpoint's health when picked. It's "unreachable" only if no better one was left. */
   readonly health: EndpointHealth;
   settle(outcome: AttemptOutcome): void;
 }
@@ -56,7 +56,7 @@ export interface PickerClock {
   random(): number;
 }
 
-/** Whether a path asks about the receiving node's own Raft group, so that its shard matters. */
+/** Whether a URL path asks for cluster, status or maintenance data without naming a shard. */
 export function isAboutCluster(path: string): boolean {
   return /^\/v1\/(cluster|status|maintenance)\b/.test(path) && !/[?&]shard=/.test(path);
 }
@@ -90,7 +90,7 @@ export class Picker {
     return this.#leaders[0] ?? null;
   }
 
-  /** Whether the endpoints span several shards, so that no leader is best for all keys. */
+  /** Whether several endpoints are leaders, as in a sharded store, where each shard has one. */
   get hasSeveralLeaders(): boolean {
     return this.#leaders.length > 1;
   }
@@ -124,7 +124,7 @@ export class Picker {
     ).length;
   }
 
-  /** Sets the known leaders. Unknown URLs are ignored. */
+  /** Records which endpoints are Raft leaders. URLs that aren't endpoints are ignored. */
   setLeaders(urls: readonly string[]): void {
     this.#leaders = this.urls.filter((url) => urls.includes(url));
   }

@@ -17,7 +17,7 @@ export type AttemptFailure =
   /** The request was sent, but no conclusive response arrived. */
   | { readonly type: "broken" };
 
-/** The kinds of request. An idempotent write has a key that makes it take effect only once. */
+/** The kinds of request. An "idempotentWrite" has an idempotency key, so it's safe to retry. */
 export type RequestKind = "read" | "idempotentWrite" | "write";
 
 export type RetryVerdict = "retry" | "fail" | "outcomeUnknown";

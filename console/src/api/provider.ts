@@ -31,7 +31,7 @@ function redirectUri(): string {
 function optionsOf({ issuer }: SignInIssuer) {
   return {
     signal: AbortSignal.timeout(RESPONSE_MS),
-    // Plain HTTP is allowed, because nodes name an http issuer only if it's on this machine.
+    // Allow an identity provider on plain HTTP. Nodes offer one only if it's on localhost.
     [oauth.allowInsecureRequests]: issuer.startsWith("http:"),
   };
 }

@@ -18,7 +18,7 @@ export function atShard(path: string): string {
   return `${path}${path.includes("?") ? "&" : "?"}shard=${chosenShard()}`;
 }
 
-/** Returns the store's shards, or null before the first response and if it has only one. */
+/** Polls the store's shards. Returns null while loading, and for an unsharded store. */
 export function useShards(): ShardsResponse | null {
   const everyMs = useRef(REFRESH_MS.sharded);
   const { value } = usePolled<ShardsResponse>("/v1/shards", everyMs.current);

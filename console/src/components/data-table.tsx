@@ -34,7 +34,7 @@ export interface DataTableProps<Row> {
   readonly onOpen?: (index: number) => void;
 }
 
-/** Phones show a row on two lines. The heights are those of data-table.css. */
+/** Matches phone screens, on which a table row takes two lines (see data-table.css). */
 const phone = matchMedia("(max-width: 760px)");
 
 function rowHeight(): number {

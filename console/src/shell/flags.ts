@@ -1,4 +1,4 @@
-/** Pages with something that needs attention: the navigation marks them. */
+/** Tracks which pages have a problem, so that the navigation bar can highlight them. */
 import { type Signal, signal } from "@preact/signals";
 
 /** The names of the pages that are marked as needing attention. */

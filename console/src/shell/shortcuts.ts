@@ -1,4 +1,4 @@
-/** Keyboard shortcuts. */
+/** Decides whether a key press in the web console is a keyboard shortcut. */
 
 /** Letters are shortcuts unless the user is typing in a field. */
 export function isShortcut(event: KeyboardEvent, key: string): boolean {

@@ -22,7 +22,7 @@ export interface AttemptOwner {
   readonly response: ServerResponse;
   /** Maximum size of a 503 body to buffer for a retry decision, or 0 if no retry is possible. */
   readonly problemBytesMax: number;
-  /** Called exactly once, unless the response reached the client or the client disconnected. */
+  /** Called once if the attempt ends with nothing forwarded and the client still connected. */
   attemptEnded(attempt: Attempt, end: AttemptEnd): void;
   /** Called if the node closes the connection with its response, as when it's about to stop. */
   connectionEnds(attempt: Attempt): void;
@@ -72,21 +72,21 @@ export class Attempt implements Dispatcher.DispatchHandler {
     else this.#controller.abort(reason);
   }
 
-  /** Ends the attempt on the client's behalf, without counting a failure against the node. */
+  /** Cancels the attempt because the client disconnected. It isn't counted against the node. */
   abandon(): void {
     this.#settle({ type: "abandoned" });
     this.#isOver = true;
     this.cancel(new Error("the client disconnected"));
   }
 
-  /** Drops a request by throwing, because `controller.abort` also closes the connection. */
+  /** Runs just before sending. Throws to drop a request, as aborting closes the connection. */
   onRequestStart(controller: Dispatcher.DispatchController): void {
     if (this.#cancelled !== null) throw this.#cancelled;
-    // Fail on a second start, so that undici can't resend a request whose connection closed.
+    // Throw if undici tries to resend this request after its connection closed.
     if (this.#controller !== null) throw new Error("the connection closed before the response");
     const queuedMs = performance.now() - this.#startedMs;
     if (this.#request.kind === "write" && queuedMs > QUEUED_MS_MAX) {
-      // Drop a write that queued too long: its headers understate how long it has waited.
+      // Drop a write that queued too long, as its elapsed-time header is now too low.
       throw new Error(`waited ${Math.round(queuedMs)} ms for a connection`);
     }
     this.#controller = controller;
@@ -106,7 +106,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
     this.#settle({ type: "responded", latencyMs: performance.now() - this.#startedMs });
     this.#isResponding = true;
     const { response } = this.#owner;
-    // The node responded before the end of the body: the rest isn't needed.
+    // If the node responds before the client's upload ends, close the connection afterwards.
     if (!response.req.complete) {
       response.shouldKeepAlive = false;
       closeAfterUpload(response.req);
@@ -165,7 +165,7 @@ export class Attempt implements Dispatcher.DispatchHandler {
       this.#owner.response.end(body);
       this.#owner.responseEnded(this);
     };
-    // A HEAD response has no body with the reason, but a read can always be retried elsewhere.
+    // Always retry a HEAD request after a 503: it's a read, and no body says what went wrong.
     const isHead = this.#owner.response.req.method === "HEAD";
     const isRejection = isHead || (problem?.retryable === true && problem.outcome === undefined);
     const reason = problem?.code ?? `status ${held.status}`;

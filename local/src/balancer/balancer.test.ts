@@ -212,7 +212,7 @@ test("a write isn't retried after a 503 without a problem document", async () =>
   assert.equal(a.received.length + b.received.length, 1);
 });
 
-test("when every node rejects, the last rejection is passed on", async () => {
+test("if every node rejects a request, the balancer returns the last node's error to the client", async () => {
   const { a, b, balancer } = await startPair();
   for (const node of [a, b]) node.behaviour = reject("OVERLOADED");
   const response = await fetch(`${balancer.address}/v1/kv/k`, { method: "PUT", body: "1" });
@@ -220,7 +220,7 @@ test("when every node rejects, the last rejection is passed on", async () => {
   assert.deepEqual([a.received.length, b.received.length], [1, 1]);
 });
 
-test("a streamed body that has begun is not sent again", async () => {
+test("the balancer doesn't retry a request on another node once it has started streaming the request's body", async () => {
   const [a, b] = [await startBackend("a"), await startBackend("b")];
   const balancer = await startBalancer([a, b], { bufferedBodyBytesMax: 10 });
   for (const node of [a, b]) node.behaviour = reject("NO_LEADER");

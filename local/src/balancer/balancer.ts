@@ -42,7 +42,7 @@ export interface BalancerOptions {
   readonly port: number;
   /** Base URLs of the nodes. */
   readonly nodes: readonly string[];
-  /** The URLs of the nodes that aren't in shard 0. They get no requests about the cluster. */
+  /** URLs of the nodes outside shard 0. Membership and status requests go to shard 0 instead. */
   readonly otherShards?: readonly string[];
   /** The TLS certificate for clients. If it's null or omitted, they use plain HTTP. */
   readonly certificate?: CertificatePair | null;
@@ -217,8 +217,8 @@ export class Balancer {
       // During shutdown, a keep-alive connection is closed as soon as its request has ended.
       if (!this.#server.listening) this.#server.closeIdleConnections();
     });
-    // Pipelined requests must take effect in order, so each waits for its response to get the
-    // socket. That happens once the earlier responses are written.
+    // Forward a pipelined request only after the earlier responses on its connection are written
+    // (Node then assigns it the socket), so that the requests take effect in order.
     if (response.socket === null) response.once("socket", () => this.#proxy(request, response));
     else this.#proxy(request, response);
   }
@@ -242,7 +242,7 @@ export class Balancer {
   #serveOwnRoute(request: IncomingMessage, response: ServerResponse): boolean {
     const { signIn } = this.#options;
     if (signIn !== undefined && request.method === "POST" && request.url === SIGN_IN_PATH) {
-      // The client disconnected while it sent the code, so no response is needed.
+      // Handle the console sign-in. If the client disconnects partway, just drop the response.
       signIn.respond(request, response).catch(() => response.destroy());
       return true;
     }
@@ -299,8 +299,8 @@ function toOrigin(url: string): string {
 }
 
 /**
- * Reports whether a response is being sent, or is due for a fully received request. An error
- * written now would be mistaken for that response, even if the write takes effect.
+ * Whether a socket has a response in progress or due. If so, the balancer must not write an HTTP
+ * parse error to it, because the client would take that for the earlier request's result.
  */
 function isResponding(socket: Socket): boolean {
   const response: unknown = Reflect.get(socket, "_httpMessage");

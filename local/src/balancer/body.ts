@@ -72,10 +72,10 @@ function streamed(request: IncomingMessage): RequestBody {
       request.resume();
     };
     const body = new Readable({
-      // Read the client's body later: undici calls `read(0)` even for a request that it then drops.
+      // Defer reading, as undici calls `read(0)` even for a request that it never sends.
       read: () => queueMicrotask(pull),
-      // The response may come before the body's end (413). The rest is read and discarded, so that
-      // the client gets the response and can reuse its connection.
+      // If the node responds early, as with 413, read and discard the rest of the client's upload,
+      // so that the client gets the response and can reuse its connection.
       destroy: (error, done) => {
         request.off("data", onData).off("end", onEnd);
         if (isStarted) request.resume();

@@ -55,7 +55,7 @@ export function upstreamHeaders(request: ClientRequest): string[] {
   const chain = forwardedFor === undefined ? remoteAddress : `${forwardedFor}, ${remoteAddress}`;
   passed.push("x-forwarded-for", chain, "x-forwarded-proto", "http");
   const elapsedMs = Number(headers[names.elapsedMs] ?? 0) + sinceArrivalMs;
-  // Forward the time spent in transit. An invalid value becomes NaN, which the node rejects.
+  // Tell the node how long the request has been in transit. It rejects an invalid value.
   passed.push(names.elapsedMs, String(Math.ceil(elapsedMs)));
   if (headers.host !== undefined) passed.push("x-forwarded-host", headers.host);
   return passed;

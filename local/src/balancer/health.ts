@@ -102,7 +102,7 @@ export class HealthChecker {
     node.outcome = outcome;
     picker.report(url, outcome.type, describe(outcome));
     picker.setLeaders(leadersAmong(this.findings()));
-    // Abort requests only to a node that hangs. One that refuses connections may finish them.
+    // Abort pending requests only if the node hangs. One that is shutting down may finish them.
     if (isSilent) onSilent(url);
   }
 

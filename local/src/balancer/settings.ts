@@ -23,7 +23,7 @@ export interface BalancerLimits {
   readonly retryBudgetRatio: number;
   readonly checkIntervalMs: number;
   readonly checkTimeoutMs: number;
-  /** Health check timeouts in a row that mark a node down. A refused connection does at once. */
+  /** Consecutive health check timeouts that mark a node down. One refused connection does too. */
   readonly silentChecksMax: number;
   /** Time limits for receiving a client's headers, and its whole request. */
   readonly clientHeadersTimeoutMs: number;

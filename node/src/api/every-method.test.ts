@@ -137,7 +137,7 @@ test("clients without permissions can call only what docs/security.md lists for 
   ]);
 });
 
-test("unfinished calls without permissions leave memory for logins and writes", async () => {
+test("unfinished requests from clients without permissions can't use up the memory needed for logins and writes", async () => {
   await using node = await start({ app: {} }, "--limits.memoryBudgetBytes=4194304");
   const credentials = { name: "app", password };
   for (const endpoint of endpoints.filter(({ rules }) => /public|token/.test(rules.access))) {

@@ -64,7 +64,7 @@ export async function* walk(
 ): AsyncGenerator<{ readonly path: string; readonly bytes: number }, void> {
   const { objects, directories } = await store.list(directory);
   for (const { name, bytes } of objects) yield { path: `${directory}/${name}`, bytes };
-  // Sort by name, so that a deletion removes backup manifests first and shard lists last.
+  // Visit directories in name order, so that backup manifests are deleted before their data.
   for (const name of directories.toSorted()) yield* walk(store, `${directory}/${name}`);
 }
 
@@ -136,11 +136,11 @@ export class CatalogReader {
   /** Cached listings of the archived log's directories for past hours. Null if one is empty. */
   #closed = new Map<string, LogDirectory | null>();
   #completeIds = new Set<string>();
-  /** A fingerprint of which log segments are excluded from listings, to detect when it changes. */
+  /** Identifies the log files that listings currently omit, so that a change can be detected. */
   #hidden = "";
   #reads = 0;
 
-  /** Creates a reader. With `isCautious`, it omits log segments that a clone may invalidate. */
+  /** Creates a backup lister. `isCautious` omits uploads that a cloned cluster may supersede. */
   constructor(store: ObjectStore, directory: string, isCautious = false) {
     this.#isCautious = isCautious;
     this.#store = store;
@@ -162,7 +162,7 @@ export class CatalogReader {
     this.#closed.delete(hourOf(range));
   }
 
-  /** Lists a shard's backup objects in reverse upload order, so none lacks one that it needs. */
+  /** Lists a shard's backups, log files and event markers in the backup archive. */
   async read(): Promise<Catalog> {
     const [store, directory] = [this.#store, this.#directory];
     const markers = (await listMarkers(store, directory)).map(

@@ -32,7 +32,7 @@ test("a listing may omit an upload that finishes during the listing, without an 
   await Promise.all([store.list("a"), store.put("a/b", BYTES)]);
 });
 
-test("the cache of uploads that listings are checked against evicts old log directories, but keeps backup manifests", async () => {
+test("a listing that omits a backup manifest is still detected after uploads to many other directories", async () => {
   const store = withCheckedListings(blindStore());
   await store.put("a/full/manifest", BYTES);
   for (let hour = 0; hour < REMEMBERED_MAX.directories; hour += 1)

@@ -40,7 +40,7 @@ export function withCheckedListings(store: ObjectStore): ObjectStore {
       uploads.delete(parentOf(path));
       uploads.set(parentOf(path), paths);
       if (uploads.size <= REMEMBERED_MAX.directories) return;
-      // Evict directories of segments and parts first. They're short-lived, unlike the others.
+      // Too many directories are tracked: forget one, preferably of log files or backup parts.
       const all = [...uploads.keys()];
       uploads.delete(all.find((one) => /\/(log|parts)\//.test(one)) ?? all[0] ?? "");
     },

@@ -74,7 +74,7 @@ test("a leader continues an archive that is a prefix of its log", () => {
     {},
     { lastSegment: segmentOf(1, 10), markers: [claim("1.w"), claim("2.x")] },
     { lastSegment: { ...segmentOf(11, 20), writer: "2.x" }, lastIndex: 20 },
-    // The archive names an uploader that the cluster no longer remembers, which isn't a conflict.
+    // An upload claim by a leader too old for the cluster to remember must not count as a conflict.
     { lastSegment: segmentOf(1, 10), markers: [claim("0.v")] },
   ])
     assert.deepEqual(decideLeader(tail), { type: "continue", revisionMin: 0 });
@@ -99,7 +99,7 @@ test("an outdated copy of a demoted or replaced primary becomes read-only, and s
   assert.equal(outcomeOf(decideLeader(fenced, { isReplaced: true })), "TIMELINE_REPLACED");
 });
 
-test("an unverifiable takeover notice in the archive makes a cluster read-only only if it's outdated or restored", () => {
+test("an unverifiable record of a standby's takeover makes a cluster read-only only if it's outdated or restored", () => {
   const fenced = { hasUnknownFence: true };
   const begun = (origin: NamedTimeline["origin"]) => ({
     writers: [],

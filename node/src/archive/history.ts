@@ -32,7 +32,7 @@ import {
 
 const NAMED_MAX = 10;
 const LATEST = { type: "latest" } as const;
-/** More revisions than a cluster can plausibly have written without backing them up. */
+/** A safety margin: more revisions than a cluster could write between two backup uploads. */
 const UNARCHIVED_REVISIONS = 2 ** 32;
 /** Largest plausible clock error. It stops a forged archive time from causing a huge revision. */
 const CLOCK_ERROR_MS_MAX = 20 * 365 * 86_400_000;
@@ -50,9 +50,9 @@ export interface Tail {
   readonly lastIndex: number;
   /** Whether a standby has verifiably taken over from this store, which must stay read-only. */
   readonly isFenced: boolean;
-  /** Whether a standby's takeover marker exists that would make a fork of this store read-only. */
+  /** Whether a standby took over, so that even a diverged copy of this store must be read-only. */
   readonly isBranchFenced: boolean;
-  /** Whether a standby's takeover marker can't be verified, as the cluster lacks its key. */
+  /** Whether a standby's takeover record is encrypted with a key that this cluster doesn't have. */
   readonly hasUnknownFence: boolean;
 }
 
@@ -127,7 +127,7 @@ export type RestoreDecision =
 export type PromotionDecision =
   /** Don't promote the standby yet. `awaited` describes what must first reach the archive. */
   | { readonly type: "continue"; readonly awaited: string }
-  /** Promote the standby, after marking the old primary's `unfenced` shards as taken over. */
+  /** Promote the standby, after telling the old primary's `unfenced` shards to stop writing. */
   | ({
       readonly type: "branch";
       readonly unfenced: readonly Catalog[];
@@ -136,7 +136,7 @@ export type PromotionDecision =
   | Rejection;
 
 export interface RecoveryDecision {
-  /** "continue" recovers from the surviving member's data, and "branch" from the archive. */
+  /** Where to recover lost quorum from: a member's disk ("continue") or the backups ("branch"). */
   readonly type: "continue" | "branch";
   /** The contents of the shard's latest archive directory, or null if the archive has none. */
   readonly catalog: Catalog | null;
@@ -252,7 +252,7 @@ function continuesPrimary({ origin }: Timeline): boolean {
   return origin === "branch" || origin === "recovery" || origin === "resume";
 }
 
-/** Returns a backup history and its ancestors, newest first, up to one where `ascends` is false. */
+/** Returns a backup history and its ancestors, following parents while `ascends` returns true. */
 function lineageOf<T extends Timeline>(
   all: readonly T[],
   timeline: T,
@@ -286,7 +286,7 @@ export function predecessorsOf<T extends Timeline>(all: readonly T[], timeline: 
   return all.filter((one) => one.id !== timeline.id && (lineage.includes(one) || isSkipped(one)));
 }
 
-/** Returns the child timeline (backup history) that a cluster would start if it diverged now. */
+/** Returns the backup history that a cluster would start if it forked off `timeline` now. */
 export function branchOf(timeline: Timeline): Timeline {
   const beganAtMs = Number.MAX_SAFE_INTEGER;
   return { ...timeline, id: "", parent: timeline.id, origin: "branch", beganAtMs };
@@ -362,7 +362,7 @@ function checkSite(
 function decidePromotion(history: History, position: PromotionPosition): PromotionDecision {
   const { timeline, standby, isForced, nowMs } = position;
   const store = chooseTimeline(history, timeline, LATEST);
-  // Look for takeover markers in the primary's later backup histories too, not only this one.
+  // Find standby takeovers in all of the primary's backup histories from the chosen one onward.
   const successors = history.filter((one) => predecessorsOf(history, one).includes(store));
   const fences = [store, ...successors].flatMap((one) => fencesOver(history, one));
   if (fences.some(({ id }) => id !== standby))
@@ -455,7 +455,7 @@ function chooseInChain(all: History, target: RestoreTarget): StoreCatalog {
   const newest = all.at(-1);
   if (newest === undefined)
     throw new ArchiveError("ARCHIVE_EMPTY", "the archive is empty: check its URL");
-  // Ignore timelines that ended before their first full backup, since they can't be restored.
+  // Ignore backup histories that ended before their first full backup, as they can't be restored.
   const abandoned = all.filter(
     (one) => one.periods.length === 0 && endMsOf(one) < newest.beganAtMs,
   );

@@ -47,7 +47,7 @@ export interface FullBackup extends RestorePoint {
   readonly id: string;
 }
 
-/** An archived sample of a shard's state. Changes from the previous sample came after `since`. */
+/** An archived record of which shards and key ranges existed at one point in a shard's log. */
 export interface StateSample extends RestorePoint {
   readonly index: number;
   readonly since: RestorePoint & { readonly index: number };
@@ -76,13 +76,13 @@ const PLAIN_MARKER_TYPES = [
   "withdrawn",
 ] as const;
 
-/** The ID and log index of the backup, log segment, leader or standby that a marker file names. */
+/** What an event in the archive is about: a backup, log file, leader or standby, by its ID. */
 export interface Subject {
   readonly id: string;
   readonly index: number;
 }
 
-/** Used in place of a full backup's ID, in the archive object that marks log as expired. */
+/** The ID in an archive's expiry marker if log entries have expired, rather than a full backup. */
 export const LOG_ID = "log";
 
 /** Returns an ID's last 8 characters, which name its archive directory and keep names short. */
@@ -91,8 +91,8 @@ export function directoryOf(id: string): string {
 }
 
 /**
- * Derives a shard's archive ID in a new backup history (timeline), if the shard also archived to
- * the parent history. Any other shard uses its cluster ID, so it can archive before it joins.
+ * Derives the ID that names an existing shard's backup directory when the store starts a new backup
+ * history (timeline). It mixes the history's ID into the shard's cluster ID.
  */
 export function inheritedIdOf(timeline: string, clusterId: string): string {
   const [one = 0, other = 0] = [timeline, clusterId].map((id) =>
@@ -169,7 +169,7 @@ function format<T>(write: (value: T) => string, parse: (fields: Fields) => T): N
   };
 }
 
-/** A timeline's object name, at most 254 characters. Dashes in a store's name become tildes. */
+/** The file name format of a backup history's record in the archive, at most 254 characters. */
 export const timelineName: NameFormat<NamedTimeline> = format<NamedTimeline>(
   (one) =>
     join(

@@ -44,7 +44,7 @@ export function decodeSegment(plain: Uint8Array, first: number, last: number): S
   return { entries, hash: hashFormat.read(reader) };
 }
 
-/** Returns the leader's time when it appended an entry, or 0 if the entry isn't a command. */
+/** Returns the timestamp that the leader gave a log entry, or 0 if the entry isn't a command. */
 export function timeOf({ type, data }: Entry): number {
   return type === "command" ? readHeader(data).timestampMs : 0;
 }

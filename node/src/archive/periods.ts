@@ -17,7 +17,7 @@ export interface Coverage {
 /** A restorable chain: full backups, and all log entries from the first of them up to `last`. */
 export interface Chain extends RestorablePeriod {
   readonly fulls: readonly FullBackup[];
-  /** The index before a gapless run of archived entries. Replay needs a state at least this new. */
+  /** The index just before this run of archived log entries, so the oldest to replay from. */
   readonly base: number;
   readonly last: number;
 }
@@ -109,8 +109,8 @@ export function isOngoing({ to }: RestorablePeriod): boolean {
 }
 
 /**
- * Cuts from a store's restorable periods the parts in which one shard belonged to the store but
- * can't be restored. A period that is restorable only by revision ends before it starts in time.
+ * Narrows a store's restorable periods to those in which a given shard is restorable too, or wasn't
+ * part of the store. If a period's end time precedes its start, only its revisions are restorable.
  */
 export function restrict(
   periods: readonly RestorablePeriod[],

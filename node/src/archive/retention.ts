@@ -35,7 +35,7 @@ export interface RetentionPlan {
   /** The first log index to keep. Entries that the last good restore test used are kept too. */
   readonly keptFrom: number;
   readonly tested: { readonly first: number; readonly last: number } | null;
-  /** The oldest log index whose state is still needed. */
+  /** The oldest log index that any retained backup covers. */
   readonly oldestIndex: number;
   readonly obsoleteMarkers: readonly Marker[];
   /** The IDs of the full backups whose parts are to be deleted. */
@@ -91,7 +91,7 @@ export function planRetention(
     oldest.index,
   );
   const oldestIndex = Math.min(keptFrom, testedFull?.index ?? keptFrom);
-  // Keep the last uploading leader's claim markers, so that a stale clone sees it has diverged.
+  // Keep the record of which leader uploaded last, so an outdated cluster copy sees it's outdated.
   const oldestTerm = markers
     .filter(({ type, index }) => type === "confirmed" && index < oldestIndex)
     .reduce((most, { id }) => Math.max(most, termOfWriter(id)), 0);
@@ -119,7 +119,7 @@ export function planRetention(
   };
 }
 
-/** Finds backup parts without a manifest, up to the newest manifest: listings can be cut off. */
+/** Finds the leftover parts of unfinished backups that began before the newest finished one. */
 function abandonedParts(
   partIds: readonly string[],
   manifests: Catalog["manifests"],
@@ -139,7 +139,7 @@ function formerShards(samples: Catalog["samples"], oldestIndex: number): readonl
   return [...new Set(obsolete.flatMap(({ shards }) => shards))].filter((one) => !kept.has(one));
 }
 
-/** Uploads an "expired" marker for old full backups, which hides them even if undeletable. */
+/** Marks old full backups as expired, so that restores ignore them even if deletion fails. */
 export async function expire(
   store: ObjectStore,
   { directory }: Catalog,

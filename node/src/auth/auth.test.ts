@@ -183,7 +183,7 @@ test("an idle node clears its cache of recent Authorization headers, so that raw
   const authenticate = (sub: string): void => {
     auth.authorizer.authenticate(`Bearer ${signToken(signer, { ...goodClaims(), sub })}`);
   };
-  // Bob evicts Alice from the one-slot cache of hashed tokens, but her raw header stays cached.
+  // Bob's token evicts Alice's from the main cache, but hers is still in the recent-header cache.
   for (const sub of ["alice", "alice", "bob", "alice"]) authenticate(sub);
   assert.equal(auth.stats().cacheHits, 2);
   t.mock.timers.tick(RECENT_HEADERS_MS);

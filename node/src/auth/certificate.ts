@@ -101,13 +101,13 @@ interface SourceOptions<T> {
   readonly name: string;
   readonly log: AuthLog;
   readonly nowMs: () => number;
-  /** Builds the final value from a parsed certificate. @throws Error if that is unsuitable */
+  /** Validates a parsed certificate for its use, and builds its TLS settings. @throws Error */
   readonly complete: (certificate: ServerCertificate) => T;
 }
 
 /**
  * Builds a reloadable certificate source. An expired or not-yet-valid certificate never replaces a
- * valid one. At startup it's accepted, since refusing to start wouldn't make the node reachable.
+ * valid one. At startup it's accepted, since failing to start wouldn't make the node reachable.
  */
 function sourceOf<T extends ServerCertificate>(
   config: CertificatePaths,

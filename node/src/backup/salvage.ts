@@ -35,7 +35,7 @@ function encode(survivors: readonly Survivor[]): Salvage {
   const [only, ...others] = survivors;
   const salvage = {
     firstRevision: Math.max(...survivors.map(({ found }) => found.firstRevision ?? 0)),
-    // The recovered store is read-only if any survivor was, as others may have missed the switch.
+    // Recover as read-only if any shard was read-only, as the others may have missed that change.
     isReadOnly: survivors.some(({ found, isDemoted }) => isDemoted || found.isReadOnly),
   };
   if (only !== undefined && others.length === 0 && !isSharded(only.sharding))

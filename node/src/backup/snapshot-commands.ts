@@ -56,7 +56,7 @@ import { type FlagsOf, flag, readFlags, text, UsageError } from "./tool-flags.ts
 const options = {
   "key-ring": text,
   "key-service": text,
-  // Accept `--progress`, which callers always pass, although these commands report none.
+  // Accept and ignore `--progress`, because the programs that run this tool always pass it.
   progress: flag,
   // Flags of `salvage` and `restore-snapshot`.
   archive: text,
@@ -151,7 +151,7 @@ async function openBackup(
   { authorizationFile, shards }: { authorizationFile: string | undefined; shards: number },
 ): Promise<AsyncIterable<Uint8Array>> {
   const { bavail, bsize } = await statfs(dataDir);
-  // Allow a backup file of the free space times the shard count: a shard stores only its part.
+  // Limit the backup's size to the free disk space times its shards, as only one is restored here.
   const bytesMax = shards * Math.max(0, bavail * bsize - storage.freeBytesMin);
   if (isWebAddress(source)) {
     const authorization = authorizationFile ? readText(authorizationFile).trim() : null;
@@ -185,7 +185,7 @@ function realPath(path: string): string {
   return existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path));
 }
 
-/** @throws UsageError if writing to one of the paths would change `directory` */
+/** Checks that no output path is inside `directory`. @throws UsageError */
 function assertOutside(directory: string, paths: readonly (string | undefined)[]): void {
   const prefixOf = (path: string): string => join(realPath(resolve(path)), sep);
   for (const path of paths) {
@@ -265,7 +265,7 @@ async function restore(call: Call): Promise<object> {
       from,
       revisionAfter: revisionAfter(bump, choice?.timeMs ?? Date.now()),
       onValue: (key, sealed) => cipher.open(key, sealed),
-      // Record the key ring before the member is created, so it can't start with a different ring.
+      // Record the encryption keys' IDs, so that the restored node can't start with other keys.
       beforeCommit: () => KeyUse.record(join(directory.path, KEY_USE_FILE), ring),
     });
   try {

@@ -164,7 +164,7 @@ export function union<T extends { readonly type: string }>(
   return unionBy<T, "type">("type", fieldsByType);
 }
 
-/** Returns a format that stores a value as another type. */
+/** Returns a binary format that converts values to the type `Stored` to write them, and back. */
 export function convert<T, Stored>(
   format: Format<Stored>,
   toStored: (value: T) => Stored,

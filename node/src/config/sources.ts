@@ -56,7 +56,7 @@ function flattenFile(
   }
 }
 
-/** Whether an unknown setting looks like a misspelled section, whose keys are then reported. */
+/** Whether an unknown name in the config file looks like a section that contains settings. */
 function isUnknownSection(path: string, value: object): boolean {
   return path.split(".").length < 3 && Object.keys(value).length > 0;
 }

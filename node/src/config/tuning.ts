@@ -31,7 +31,7 @@ function clamp(value: number, min: number, max: number): number {
   return Math.min(max, Math.max(min, value));
 }
 
-/** The memory limit divided by `divisor`, within bounds given in MiB. */
+/** Defines a tuning value as the node's memory limit divided by `divisor`, within MiB bounds. */
 function memoryShare(divisor: number, minMiB: number, maxMiB: number): Rule {
   return {
     nearest: "memoryBytes",

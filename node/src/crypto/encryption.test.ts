@@ -304,7 +304,7 @@ test("a node switches to the cluster's encryption key once its key file has it, 
   assert.equal(keyIdOf(encryption.seal(bytes("a"), bytes("v"))), "k2");
 });
 
-test("a node that joined with the wrong key ring refuses to encrypt values until it gets the cluster's key ring", (t) => {
+test("a node that joined with the wrong key ring doesn't encrypt values until it gets the cluster's key ring", (t) => {
   const cluster = makeFixture(t);
   write(cluster.ring, "k1", { k1: 1 });
   const leader = start(cluster);

@@ -230,7 +230,7 @@ export class Encryption implements SealingKeys {
     this.#keyUse.note(ring);
     if (this.#keyUse.isConfirmed) this.#cipher.replaceRing(ring);
     else {
-      // The previous key ring was never confirmed as correct, so discard what came from it.
+      // The old key ring was never confirmed to be the cluster's, so drop its cached keys.
       this.#cipher = new ValueCipher(ring);
       this.#fingerprints = new RequestFingerprints();
     }
@@ -251,7 +251,7 @@ export class Encryption implements SealingKeys {
   #follow(key: SealingKey): void {
     const isKnown = this.#ring.keys.has(key.id) && isSameKey(keyOf(this.#ring, key.id), key);
     if (isKnown) {
-      // Record the cluster's encryption key as in use, in case this node had marked it retired.
+      // Record on disk that this encryption key is in use, so that startup requires it.
       this.#keyUse.note(this.#ring, key.id);
       this.#keyUse.confirm();
       this.#cipher.sealWith(key.id);

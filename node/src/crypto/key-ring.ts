@@ -40,7 +40,7 @@ export interface LoadedKeyRing {
   readonly version: FileVersion;
 }
 
-/** The default for key rings that have no KMS-wrapped keys. */
+/** The stand-in when no key management service is configured. It can't decrypt wrapped keys. */
 const noService = new WrappedKeys(null);
 
 /**

@@ -95,7 +95,7 @@ export async function wrapKey(service: KeyService, ref: KeyRef, key: Uint8Array)
   return WRAPPED + Buffer.from(wrapped).toString("base64");
 }
 
-/** Returns a label that is encrypted with a key, so the key can't move to another ID or ring. */
+/** Returns the IDs that are wrapped together with an encryption key, so it can't be relabeled. */
 function nameOf({ ringId, keyId }: KeyRef): Buffer {
   return Buffer.from(`${ringId}\0${keyId}\0`);
 }

@@ -123,7 +123,7 @@ export function valueOwner(stored: Uint8Array): Uint8Array {
   return stored.subarray(1 + REVISION_BYTES);
 }
 
-/** Returns the key of a row that has a large old value deleted when its history segment is. */
+/** Returns the key of a row that tells compaction to delete a large overwritten value later. */
 export function supersededValueKey(segment: Revision, stored: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(HISTORY_SEGMENT_END + stored.length - 1);
   bytes.set(stored, HISTORY_SEGMENT_END - 1);
@@ -356,7 +356,7 @@ export function eventKey(position: EventPosition): Uint8Array {
   return eventScratch.bytes.slice();
 }
 
-/** Returns the storage key of the row with the records superseded up to `position`. */
+/** Returns the storage key of a row of old key versions, named after its last change. */
 export function packedHistoryKey(position: EventPosition): Uint8Array {
   const bytes = eventKey(position);
   bytes[0] = TAG_PACKED_HISTORY;

@@ -78,7 +78,7 @@ export interface Growth {
 
 /** Limits how much a write may add to the store. It's set if a quota is nearly used up. */
 export interface LimitedGrowth {
-  /** The most that the write may add under each key prefix. Beyond it, it fails with CONFLICT. */
+  /** How much this write may add under each quota prefix before it fails with CONFLICT. */
   readonly growthMax?: readonly Growth[];
 }
 
@@ -134,7 +134,7 @@ export interface ComparedValues {
   readonly range: KeySpan;
   readonly target: "value";
   readonly holds: boolean;
-  /** The number of keys that the range had at `revision`. */
+  /** How many keys the compared range had when the proposer evaluated the value comparison. */
   readonly keys: number;
   readonly revision: Revision;
 }
@@ -167,9 +167,9 @@ export interface TransactionPut extends PutOperation {
   /** Whether the put leaves the existing key's value unchanged (etcd's `ignore_value`). */
   readonly keepsValue?: boolean;
   /**
-   * For a put that keeps its value: `value` is a re-encrypted copy of the value at this
-   * modRevision, and is stored unless the key has changed since. This avoids reusing a retired
-   * encryption key.
+   * Set for a put with etcd's `ignore_value`: the modRevision at which the proposer read the value
+   * that it re-encrypted into this put. The copy is stored unless the key has changed since, so
+   * that the new version doesn't depend on a retired encryption key.
    */
   readonly valueRevision?: Revision;
 }
@@ -180,14 +180,14 @@ export type TransactionOperation<C = Comparison, R = PastRead> =
   | { readonly type: "delete"; readonly range: KeySpan; readonly returnsPrevious: boolean }
   | ({ readonly type: "range" } & R)
   | ({ readonly type: "transaction" } & Transaction<C, R>)
-  /** Fails the transaction if this branch runs. It replaces a put that was denied in advance. */
+  /** Fails the transaction if its branch runs. It stands in for a put that isn't allowed. */
   | { readonly type: "reject"; readonly code: CommandFailure };
 
 /** Size limits for a command's key ranges. They're in the log entry, so all members agree. */
 export interface RangeLimits {
   /** Maximum number of keys that are compared or deleted. */
   readonly keysMax: number;
-  /** Maximum size of the deletions (apply/range-budget.ts). */
+  /** Maximum bytes that deleting the command's key ranges may write to storage. */
   readonly bytesMax: number;
 }
 
@@ -217,8 +217,8 @@ export interface ClusterSettings {
 }
 
 /**
- * How a backup history began. "resume": a store restored itself after it had lost its data.
- * "snapshot": from a backup file. "branch": from an outdated disk.
+ * How a backup history began. "resume": a store restored itself after losing its data. "snapshot":
+ * it was restored from a backup file. "branch": it restarted from an outdated copy of its disks.
  */
 export type TimelineOrigin =
   | "blank"
@@ -234,7 +234,7 @@ export interface Timeline {
   /** The ID of this backup history. It's shard 0's cluster ID, unless the history branched. */
   readonly id: string;
   readonly beganAtMs: number;
-  /** The ID of the timeline that this one's data came from, or empty if there is none. */
+  /** The ID of the backup history that this history's data came from, or empty if none. */
   readonly parent: string;
   readonly origin: TimelineOrigin;
   /** The last revision that this backup history shares with the one it branched from. */
@@ -246,12 +246,12 @@ export interface Timeline {
 export interface ArchiveProgress {
   /** The last archived log index. Members keep later entries, and a new leader resumes here. */
   readonly index: number;
-  /** The latest archived revision and time. */
+  /** The revision and time of the latest write that was uploaded to the backup archive. */
   readonly revision: number;
   readonly timeMs: number;
   /** The encryption keys that backups need, each with the log index at which it was retired. */
   readonly keys: readonly { readonly id: string; readonly until: number | null }[];
-  /** The encryption keys that backups from before a restore or a fork may need. */
+  /** IDs of encryption keys that backups taken before this store was restored may still need. */
   readonly inheritedKeys: readonly string[];
 }
 
@@ -260,13 +260,13 @@ export interface ArchiveState extends ArchiveProgress {
   /** The archiving cluster's ID. After a restore, it's the old ID until archiving begins. */
   readonly clusterId: string;
   readonly timeline: Timeline;
-  /** On shard 0: the cluster IDs of the other shards in the backup history that this continues. */
+  /** On shard 0 of a restored store: the cluster IDs that the other shards had in the backup. */
   readonly inheritedShards: readonly string[];
-  /** The recent leaders that could upload backups, oldest first, with each term's last index. */
+  /** The recent leaders allowed to upload backups, oldest first, with their last log indexes. */
   readonly writers: readonly { readonly id: string; readonly end: number | null }[];
   /** The last Raft term whose leader has tried to check the cluster against its backups. */
   readonly checkedTerm: number;
-  /** Whether a standby was promoted in this cluster's place. */
+  /** Whether a standby cluster was promoted to take over from this cluster. */
   readonly isReplaced: boolean;
   /** The ID of a pending request to make a read-only store writable again, or empty if none. */
   readonly cancellation: string;
@@ -274,9 +274,9 @@ export interface ArchiveState extends ArchiveProgress {
   readonly restored: Pick<Timeline, "origin" | "parentRevision"> | null;
 }
 
-/** A command that changes the backup state. If it names a Raft term, it applies only in that. */
+/** A command that changes the backup state. One that names a Raft term applies in no other. */
 export type ArchiveStep =
-  /** Begins a new backup history, unless the cluster has already left the one that it follows. */
+  /** Starts a new backup history, unless another command has already replaced the old one. */
   | {
       readonly type: "begin";
       readonly term: number;
@@ -285,7 +285,7 @@ export type ArchiveStep =
       readonly inheritedShards: readonly string[];
       readonly progress: ArchiveProgress;
     }
-  /** Records the leader as a writer of the archive, and raises the revision to `revisionMin`. */
+  /** Registers this term's leader as an uploader of backups. May raise the store's revision. */
   | {
       readonly type: "claim";
       readonly term: number;
@@ -302,7 +302,7 @@ export type ArchiveStep =
   | { readonly type: "demote" }
   /** Makes a store read-only because a standby has replaced it. */
   | { readonly type: "fence" }
-  /** Requests that a demoted (read-only) store become writable. `resume` completes it. */
+  /** Requests that a store made read-only for a standby's takeover become writable again. */
   | { readonly type: "cancel"; readonly cancellation: string }
   /** Makes a read-only store writable, if the request for that with this ID is still pending. */
   | { readonly type: "resume"; readonly cancellation: string }
@@ -325,7 +325,7 @@ export interface ImportState {
   readonly changes: number;
   /** The revision at which the imported history starts. */
   readonly base: Revision;
-  /** The last fully imported revision before keys were reloaded. Reloaded keys must be newer. */
+  /** The last revision imported before etcd's keys had to be loaded anew. They must be newer. */
   readonly floor: Revision;
 }
 
@@ -361,7 +361,7 @@ export type ImportStep =
 /** One step of an import. It takes effect only directly after the step `sequence - 1`. */
 export interface ImportCommand {
   readonly type: "import";
-  /** Identifies the importing process, to tell its retries from another importer's steps. */
+  /** The importing process's ID. It distinguishes a retry from another importer's command. */
   readonly run: string;
   readonly sequence: number;
   readonly step: ImportStep;
@@ -378,7 +378,7 @@ export interface CopiedBatch {
 
 /** A change of a shard's state (apply/shard.ts). A `move` is a move or its ID. */
 export type ShardStep =
-  /** Stores the shard map. The first such step also assigns the cluster its shard number. */
+  /** Stores the list of shards and their settings. The first one sets this shard's number. */
   | { readonly type: "configure"; readonly shard: number; readonly map: ShardMap }
   /** Raises the shard's revision, so that all of its later writes are above `revision`. */
   | { readonly type: "advance"; readonly revision: number }
@@ -392,12 +392,12 @@ export type ShardStep =
       readonly ranges: readonly Interval[];
       readonly revision: number;
       readonly map: ShardMap;
-      /** Delayed steps of moves up to this ID are rejected after the reset. */
+      /** After this reset, the shard rejects late commands of range moves up to this ID. */
       readonly move: number;
     }
   /** On the target shard: starts to copy the moving range. */
   | { readonly type: "begin"; readonly move: Move }
-  /** A range move's step on the target shard: stores a batch of keys, after `steps` others. */
+  /** Stores one batch of a moving key range on the target shard. Batches apply in order. */
   | {
       readonly type: "copy";
       readonly move: number;
@@ -408,7 +408,7 @@ export type ShardStep =
   | { readonly type: "freeze"; readonly move: Move }
   /** Unblocks writes to a moving range on its source shard, if they were blocked at `revision`. */
   | { readonly type: "thaw"; readonly revision: number }
-  /** On the source shard: cancels the move for good. */
+  /** Permanently cancels a move of a key range, on the shard that it was moving from. */
   | { readonly type: "cancel"; readonly move: number }
   /** On the source shard: hands over a moving range, if the target has copied all its writes. */
   | {
@@ -422,7 +422,7 @@ export type ShardStep =
   | { readonly type: "adopt"; readonly move: number; readonly until: number }
   /** On the target shard: marks the copy of a canceled move for deletion. */
   | { readonly type: "discard"; readonly move: number }
-  /** Deletes a batch of the records that a move has left behind. */
+  /** Deletes a batch of leftover keys that this shard doesn't own after a range move. */
   | { readonly type: "purge"; readonly move: number }
   /** Pauses changes of keys and ownership for a backup. Returns the pause's revision. */
   | { readonly type: "pause" }
@@ -430,7 +430,7 @@ export type ShardStep =
   | { readonly type: "resume"; readonly revision: number }
   /** On shard 0: records that keys in the range `span` may be attached to the lease. */
   | { readonly type: "widenLease"; readonly lease: bigint; readonly span: Interval }
-  /** Deletes this shard's keys of an ended lease, unless one was attached after `grantedAt`. */
+  /** Deletes this shard's keys of a lease that ended on shard 0, unless its ID was reused. */
   | { readonly type: "endGuest"; readonly lease: bigint; readonly grantedAt: number };
 
 /** The progress of re-encrypting all values with the cluster's current encryption key. */
@@ -441,7 +441,7 @@ export interface Reencryption {
   readonly keysDone: number;
   /** The first key whose current value isn't re-encrypted yet, or null when all are done. */
   readonly next: Uint8Array | null;
-  /** The revision when re-encryption ended. Versions superseded by then keep the old key. */
+  /** The revision at which re-encryption ended. Older versions need the old encryption key. */
   readonly revision: Revision;
   /** The leader's time at completion, in ms since 1970. */
   readonly endedAtMs: number;
@@ -501,7 +501,7 @@ export type Command =
   | { readonly type: "shard"; readonly step: ShardStep }
   | (PutOperation & { readonly condition: Condition } & LimitedGrowth)
   | (DeleteOperation & { readonly condition: Condition })
-  /** Deletes [start, end), where an empty end is open. Deletes nothing if over its limits. */
+  /** Deletes the keys in [start, end), or none if there are too many. Empty end: no bound. */
   | ({
       readonly type: "deleteRange";
       readonly start: Uint8Array;
@@ -529,7 +529,7 @@ export type Command =
   | {
       readonly type: "revokeLease";
       readonly lease: bigint;
-      /** Prefixes (one or more) that must cover all of the lease's keys, or CONDITION_FAILED. */
+      /** If set, the revoke fails with CONDITION_FAILED if a leased key is outside these. */
       readonly prefixes?: readonly Uint8Array[];
     }
   /**
@@ -586,7 +586,7 @@ export type Command =
       readonly type: "reencrypt";
       readonly startedAt: number;
       readonly from: Uint8Array;
-      /** The key at which the next part starts, or null if this part reaches the last key. */
+      /** The data key at which the next re-encryption batch starts, or null if none is left. */
       readonly next: Uint8Array | null;
       /** The number of keys that this re-encryption step has scanned. */
       readonly keys: number;
@@ -609,7 +609,7 @@ export type CommandResult =
       readonly type: "put";
       readonly revision: Revision;
       readonly created: boolean;
-      /** The lease that the put named, if any. */
+      /** The ID of the lease that the put attached its key to, if it specified one. */
       readonly lease?: bigint;
     }
   /** The result of a delete. If `count` is 0, nothing matched and the revision is unchanged. */

@@ -32,7 +32,7 @@ function lagSecondsOf({ isListed, lagMs }: ShardBackupStatus): number | null {
   return isListed || lagMs > 0 ? lagMs / 1000 : null;
 }
 
-/** Returns 1 if the backup is restorable, 0 if not, and null if failed listings leave it open. */
+/** Returns 1 if the backup is restorable, 0 if not, or null if the bucket can't be listed. */
 function restorableOf({ isRestorable, problems }: ShardBackupStatus): number | null {
   return isRestorable && problems.some(({ task }) => task === "list") ? null : Number(isRestorable);
 }

@@ -1,4 +1,4 @@
-/** The `EngineLoader` of an engine that has no faster way than ordinary writes. */
+/** Bulk-loads rows with ordinary write batches, for a database without a faster method. */
 import type { Engine, EngineLoader } from "./engine.ts";
 
 const BATCH_BYTES_MAX = 1024 * 1024;

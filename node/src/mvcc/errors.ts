@@ -25,7 +25,7 @@ export type StorageErrorCode =
   | "UNSUPPORTED_FORMAT"
   /** A newer version wrote the data. It is intact and must not be changed. */
   | "NEWER_VERSION"
-  /** The data directory has nothing to salvage. */
+  /** The data directory holds no data from which a cluster could be recovered. */
   | "NO_DATA"
   /** A bootstrap or join was attempted on a data directory that already has an identity. */
   | "ALREADY_BOOTSTRAPPED";
@@ -54,7 +54,7 @@ export function corrupt(where: string, what: string, cause?: unknown): StorageEr
   );
 }
 
-/** Replaces the advice of a CORRUPT error, which is meant for a node. Other errors pass through. */
+/** Replaces the repair advice in a CORRUPT error's message, for callers that aren't a node. */
 export function withAdvice(error: unknown, advice: string): unknown {
   return error instanceof StorageError && error.code === "CORRUPT"
     ? new StorageError("CORRUPT", error.message.replace(ADVICE, advice), { cause: error })

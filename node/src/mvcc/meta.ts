@@ -66,7 +66,7 @@ export const STATS_KEY: Uint8Array = name("s");
 export const BATCHES_KEY: Uint8Array = name("n");
 export const HISTORY_SIZES_KEY: Uint8Array = name("e");
 export const CONFIGURATION_KEY: Uint8Array = name("c");
-/** The key of the settings. Read first: they determine if this version can read the rest. */
+/** The storage key of the cluster settings, which say if this version can read the data. */
 export const SETTINGS_KEY: Uint8Array = name("f");
 export const IDEMPOTENCY_KEY: Uint8Array = name("t");
 const CHECKPOINT_PREFIX: Uint8Array = name("h");
@@ -90,17 +90,17 @@ export interface StateStats {
   appliedTerm: Term;
   revision: Revision;
   compactRevision: Revision;
-  /** The history is intact from this revision on; at most compactRevision. Replicas may differ. */
+  /** Old key versions are complete on this replica's disk from this revision on. */
   retainedRevision: Revision;
-  /** Compaction has deleted everything before this revision. At most `retainedRevision`. */
+  /** Compaction has deleted all history before this revision from this replica's disk. */
   removedRevision: Revision;
   keys: number;
-  /** The number of batches written so far, including this one. Replicas may differ. */
+  /** How many write batches this replica has written to its database, to detect lost ones. */
   batches: number;
   /** The lease clock: the time that leaders have counted, in ms (replica/leases/lessor.ts). */
   leaseClockMs: number;
   hash: number;
-  /** The index of the last change to the shard's state, or 0. Lets readers cache that state. */
+  /** The log index of the last change to the sharding state, or 0. Readers cache by it. */
   shardingIndex: number;
 }
 
@@ -189,7 +189,7 @@ export function decodeSettings(bytes: Uint8Array): ClusterSettings {
   return decode(settingsFormat, bytes);
 }
 
-/** The clock that expires idempotency records, and the numbers of the records that exist. */
+/** The clock that expires idempotency records, and the range of their sequence numbers. */
 export interface IdempotencyStats {
   /** The latest leader time at which a record was created. It never goes backwards. */
   clockMs: number;

@@ -439,8 +439,8 @@ interface DecodedEntry {
 }
 
 /**
- * Decodes entries and groups them so that the records that one group reads fit in memory. Deletes
- * are short, so one read of the log can return a hundred thousand. A range delete ends its group.
+ * Decodes log entries and splits them into groups, so that the stored keys that one group's
+ * commands read can be prefetched within a memory limit. A range delete ends its group.
  */
 function* prefetchGroups(entries: Iterable<Entry>, keysMax: number) {
   let group: DecodedEntry[] = [];
@@ -478,7 +478,7 @@ function decodeFromLog<T>(entry: Entry, decode: (bytes: Uint8Array) => T): T {
   }
 }
 
-/** A proposer ID that no command has. Applying entries with it collects no results. */
+/** A process ID that matches no command's proposer, for replays that need no results. */
 export const NO_ORIGIN = -1;
 
 /**

@@ -37,7 +37,7 @@ export interface StorageAddon {
   readScan(scan: Scan, rowsMax: number, bytesMax: number): Buffer;
   /** Skips up to `rowsMax` rows, and returns their number. */
   skipScan(scan: Scan, rowsMax: number): number;
-  /** Skips a bounded number of tombstones. See `EngineIterator.skipDeleted`. */
+  /** Advances a scan past a limited number of deleted rows. Returns false if more follow. */
   skipDeleted(scan: Scan): boolean;
   closeScan(scan: Scan): void;
   /** Writes a batch in RocksDB's own format. */

@@ -125,7 +125,7 @@ export interface LogWrite {
   readonly entries: readonly Entry[];
 }
 
-/** An input that the core didn't accept. */
+/** A request, such as a proposal or a read, that the Raft core rejected. */
 export interface Rejection {
   readonly id: number;
   readonly reason: RejectionReason;
@@ -133,7 +133,7 @@ export interface Rejection {
   readonly detail: string;
 }
 
-/** A proposal or change that the leader appended. It takes effect if (index, term) is applied. */
+/** A request that the leader appended to its log. It takes effect if that entry commits. */
 export interface Acceptance {
   readonly id: number;
   readonly index: LogIndex;

@@ -98,7 +98,7 @@ function admitLater(node: NodeState, message: Message): boolean {
       if (message.voteGranted) return true;
       break;
     case "requestVote":
-      // Ignore a vote request while the leader is alive: a stale-term rejection is useless.
+      // While our leader is alive, drop vote requests, except those of a leadership transfer.
       if (!message.leadershipTransfer && isLeaderAlive(node)) return false;
       break;
     default:

@@ -140,7 +140,7 @@ function readRequest(term: number): Input {
   return received({ type: "readIndexRequest", ...peers, term: inTerm(term), batch: 7 });
 }
 
-test("§6.4: with three voters, the leader answers a follower's ReadIndex request without a heartbeat round", () => {
+test("§6.4: with three voters, the leader responds to a follower's ReadIndex request without a heartbeat round", () => {
   const raft = loneMember();
   elect(raft);
   raft.step([received(acknowledgement(2, 2, 4))]);

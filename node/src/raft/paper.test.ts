@@ -281,7 +281,7 @@ test("§5.4.3: after a leader crashes, the new leader has every committed entry"
 
 // ── §5.5 Follower and candidate crashes
 
-test("§5.5: repeated requests do no harm", () => {
+test("§5.5: a repeated AppendEntries changes nothing on the follower and causes no disk write", () => {
   const raft = loneMember();
   const message = append(2, [3, 1], { entries: [entry(4, 2)], commit: 4 });
   raft.step([received(message)]);

@@ -36,7 +36,7 @@ test("the in-flight window fills by bytes, even with few messages", () => {
   assert.equal(window.bytes, 0);
 });
 
-test("a stale acknowledgement frees nothing in the in-flight window", () => {
+test("an acknowledgement of an older index doesn't remove a newer append from the in-flight window", () => {
   const window = new InflightWindow(2, 50);
   window.add(at(5), 1);
   window.freeThrough(at(4));

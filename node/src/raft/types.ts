@@ -122,7 +122,7 @@ export type Role = "leader" | "follower" | "candidate" | "learner";
 export type MembershipChange =
   | {
       readonly type: "addLearner";
-      /** The incarnation that the joining blank node reported. */
+      /** The random ID of the joining node's data directory, as reported by that node. */
       readonly incarnation: Incarnation;
       readonly name: string;
       readonly peerAddress: string;

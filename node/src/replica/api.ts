@@ -55,7 +55,7 @@ export type ReplicaErrorCode =
   | "NOT_BOOTSTRAPPED"
   /** A bootstrap or join was requested on a node that already has an identity. */
   | "ALREADY_BOOTSTRAPPED"
-  /** The join request is for another node, or for an earlier incarnation of this node. */
+  /** The join request names another node, or a data directory ID that this node doesn't have. */
   | "STALE_ADMISSION"
   /** Nothing was proposed, because a shard that the request needs is leaderless or unreachable. */
   | "SHARD_UNAVAILABLE"

@@ -164,6 +164,6 @@ export interface ReplicaPort {
    */
   timeToLive(request: LeaseQuery, deadlineMs: number): Promise<number>;
 
-  /** Reads the record that a `repeated` result refers to; undefined if it has expired. */
+  /** Reads the stored result of a duplicate write's first attempt; undefined if it expired. */
   idempotencyRecord(number: number): Promise<IdempotencyRecord | undefined>;
 }

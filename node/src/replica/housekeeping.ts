@@ -29,7 +29,7 @@ export interface HousekeepingOptions extends HashCheckOptions {
   /** Reports whether the disk has space. It's false while the disk is almost full. */
   hasSpace(): boolean;
   state(): StateSummary;
-  /** Age of the oldest write that is not durable yet, ms. */
+  /** Returns how many ms the oldest unfinished Raft log write has been waiting for the disk. */
   oldestWriteMs(): number;
   archivedIndex?(): number | undefined;
   snapshotInFlight(): LogIndex | null;

@@ -47,8 +47,8 @@ export class MemberState {
   }
 
   /**
-   * Returns true if the committed configuration has just removed this node. A node ID is the index
-   * of the entry that admitted it, so older configurations are ignored.
+   * Returns true if a committed membership has just removed this node. Memberships from before the
+   * log entry that added this node (whose index is the node's ID) are ignored.
    */
   noteConfiguration({ configuration, configurationIndex, commitIndex }: RaftStatus): boolean {
     if (this.#removed || configurationIndex < this.#self || commitIndex < configurationIndex) {

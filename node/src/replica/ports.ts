@@ -52,11 +52,11 @@ export interface StateSummary {
   /** Number of keys that exist. */
   readonly keys: number;
   readonly leases: number;
-  /** The clock for idle leases: the total ms that leaders have counted (leases/checkpoints.ts). */
+  /** The total ms for which leaders have led. It times unrenewed leases across elections. */
   readonly leaseClockMs: number;
   /** Rolling CRC-32 of every effect since bootstrap; equal on equal states. */
   readonly hash: number;
-  /** The latest log index at which all replicas save their state hash, and that hash, if any. */
+  /** The latest state hash saved for corruption checks, with its log index, or null if none. */
   readonly checkpoint: { readonly index: LogIndex; readonly hash: number } | null;
   /** The replicated settings: the feature version and the encryption key in use. */
   readonly settings: ClusterSettings;
@@ -71,7 +71,7 @@ export interface ProposalResult {
 /** The two state hashes that a corruption check compared: the majority's and this replica's. */
 export interface ComparedHashes {
   readonly index: LogIndex;
-  /** The majority's hash after the entry at `index`. */
+  /** The state hash that a majority of members had after applying the checked log entry. */
   readonly expected: number;
   readonly actual: number;
 }
@@ -305,7 +305,7 @@ export type PeerMessage =
   | {
       readonly type: "forwardRejected";
       readonly origin: number;
-      /** The term in which the proposals were forwarded. Ones resent since then aren't rejected. */
+      /** The term the rejected proposals were sent in. Later resends aren't affected. */
       readonly term: Term;
       readonly sequences: readonly number[];
       readonly reason: ForwardRejection;
@@ -373,7 +373,7 @@ export interface Transport {
 export interface SealingKeys {
   /** Returns the active key in the key ring, or null if this node encrypts nothing. */
   active(): SealingKey | null;
-  /** Encrypts new values with `key` from now on, as every other node does. */
+  /** Makes this node encrypt new values with `key`, the encryption key the cluster agreed on. */
   use(key: SealingKey): void;
   /** Returns why this node can't encrypt values, or an empty string if it can. */
   problem(): string;
@@ -416,7 +416,7 @@ export interface ReplicaObserver {
   onConfiguration(configuration: Configuration): void;
   /** Called when a committed configuration has removed this node. */
   onRemoved(): void;
-  /** This replica has diverged. Called at most once per process. */
+  /** Called, at most once, when this replica's state hash differs from the majority's. */
   onDiverged(divergence: Divergence): void;
   /** Called on the leader if the members' state hashes differ, or too few have reported one. */
   onHashesDiffer(comparison: HashComparison): void;

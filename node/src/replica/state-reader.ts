@@ -50,7 +50,7 @@ export interface ScanRequest {
   readonly grouping?: KeyGrouping;
   /** Whether the scan may read compacted, not yet deleted history. By default, it may not. */
   readonly window?: HistoryWindow;
-  /** Awaited between the time slices of a scan in this process. Default: one turn of the loop. */
+  /** How a long scan yields to other work. By default, it waits one turn of the event loop. */
   readonly defer?: () => Promise<void>;
 }
 
@@ -78,11 +78,11 @@ export type GetResult =
 /** A lease as it's stored in the applied state. */
 export interface LeaseRow extends Omit<StoredLease, "keyBytes"> {
   readonly id: bigint;
-  /** The relative cost of deleting the lease's keys, by their total size. Absent if it's low. */
+  /** How costly the lease's expiry is, by its keys' size. Absent if it has only a few keys. */
   readonly weight?: number;
 }
 
-/** Reads the applied state. The driver, not the reader, ensures consistency (ReadIndex). */
+/** Reads the local applied state. For a linearizable read, callers run ReadIndex first. */
 export interface StateReader {
   /**
    * Synchronously reads the current records of a prefix of `keys`: at least one, and at most 4 MiB
@@ -109,7 +109,7 @@ export interface StateReader {
   idempotencyRecords(from: number, max: number): RecordPage;
   /** Returns the sizes of the first `max` keys of a range, without reading large values. */
   sizes(range: KeyRange, max: number): Promise<readonly KeySize[]>;
-  /** Returns the applied position. Unlike the driver's summary, it never lags an earlier read. */
+  /** Reads from storage how far the log is applied, so it's never behind an earlier read. */
   position(): ShardPosition;
 }
 

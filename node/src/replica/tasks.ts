@@ -11,7 +11,7 @@ export function codeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : "";
 }
 
-/** Returns null for an expected error and rethrows any other. For work that is retried anyway. */
+/** Swallows an error that has an error code, and rethrows any other. For retried work. */
 export function tolerate(error: unknown): null {
   if (codeOf(error) === "") throw error;
   return null;

@@ -9,7 +9,7 @@ import type { ReplicaStatus } from "../replica/index.ts";
 export const SAMPLE_MS = 5_000;
 /** The number of sampling intervals that are kept, which cover one minute. */
 const INTERVALS_MAX = 12;
-/** How many sampling intervals need failed writes for an alarm. An election affects two at most. */
+/** Writes must fail in this many sampling intervals to raise an alarm. An election spans two. */
 const FAILING_INTERVALS_MIN = 3;
 /** The share of failed writes that raises the alarm, as in the alert KVClusterWritesFailing. */
 const FAILED_SHARE_MIN = 0.05;

@@ -8,12 +8,12 @@
 import { allPuts, type Command, type DeleteOperation, type PutOperation } from "../kv/index.ts";
 import { type ClientIdentity, ReplicaError, type Runtime } from "../replica/index.ts";
 
-/** On a nearly full disk, each client may store 1/32 of the reserved space per node and period. */
+/** On a nearly full disk, a client may store 1/32 of the disk reserve every 30 minutes. */
 const RESERVE_DIVISOR = 32;
 const PERIOD_MS = 30 * 60_000;
 /** Maximum number of clients that are tracked separately. Further ones share one allowance. */
 const WRITERS_MAX = 10_000;
-/** The overhead of a row in the log, the state and the history. */
+/** The estimated disk bytes that each written key takes in addition to its key and value. */
 const ROW_BYTES = 128;
 
 /** Returns the bytes that one client may store in a period on a node with this reserve. */

@@ -25,10 +25,10 @@ const GIBIBYTE = 1024 ** 3;
 const DELETE_DIVISOR = 4;
 /** Replicated entries are rejected once less than this fraction (1/2) of the reserve is free. */
 const ENTRIES_DIVISOR = 2;
-/** Per-client write limits apply below this many times the disk space that must stay free. */
+/** Per-client write limits apply once free disk space is below this many times the reserve. */
 const ALLOWANCE_RESERVES = 2;
 
-/** Returns the disk reserve: the setting, or 1/20 of the volume up to 1 GiB if more. 0 stays 0. */
+/** Returns the disk space to keep free: the setting or, if more, 5% of the disk up to 1 GiB. */
 export function reserveBytes(freeBytesMin: number, sizeBytes: number): number {
   return freeBytesMin === 0
     ? 0
@@ -69,8 +69,8 @@ export function freeBytesFor(command: Command, reserve: number): number {
 }
 
 /**
- * The log and the history each get a tenth of the volume. RocksDB's files can take three times the
- * size of the stored data.
+ * By default, the Raft log and the MVCC history may each use a tenth of the volume. The share is
+ * small because RocksDB's files can take three times the size of the stored data.
  */
 const VOLUME_DIVISOR = 10;
 /** Upper bound on the default log size. For a follower further behind, a snapshot is faster. */
@@ -174,7 +174,7 @@ export class DiskMonitor {
     return freeBytes < ALLOWANCE_RESERVES * reserve ? allowanceOf(reserve) : null;
   }
 
-  /** Returns the bytes left until per-client limits apply. Unlimited before the first check. */
+  /** Returns how many more bytes fit on the disk before per-client write limits begin. */
   spareBytes(): number {
     if (this.#space === null) return Number.MAX_SAFE_INTEGER;
     const { freeBytes, sizeBytes } = this.#space;
@@ -190,7 +190,7 @@ export class DiskMonitor {
     this.#stop();
   }
 
-  /** Whether at least `1 / divisor` of the reserve is free. */
+  /** Whether the free disk space is at least the disk reserve divided by `divisor`. */
   #keeps(divisor: number): boolean {
     if (!this.#isLow || this.#space === null) return true;
     const { freeBytes, sizeBytes } = this.#space;

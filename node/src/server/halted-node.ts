@@ -19,7 +19,7 @@ import { StorageError } from "../storage/index.ts";
 /** Phases in which a node rejects all requests because of its data. */
 export type HaltedPhase = Extract<NodePhase, "corrupt" | "incompatible">;
 
-/** Returns the phase in which damaged or too-new data halts a node, or null for other errors. */
+/** Maps a storage error to the node phase "corrupt" or "incompatible", or else to null. */
 export function haltedPhaseOf(error: unknown): HaltedPhase | null {
   if (!(error instanceof StorageError)) return null;
   if (error.code === "NEWER_VERSION") return "incompatible";

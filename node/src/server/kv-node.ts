@@ -218,7 +218,7 @@ export class KvNode implements NodeService {
   #localPort: ShardsOptions["port"] = () => {
     throw new ReplicaError("STARTING", "this node serves no routed calls");
   };
-  /** Set if the configured shard number contradicts the data. The node then only replicates. */
+  /** Set if `sharding.shard` doesn't match the stored data. The node then serves no clients. */
   #shardMismatch: string | null = null;
   #onQuery: QueryHandler = () => Promise.reject(new Error("this node serves no queries"));
   readonly #setup: KvNodeOptions;

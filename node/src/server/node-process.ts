@@ -382,7 +382,7 @@ async function stopAll(parts: Parts & { readonly log: Logger }, servers: Servers
   try {
     await node.drain();
   } catch (error) {
-    // Shut down anyway. The other members elect a leader once the heartbeats stop.
+    // Shut down even if the leadership transfer failed. The others will elect a new leader.
     log.warn({ err: error }, "couldn't transfer leadership");
   }
   await Promise.all([servers.api.close(), servers.etcd?.close()]);

@@ -135,7 +135,7 @@ export class StandardOutput {
     }
   }
 
-  /** @returns the number of bytes written to the file, or 0 after an error */
+  /** Writes a chunk of output to a file. @returns the bytes written, or 0 after an error */
   #writeToFile({ bytes }: Chunk): Promise<number> {
     this.#isInThreadPool = true;
     return new Promise((resolve) => {

@@ -60,7 +60,7 @@ export interface CallSource {
   readonly certificate: ClientCertificate | null;
   readonly peer: Peer;
   readonly socket: Socket;
-  /** Makes the client reconnect, so it can present a renewed certificate. Returns the error. */
+  /** Handles a rejected client certificate: forces a reconnect, and returns the error. */
   rejectCertificate(error: unknown): unknown;
   /** Aborts the call, because another call needs its memory. */
   evict(): void;
@@ -98,7 +98,7 @@ function isRejection({ code }: ApiError): boolean {
   return REJECTED_STATUSES.has(errorInfo(code).status);
 }
 
-/** Admits the calls of all APIs of a node. */
+/** Applies authentication, rate limits and memory limits to the calls of all of a node's APIs. */
 export class Admission {
   readonly #shared: Shared;
 
@@ -134,7 +134,7 @@ interface Shared extends AdmissionOptions {
   readonly verifications: VerificationQueue;
 }
 
-/** One API call under authentication and rate limits. Its optional promises never reject. */
+/** Tracks one API call's authentication, rate limits and memory, from start to finish. */
 export class AdmittedCall {
   /** The client as of the last check. Null for a public method, or if authentication failed. */
   identity: Identity | null = null;
@@ -282,7 +282,7 @@ export class AdmittedCall {
     return identity;
   }
 
-  /** Saves a request's permissions to recheck while responding. Skips bidirectional streams. */
+  /** Saves a request's permissions, to recheck them while its response is being sent. */
   granted(permissions: readonly Permission[]): void {
     if (this.#rules.streams === "both") return;
     this.#permissions = permissions;
@@ -342,7 +342,7 @@ export class AdmittedCall {
 
   /** Releases memory that was reserved for responses. @param bytes default: all of it */
   releaseResponse(bytes: number = this.#responseBytes): void {
-    // Release at most what the call still holds, because an eviction releases everything.
+    // Never release more memory than the call holds. An aborted call has released all of it.
     const heldBytes = Math.min(bytes, this.#responseBytes);
     this.#shared.memory.responses.release(this.owner, heldBytes);
     this.#responseBytes -= heldBytes;
@@ -427,7 +427,7 @@ export class AdmittedCall {
   async logInWithToken(token: string): Promise<Identity> {
     const { gate, clients, queue } = this.#shared;
     const turn = this.#isOpen ? this.#verificationTurn(`Bearer ${token}`) : undefined;
-    // Await only if the verification is queued, so that each call is counted before the next.
+    // Await only if the token check is queued, so each login is counted before the next starts.
     if (turn !== undefined) await turn;
     if (!this.#isOpen) throw new ApiError("LOGIN_FAILED", "the client has left");
     const identity = this.#verify(`Bearer ${token}`);
@@ -442,7 +442,7 @@ export class AdmittedCall {
     this.#track();
   }
 
-  /** Tracks the memory of an anonymous or permissionless call, so that it can be evicted. */
+  /** Lists an unprivileged call as abortable while it holds memory that others may need. */
   #track(): void {
     if (this.owner !== null) return;
     const { evictable, large } = this.#shared;
@@ -507,7 +507,7 @@ export class AdmittedCall {
   #turn(bytes: number, kind: "request" | "message"): Promise<void> | undefined {
     if (!this.#isOpen) return undefined;
     const [{ queue }, lane] = [this.#shared, this.#lane];
-    // Don't prioritize anonymous or admin calls, such as those of monitoring and the operator.
+    // Queue anonymous and admin calls, such as monitoring's, without marking a client active.
     if (this.owner === null || this.#rules.access === "admin")
       return queue.nextMessage(lane, this.#waits, bytes);
     queue.noteActive(lane);

@@ -27,14 +27,14 @@ import { TICK_MS } from "./tasks.ts";
 type Address = Omit<ShardEntry, "phase">;
 
 export interface ShardingSpec {
-  /** All shards except shard 0, in order. Existing shards that are omitted get drained. */
+  /** The addresses of shards 1 and up. An existing shard that is omitted has its keys moved off. */
   readonly shards: readonly Address[];
   readonly prefixes: readonly string[];
   readonly balances: boolean;
   readonly retainMs: number;
 }
 
-/** A recovery waits up to this long between attempts, so that concurrent ones can finish. */
+/** The longest pause between attempts to recover lost shards, so concurrent ones can finish. */
 const RECOVERY_RETRY_MS = 250;
 
 export const CANCELED_BY_ADMIN = "an administrator canceled it";
@@ -101,7 +101,7 @@ export class ShardAdmin {
     this.#topology = topology;
   }
 
-  /** Declares the shards and prefixes. The moves follow in the background. */
+  /** Sets the store's shards and partition prefixes. Keys then move in the background. */
   async configure(spec: ShardingSpec, deadlineMs: number): Promise<void> {
     const topology = this.#topology;
     const deadline = topology.deadline(deadlineMs);
@@ -189,7 +189,7 @@ export class ShardAdmin {
     });
   }
 
-  /** Runs one round of a shard recovery. @returns whether the recovery is known to be complete */
+  /** Runs one round of replacing lost shards. @returns whether that is known to be complete */
   async #stepRecovery(shards: readonly ShardClient[], deadline: Deadline): Promise<boolean> {
     const plan = await readPlan(shards, deadline);
     if (plan === null) return false;
@@ -200,7 +200,7 @@ export class ShardAdmin {
     const alive = former.find((one) => plan.replaced.includes(one.number) && one.leader !== null);
     if (alive !== undefined)
       throw conflict(`shard ${alive.number} still has a leader: stop its nodes`);
-    // Warn now about key ranges that lost keys: after the shards are reset, nothing shows them.
+    // Log the key ranges that may have lost keys now, because the shard reset erases the evidence.
     for (const { start, end } of plan.incomplete) {
       const range = { start: quote(start), end: quote(end) };
       this.#options.log.warn(
@@ -256,7 +256,7 @@ export class ShardAdmin {
     }
   }
 
-  /** Tells a new shard its number and its store. It owns no keys yet, so no data can be lost. */
+  /** Assigns a new cluster its shard number and the store it belongs to, before it gets keys. */
   async #enlist(
     entry: ShardEntry & { readonly number: number },
     deadline: Deadline,

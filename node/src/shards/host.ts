@@ -21,7 +21,7 @@ import { Signal } from "./tasks.ts";
 
 /** Requests to raise this shard's revision are batched into one log entry per this interval. */
 const ADVANCE_MS = 10;
-/** Maximum concurrent range scans from all routing nodes together, to bound their memory. */
+/** Maximum range scans that this member runs at once for routed requests, to bound memory. */
 const SCANS_MAX = 4;
 const GET_AT_BYTES_MAX = 256 * 1024;
 

@@ -60,7 +60,7 @@ export interface Renewal {
 /** The login token renewals that a node has learned of since a cursor. */
 export interface RenewalPage {
   readonly renewals: readonly Renewal[];
-  /** The cursor to pass in the next request to the same node. */
+  /** The position from which the next request to this node continues listing token renewals. */
   readonly cursor: string;
   readonly hasMore: boolean;
 }
@@ -86,7 +86,7 @@ export interface ShardsOptions {
   port(writer: ClientIdentity | null): ReplicaPort;
   /** Handles forwarded administrator requests. If omitted, they're rejected. */
   readonly admin?: AdminHandler | undefined;
-  /** Handles the shard RPC `backup`. */
+  /** Runs a continuous backup action, such as a flush, that another node has requested. */
   readonly backup?: (action: string, deadlineMs: number) => Promise<string>;
   /** Returns a page of this node's login token renewals, for a node of another shard. */
   readonly logins?: ((cursor: string) => RenewalPage) | undefined;

@@ -31,11 +31,11 @@ export interface Candidate extends Omit<ShardEntry, "phase"> {
 }
 
 export interface RecoveryPlan {
-  /** The numbers of the shards that get a new cluster. */
+  /** The numbers of the lost shards that the recovery replaces with rebuilt clusters. */
   readonly replaced: readonly number[];
-  /** The steps to run in order. The caller then plans again, until no shard needs replacing. */
+  /** The commands to propose to the shards, in order. Afterwards, the recovery is replanned. */
   readonly steps: readonly { readonly shard: number; readonly step: ShardStep }[];
-  /** The key ranges of which no shard has a complete copy. */
+  /** The key ranges that may have lost keys, because no remaining shard has a complete copy. */
   readonly incomplete: readonly Interval[];
 }
 
@@ -59,7 +59,7 @@ export function planRecovery(candidates: readonly Candidate[], revision: number)
   const replaced = shards.filter((one) => isReplacement(before, one)).map(({ number }) => number);
   if (replaced.length === 0) return { replaced, steps: [], incomplete: [] };
   const intact = shards.filter(({ number }) => !replaced.includes(number));
-  // First cancel moves of keys between shards that survived, as shard 0 may be unable to.
+  // First cancel range moves between surviving shards, since shard 0 may be unable to do it.
   const cancels = intact.flatMap(({ state: { incoming } }) => {
     if (incoming === null || replaced.includes(incoming.move.from)) return [];
     return { shard: incoming.move.from, step: { type: "cancel", move: incoming.move.id } } as const;
@@ -98,7 +98,7 @@ function isReplacement(
   throw conflict(`cluster ${clusterId} wasn't salvaged from shard ${number} (cluster ${current})`);
 }
 
-/** Plans the recovery of a sharded store. @returns null if a shard's state changed meanwhile */
+/** Plans how to replace lost shards. @returns null if a shard's state changed meanwhile */
 export async function readPlan(
   shards: readonly ShardClient[],
   deadline: Deadline,

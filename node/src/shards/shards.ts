@@ -26,7 +26,7 @@ import type { ShardClient } from "./rpc/shard-client.ts";
 import { Backups } from "./snapshots/backups.ts";
 import { BACKGROUND_MS, Signal, TICK_MS } from "./tasks.ts";
 
-/** Returns a value that changes with each move step that other nodes wait for. */
+/** Summarizes a shard's progress in range moves. A change is reported to other nodes at once. */
 function milestoneOf(state: ShardState): string {
   const { map, frozen, decided, incoming, adopted, garbage, floor, pausedAt } = state;
   const move = [incoming?.move.id, frozen?.revision, decided.move, adopted, garbage.length];
@@ -87,12 +87,12 @@ export class Shards implements Router, OtherShards {
     steps.push(() => this.backups.endOverduePause());
     if (shard === 0) steps.push(() => this.#coordinator.step());
     const tasks = steps.map((step) => async () => !topology.isDetached && step());
-    // Keep the revision up with other shards even after removal, as the nodes still serve clients.
+    // Keep following the other shards' revision even after removal, as clients may still connect.
     tasks.push(() => mover.followClock());
     for (const task of tasks) this.#lead(task).catch((error: Error) => runtime.fatal(error));
   }
 
-  /** Before shutdown, sends other nodes elsewhere and waits up to `waitMs` for their writes. */
+  /** Announces this node's shutdown to other nodes, and waits for their writes in flight. */
   async leave(waitMs: number): Promise<void> {
     const { runtime } = this.options;
     this.#isLeaving = true;
@@ -166,7 +166,7 @@ export class Shards implements Router, OtherShards {
     const isAdopted = move && shards[move.to]?.position.state?.adopted === move.id;
     const reported = shards.flatMap((shard) => {
       const report = shard === own ? ownReport : shard.report;
-      // After a range move, skip the old shard's outdated usage, or keys would count twice.
+      // Skip the source shard's usage if it predates a range move, or the keys would count twice.
       const isOutdated =
         isAdopted && shard.number === move.from && (report?.decidedMove ?? 0) < move.id;
       return isOutdated ? [] : (report?.usage ?? []);
@@ -242,7 +242,7 @@ export class Shards implements Router, OtherShards {
     this.#host.snapshots.tick();
   }
 
-  /** Sends a report to all routers if something has changed or a periodic report is due. */
+  /** Sends this shard's status to the nodes that route to it, if it changed or a report is due. */
   #publish(): void {
     const { own } = this.topology;
     try {
@@ -270,7 +270,7 @@ export class Shards implements Router, OtherShards {
     const { topology } = this;
     let lastProblem = "";
     while (this.#stopTicks !== null) {
-      // Keep leader tasks running during shutdown, to unblock writes that a range move froze.
+      // Keep running the leader's tasks during shutdown, so writes blocked by a range move resume.
       const mayLead = this.#published?.role === "leader" || this.#isLeaving;
       const changed = (mayLead ? topology.changed : this.#elected).wait();
       const hasJoined = topology.own.position.state !== null;

@@ -172,7 +172,7 @@ export class LogAndState {
     return { summary: this.#state.summary, proposalResults, leases, divergence };
   }
 
-  /** Returns the state's hash at a log index. See `StateMachine.hashAt`. */
+  /** Returns the state machine's hash at a log index, for comparison with other replicas. */
   hashAt(index: LogIndex): HashReport | null {
     const hash = this.#state.hashAt(index);
     return hash === null ? null : { hash, isCopy: this.#corruption.isCopy };

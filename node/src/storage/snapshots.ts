@@ -22,7 +22,7 @@ export interface StateDirectories {
   remove(name: string): void;
   /** Returns the names of the existing state directories. */
   list(): readonly string[];
-  /** Returns the free space on the disk that holds the states. */
+  /** Returns the free space on the disk that holds the member's databases. */
   freeBytes(): number;
 }
 
@@ -133,7 +133,7 @@ export class OpenSnapshots {
     this.#replaced = { engine, name, isReleased: false };
   }
 
-  /** Records that the main thread no longer reads from the replaced state. */
+  /** Records that the main thread has stopped reading the database that a snapshot replaced. */
   release(done: () => void): void {
     if (this.#replaced !== null) this.#replaced.isReleased = true;
     this.#discardReplaced(done);

@@ -7,7 +7,7 @@ import { UnfinishedHeaders } from "./unfinished-headers.ts";
 const STOP = -1;
 /** The HTTP body chunks allowed per socket read, plus one more for each `bytesPerChunk`. */
 const CHUNKS = { perRead: 16, bytesPerChunk: 256 } as const;
-/** Extra body chunks per second for all requests. Parsing them takes about 100 ms. */
+/** How many tiny HTTP body chunks per second all requests may send beyond their own limits. */
 export const EXTRA_CHUNKS_PER_SECOND = 25_000;
 
 /** Maximum number of headers in a request, the same as for HTTP/2. */

@@ -26,7 +26,7 @@ import { SecureSockets } from "./connection/tls.ts";
 import type { TransportOptions } from "./options.ts";
 import { newPeerCounters, type PeerCounters } from "./stats.ts";
 
-/** Maximum rejections logged per ping interval. Further ones are only counted. */
+/** Maximum rejected peer connections logged per ping interval. Further ones are only counted. */
 const REJECTIONS_LOGGED_PER_BEAT = 8;
 
 export class TransportContext {
@@ -131,7 +131,7 @@ export class TransportContext {
     });
   }
 
-  /** Decodes a message and gives it to the driver. @throws DecodeError */
+  /** Decodes a peer's message and passes it to the Raft replica. @throws DecodeError */
   receive(peer: NodeId, type: FrameType, body: Uint8Array): void {
     const message = this.#decode(peer, type, body);
     this.counters(peer).messagesReceived += 1;

@@ -257,7 +257,7 @@ test("a silent connection is closed and reestablished", async (t) => {
   }
   assert.equal(isConnected(a, 2), true);
   assert.ok(a.transport.stats().peers[0]?.roundTripMs !== null);
-  // Advance a's clock without yielding, so that b never gets to respond.
+  // Advance node a's clock without yielding, so that node b can't respond to a's pings in time.
   for (let beat = 0; beat < 6; beat += 1) a.runtime.advance(1_000);
   await until(() => a.unreachable.length === 1, "the break is reported");
 });

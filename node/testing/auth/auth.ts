@@ -184,7 +184,7 @@ export function makeKeyConfig(overrides: Partial<AuthKeyConfig> & { file: string
   };
 }
 
-/** Returns the configuration of a key set whose issuer's tokens can't carry their own grants. */
+/** Returns the auth configuration of a JWKS whose tokens get permissions only from policies. */
 export function makeKeySetConfig(
   overrides: Partial<AuthKeyConfig> & ({ jwksFile: string } | { jwksUrl: string }),
 ): AuthKeyConfig {

@@ -184,7 +184,7 @@ function drawBranches(source: TransactionSource, depth: number): Transaction {
   return { comparisons, success: branch(), failure: branch() };
 }
 
-/** Returns a random transaction. Some have limits that are low enough to be reached. */
+/** Returns a random transaction, sometimes with key and byte limits that it may exceed. */
 export function drawTransaction(source: TransactionSource): Command {
   return {
     type: "transaction",

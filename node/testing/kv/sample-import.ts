@@ -1,4 +1,4 @@
-/** A whole import with every kind of step. It ends at revision 30 with the keys `a` and `c`. */
+/** Sample commands of a complete etcd import, which ends at revision 30 with keys "a" and "c". */
 import {
   type ImportCommand,
   type ImportedChange,

@@ -1,4 +1,4 @@
-/** A sample of every variant of a command and of a result. The compiler reports a missing one. */
+/** A sample of every type of state machine command and result. A missing type won't compile. */
 import {
   type ArchiveStep,
   type Command,

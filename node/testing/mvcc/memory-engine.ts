@@ -46,7 +46,7 @@ export class MemoryEngine implements Engine {
   #durable: Tree;
   /** The tree after each batch that is not durable yet, oldest first. */
   #unsynced: Tree[] = [];
-  /** Keys of rows that cannot be read any more. */
+  /** The keys of the rows that a test has corrupted, so that reading them fails. */
   readonly #corruptRows = new Set<string>();
   #rejection: Error | undefined;
   #isClosed = false;

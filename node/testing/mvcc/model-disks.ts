@@ -42,7 +42,7 @@ export class MemoryDisk implements ModelDisk {
   }
 }
 
-/** Small buffers, so that rows move to table files and are merged. */
+/** RocksDB options with small memtables, so that even a short test flushes and compacts. */
 const ROCKS_OPTIONS = { ...ROCKS_DEFAULTS, memtableBytes: 256 * 1024 };
 
 export class RocksDisk implements ModelDisk {

@@ -359,7 +359,7 @@ class ModelRun {
       rowsOf(engine, TAG_HISTORY).map(({ key }) => decodeHistoryKey(key).segment),
     );
     const old = [...segments].filter((segment) => segment <= compactRevision);
-    // If an etcd import wrote at the compacted revision, one old history segment may remain.
+    // If an etcd import wrote at the compact revision, allow one leftover block of old versions.
     const isImported = this.#model.import.revision === compactRevision;
     const oldMax = revision === compactRevision ? Number(isImported) : 2;
     assert.ok(

@@ -99,7 +99,7 @@ export function noopEntry(index: number): Entry {
 export function drawEntry(draw: Draw, index: number, revision: number): Entry {
   const kind = draw(30);
   if (kind === 0) return noopEntry(index);
-  // Never make entry 1 a configuration: that would bootstrap a cluster, which the model lacks.
+  // Never generate a membership entry at index 1, since the model can't bootstrap a cluster.
   if (kind === 1 && index > 1)
     return configurationEntry(index, members(1, 2 + draw(3), 5 + draw(4)));
   return commandEntry(index, drawCommand(draw, revision), draw(4) === 0 ? 1 : ORIGIN);

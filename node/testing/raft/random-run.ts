@@ -36,9 +36,9 @@ export interface RunStats {
   readonly reads: number;
   /** The number of surviving majorities that were checked for progress. */
   readonly majorities: number;
-  /** How many progress checks of a majority ran while a membership change looked uncommitted. */
+  /** How many liveness checks ran while a membership change was possibly uncommitted. */
   readonly majoritiesInChange: number;
-  /** The most ticks that any surviving majority needed to make progress. */
+  /** The most ticks that a majority needed to commit a new write after a simulated power cut. */
   readonly slowestTicks: number;
 }
 
@@ -138,7 +138,7 @@ class RandomRun {
     }
   }
 
-  /** Heals all faults and removes a minority. The other nodes keep their in-memory state. */
+  /** Heals all faults, and then takes a minority of the nodes down without restarting the rest. */
   recover(): void {
     const cluster = this.#cluster;
     cluster.cut.clear();

@@ -109,7 +109,7 @@ export class TestCluster {
       testMember(at + 1, at < voters ? "voter" : "learner"),
     );
     for (const { id } of members) {
-      // Start the log after the highest member ID, as a new member's ID is its entry's index.
+      // Start the log above the highest member ID, as new members' IDs are their log indexes.
       this.addNode(id, { members, compacted: count, entryTerms: [] });
     }
   }
@@ -237,7 +237,7 @@ export class TestCluster {
     const { commitIndex } = this.status(id);
     const from = node.disk.applied.metadata.index;
     const to = Math.min(commitIndex, node.disk.lastIndex);
-    // Don't apply an entry on disk that a pending write replaces: it isn't the committed one.
+    // Don't apply a log entry that a pending disk write will overwrite, as it wasn't committed.
     const isReplaced = node.disk.issued.some(
       ({ write }) => (write?.entries[0]?.index ?? to + 1) <= to,
     );
@@ -268,7 +268,7 @@ export class TestCluster {
     this.step(message.to, [{ type: "message", message }]);
   }
 
-  /** Drops the packet at `at`. */
+  /** Drops the packet at position `at` in the simulated network's queue. */
   drop(at: number): void {
     const [packet] = this.packets.splice(at, 1);
     if (packet?.type === "snapshot") {
@@ -285,7 +285,7 @@ export class TestCluster {
     return `${from}->${to}`;
   }
 
-  /** Completes writes and delivers packets until only the held ones remain. */
+  /** Runs the cluster until it's idle, except for writes and packets that the test holds back. */
   stabilize(): void {
     for (let rounds = 0; ; rounds += 1) {
       if (rounds > 10_000) throw new Error("the cluster does not come to rest");

@@ -86,7 +86,7 @@ export class TestDisk {
     return this.entries.at(-1)?.index ?? this.compacted.index;
   }
 
-  /** Makes the oldest issued write durable. */
+  /** Completes the oldest pending write of the simulated disk, which makes it durable. */
   complete(): IssuedWrite | undefined {
     const issued = this.issued.shift();
     if (issued?.write?.hardState) this.hardState = issued.write.hardState;

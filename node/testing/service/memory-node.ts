@@ -61,7 +61,7 @@ export class MemoryReplica implements ReplicaService {
   proposals = 0;
   /** Proposals and read barriers wait for this promise, so that a test can delay them. */
   gate: Promise<void> = Promise.resolve();
-  /** The number of proposals that are waiting for `gate`. */
+  /** The number of proposals that the test is currently delaying with the `gate` promise. */
   waiting = 0;
   readonly #applied: AppliedListeners;
   #configuration: Configuration;

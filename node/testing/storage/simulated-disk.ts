@@ -1,6 +1,6 @@
 /**
- * The disk of one simulated node: files and states that outlive its processes. Power cuts lose what
- * was not synced in both; a killed process loses nothing that it had written.
+ * The disk of one simulated node, with its files and state databases. A power cut loses what wasn't
+ * synced, but a killed process loses nothing that it had written.
  */
 
 import { type Engine, StateMachine } from "../../src/mvcc/index.ts";

@@ -65,7 +65,7 @@ export interface SimulatedStorage {
  */
 export function openSimulatedStorage(setup: SimulatedStorageSetup): SimulatedStorage {
   const { disk, options = SIMULATED_STORAGE } = setup;
-  // Syncs are synchronous while the storage opens, because nothing else is running yet.
+  // While the storage opens, run disk syncs at once, because the simulated thread isn't running.
   disk.files.deferSyncs((perform) => perform());
   const data = openData(setup, options);
   const readerOptions = setup.readerOptions?.();

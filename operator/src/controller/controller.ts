@@ -104,7 +104,7 @@ export class Controller {
     metrics.noteReconcile(hasFailed ? "failed" : "ok", tookMs);
     metrics.noteActions(done.length);
     const succeededAt = hasFailed ? null : clock.now();
-    // Export no condition metrics for shards: shard 0's cover them, and a new shard would alert.
+    // Export no conditions for a shard's KVCluster, since its parent's conditions cover it.
     if (result.cluster.spec.shardOf === undefined) metrics.noteCluster(key, status, succeededAt);
     else metrics.noteAttempt(key, succeededAt);
     for (const failure of failures) this.#reportFailure(key, failure);

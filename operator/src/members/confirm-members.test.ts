@@ -25,7 +25,7 @@ interface Reported {
   readonly leads?: boolean;
   readonly clusterId?: string;
   readonly reads?: boolean;
-  /** The status that the node reports after the linearizable read. */
+  /** The cluster status that the fake node reports once it has served a linearizable read. */
   readonly after?: Reported;
 }
 

@@ -10,7 +10,7 @@ const ROUND_TIMEOUT_MS = 1_500;
 const SHARDS_TIMEOUT_MS = 5_000;
 
 export interface QueryOptions {
-  /** Which nodes are also queried for the shard map. */
+  /** Which nodes are asked for the shard map, in addition to their status. */
   readonly shardsFrom?: "none" | "leader" | "all";
   /** Whether the leader is also queried for the backup status. */
   readonly withBackup?: boolean;

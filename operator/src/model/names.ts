@@ -115,7 +115,7 @@ export const ADMIN_ISSUER = "kvcluster";
 /** The issuer name (`iss`) given to clients that authenticate with a TLS certificate. */
 export const CERTIFICATE_ISSUER = "client-certificate";
 
-/** Pod annotation that makes the kubelet refresh the policies file (plan/secrets/users.ts). */
+/** Pod annotation that the operator changes so that the kubelet refreshes the policies file. */
 export const ACCESS_ANNOTATION = "kvcluster.io/access";
 
 /** The Secret with a user's password. */
@@ -292,7 +292,7 @@ export function childLabels(name: string): Readonly<Record<string, string>> {
   };
 }
 
-/** Selects all pods and claims of every KVCluster: of nodes and of restores. */
+/** Label selector for all node pods, restore pods and volume claims of every KVCluster. */
 export const POD_SELECTOR = "app.kubernetes.io/name in (kvcluster,kvcluster-restore)";
 
 /** Returns a restore pod's labels, which no Service, StatefulSet or disruption budget selects. */

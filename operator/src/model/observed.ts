@@ -113,7 +113,7 @@ export type PlanOutcome =
 export type RestoreOutcome =
   /** The pod hasn't finished. `problem` is the reason if it can't start. */
   | { readonly type: "running"; readonly problem: string | null }
-  /** The restore succeeded. `keys` and `revision` are null if an earlier attempt finished it. */
+  /** The restore succeeded. `keys` (a count) and `revision` are null if it was already done. */
   | {
       readonly type: "restored";
       readonly clusterId: string;
@@ -267,7 +267,7 @@ export interface Capabilities {
 export interface ObservedKeyRing {
   /** ID of the key that new values are to be encrypted with. */
   readonly active: string;
-  /** IDs of all keys, sorted. */
+  /** The IDs of all encryption keys in the key ring, sorted. */
   readonly keys: readonly string[];
   /** Whether any key in the ring is encrypted by a key service. */
   readonly isWrapped: boolean;

@@ -47,7 +47,7 @@ export function isRepair(action: Action): action is KubeAction {
 /** Error codes of an unresponsive API server. Further requests would only time out too. */
 const silentCodes: ReadonlySet<string> = new Set(["timeout", "aborted"]);
 
-/** Which of a pass's remaining actions are blocked after an action has failed. */
+/** Which of a reconcile's remaining actions are skipped after an action has failed. */
 export type Held = "nothing" | "statefulSet" | "everything";
 
 /**
@@ -71,7 +71,7 @@ export function heldBy(cluster: string, failed: Action, code: string): Held {
     case "deleteShardObject":
       return "nothing";
     case "renewCertificates":
-      // A failed renewal holds back only the StatefulSet, as new pods need a certificate.
+      // If certificate renewal fails, skip only StatefulSet changes: new pods need a certificate.
       return "statefulSet";
     case "apply":
       if (failed.object.kind === "Pod" || failed.object.kind === "PersistentVolumeClaim") break;

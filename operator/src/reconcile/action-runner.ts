@@ -1,4 +1,4 @@
-/** Executes the planned actions, each at most once in a pass. */
+/** Executes the planned actions, each at most once per reconcile. */
 import type { Action, StoreAction } from "../model/index.ts";
 import { actionKey, changesStatefulSet, type Held, heldBy, isStoreAction } from "./action-kinds.ts";
 import type { Decision } from "./decision.ts";
@@ -18,9 +18,9 @@ export class ActionRunner {
   readonly #options: ActionRunnerOptions;
   readonly #tried = new Set<string>();
   readonly #done: string[] = [];
-  /** The failures that didn't stop the pass. */
+  /** The failed actions that didn't stop the rest of the reconcile. */
   readonly #nonBlocking = new Set<Failure>();
-  /** Which actions are blocked by the failures of this pass. */
+  /** Which actions must be skipped because of earlier failures in this reconcile. */
   #held: Held = "nothing";
   #hasChangedMuch = false;
 
@@ -42,7 +42,7 @@ export class ActionRunner {
     return this.#nonBlocking.has(failure);
   }
 
-  /** Returns the actions that this pass hasn't tried yet and that no failure blocks. */
+  /** Returns the actions that this reconcile hasn't tried yet and that no failure blocks. */
   remaining(actions: readonly Action[]): readonly Action[] {
     if (this.#held === "everything") return [];
     return actions.filter(

@@ -1,4 +1,4 @@
-/** The latest observation of a pass, and the plan that follows from it. */
+/** Holds a reconcile's latest view of the cluster, and the actions and status planned from it. */
 import type { EventIntent, KVCluster, NodeView, Observed, Plan } from "../model/index.ts";
 import { isStoreAction } from "./action-kinds.ts";
 import { ClusterLost, describeAction } from "./failure.ts";
@@ -38,7 +38,7 @@ export class Decision {
     return plan;
   }
 
-  /** Discards the plan and the observed cluster, so nothing is planned without node responses. */
+  /** Discards the current plan and observed state, for when the nodes couldn't be queried. */
   drop(): void {
     this.#observed = null;
     this.#plan = null;

@@ -1,10 +1,10 @@
 /**
- * The failures of a pass, as values. The status reports them, and the controller logs and counts
- * them. Errors of `kube/` and `members/` are identified only by their `code`.
+ * Describes the failures of a reconcile, which the status reports and the controller logs and
+ * counts. Errors from Kubernetes and from the nodes are identified only by their `code`.
  */
 import type { Action } from "../model/index.ts";
 
-/** Something that failed in a pass. */
+/** An action or request that failed during a reconcile. */
 export interface Failure {
   /** The action that failed, such as `addMember demo-1`. */
   readonly attempted: string;
@@ -20,7 +20,7 @@ export interface Failure {
 const INTERNAL_CODE = "internal";
 /** The code of an eviction that a PodDisruptionBudget rejects until other pods are back. */
 export const REJECTED_EVICTION_CODE = "disruptionBudget";
-/** The code of a write that was based on a stale object. The next pass sees the new one. */
+/** The error code of a write based on a stale object. The next reconcile reads the new one. */
 export const CONFLICT_CODE = "conflict";
 
 /** The `code` of an error, or `internal` if it has none. */
@@ -41,7 +41,7 @@ const rejections: ReadonlySet<string> = new Set([
   "SHARD_UNAVAILABLE",
 ]);
 
-/** Reports whether a failure is a rejection, which usually clears by itself, but not at once. */
+/** Whether a request was denied for a reason that usually clears by itself after a while. */
 export function isRejection({ code }: Failure): boolean {
   return rejections.has(code);
 }

@@ -42,7 +42,7 @@ export type KubeErrorCode =
   /** The response doesn't have the format that the API specifies. */
   | "malformed";
 
-/** The Kubernetes part of an observation: `Observed` without the nodes and the time. */
+/** What a reconcile has read from Kubernetes, before it queries the nodes. */
 export type KubeView = Omit<Observed, "nodes" | "now">;
 
 /** The API server as one KVCluster sees it. Errors are `KubeError`s with a stable code. */
@@ -69,7 +69,7 @@ export interface KubePort {
   adminSecret(cluster: KVCluster): Promise<Uint8Array | null>;
 }
 
-/** The port through which a pass calls the nodes of one store. */
+/** The interface through which a reconcile sends requests to the nodes of one store. */
 export interface MembersPort {
   /** Queries all pods that have an IP, in parallel. One that times out is `unreachable`. */
   queryNodes(cluster: KVCluster, access: NodeAccess): Promise<readonly NodeView[]>;

@@ -108,7 +108,7 @@ test("if applying an object that pods need to start fails, the reconcile skips i
   assert.match(degraded?.message ?? "", /apply ServiceAccount demo \(forbidden\): not allowed/);
 });
 
-test("a forbidden object that no pod needs doesn't block other actions", async () => {
+test("a failure to apply an object that pods don't need doesn't block the reconcile's other actions", async () => {
   for (const code of ["invalid", "forbidden", "unavailable"]) {
     const ports = new Ports();
     ports.failing.set("apply Service", codeError(code, "exceeded quota"));
@@ -189,7 +189,7 @@ test("failures of nonessential actions don't block the other actions", async () 
   assert.equal(failures.length, 2, "each is tried once in a pass");
 });
 
-test("if the nodes can't be queried, the pass changes nothing and reports the failure", async () => {
+test("if the nodes can't be queried, the reconcile changes no member and reports the failure", async () => {
   const ports = new Ports();
   ports.failing.set("secret", codeError("timeout"));
   const { failures, done } = await run(ports, always(apply("Service"), addMember));
@@ -296,7 +296,7 @@ test("a status that was computed from a stale resource is computed again", async
   ]);
 });
 
-test("the status is reported also when observing, planning or an event fails", async () => {
+test("the status is still written if reading the cluster, planning or recording an Event fails", async () => {
   for (const [failing, expected] of [
     ["observe cached", "observe the cluster"],
     ["event Decided", "record the event Decided"],
@@ -336,7 +336,7 @@ test("a plan may contain only one request to the store, as its last action", asy
   }
 });
 
-test("a KVCluster that is deleted, terminating or recreated during a pass isn't changed", async () => {
+test("a KVCluster that is deleted, terminating or recreated during a reconcile isn't changed", async () => {
   const parts = (ports: Ports, ...actions: readonly Action[]) => ({
     kube: ports,
     members: ports,

@@ -23,7 +23,7 @@ import { isManagedBy, otherOperatorEvent } from "./operator-class.ts";
 import type { ClusterKey, KubeView, ReconcileOptions, StoreAccess } from "./ports.ts";
 import { StatusWriter } from "./status-writer.ts";
 
-/** The outcome of a pass, from which the controller schedules the next one. */
+/** The outcome of a reconcile, from which the controller schedules the next one. */
 export type ReconcileResult =
   /**
    * There is nothing to reconcile: the KVCluster is deleted or terminating, or another operator
@@ -63,7 +63,7 @@ export async function reconcile(
   return await new Pass(options, cluster).run();
 }
 
-/** Delay until the next pass after an irreversible action. */
+/** Delay until the next reconcile after an irreversible action, such as deleting a pod. */
 const REQUEUE_AFTER_CHANGE_MS = 1_000;
 
 /** Delay before retrying an action that was rejected for now, such as an eviction. */
@@ -158,8 +158,8 @@ export class Pass {
   }
 
   /**
-   * Reports whether the reconcile can make progress despite a failed action. Progress must not wait
-   * for retries of an object that the operator may never be allowed to write.
+   * Reports whether a failed action should be retried without exponential backoff, so that an
+   * object that the operator may never be allowed to write doesn't slow down other work.
    */
   #isHarmless(failure: Failure): boolean {
     if (isRejection(failure)) return true;

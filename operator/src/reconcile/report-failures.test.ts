@@ -21,7 +21,7 @@ function failure(code: string) {
 
 const context = { live: {}, generation: 4, now: Date.UTC(2026, 1, 2), isPlanned: true };
 
-test("without failures the status stays as planned", () => {
+test("if no action has failed, the computed status is returned unchanged", () => {
   const status = { ready: "3/3" };
   assert.equal(reportFailures(status, [], context), status);
 });

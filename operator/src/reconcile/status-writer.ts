@@ -34,18 +34,18 @@ export interface StatusWriterOptions extends Pick<ReconcileOptions, "kube" | "cl
 
 export class StatusWriter {
   readonly #options: StatusWriterOptions;
-  /** The cluster ID of the store that this pass has bootstrapped. */
+  /** The cluster ID of the store, if this reconcile has bootstrapped it. */
   #newClusterId: string | undefined;
-  /** The status that this pass wrote last, and the version of the resource that it was for. */
+  /** The status that this reconcile last wrote, and the KVCluster version that it was for. */
   #written: { readonly cluster: KVCluster; readonly status: KVClusterStatus } | null = null;
-  /** Events that this pass has recorded. It may write the status more than once. */
+  /** Events that this reconcile has recorded, so a second status write doesn't repeat them. */
   readonly #recorded = new Set<string>();
 
   constructor(options: StatusWriterOptions) {
     this.#options = options;
   }
 
-  /** Records this operator's class before any change. If two operators race, one has a conflict. */
+  /** Claims an unassigned KVCluster by writing this operator's class to its status. */
   async claim(): Promise<void> {
     const { decision, operatorClass } = this.#options;
     const { spec, status = {} } = decision.cluster;
@@ -78,8 +78,8 @@ export class StatusWriter {
   }
 
   /**
-   * Records the Events, then writes the status. After a crash in between, the next pass records
-   * them again. If the resource has changed meanwhile, it plans again and retries once.
+   * Records the Events, then writes the status. After a crash in between, the next reconcile
+   * records them again. If the KVCluster has changed meanwhile, it replans and retries once.
    * @throws ClusterLost
    */
   async publish(): Promise<void> {
@@ -131,7 +131,7 @@ const ACTION_FAILED_REASON = "ActionFailed";
 /** Maximum length of the message of an Event or a condition, so that it stays readable. */
 const MESSAGE_CHARACTERS_MAX = 400;
 
-/** A transient rejection that lasts this long makes the cluster Degraded. */
+/** The cluster becomes Degraded if an action, such as an eviction, is rejected for this long. */
 const REJECTED_FOR_MS = 300_000;
 
 /** Codes of errors that are transient, or expected during a membership or leader change. */

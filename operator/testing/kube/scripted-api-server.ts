@@ -72,7 +72,7 @@ export class ManualClock implements KubeClock {
   }
 }
 
-/** The server's side of one request. */
+/** One request that the fake API server has received, with methods to respond to it. */
 export class Exchange {
   readonly method: string;
   readonly url: URL;

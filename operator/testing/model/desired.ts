@@ -59,7 +59,7 @@ export function childOf(inputs: DesiredInputs, key: string): KubeObject {
   return found;
 }
 
-/** A field of the pod template. */
+/** Returns the value at a path in the pod template that the operator would generate. */
 export function templateField(inputs: DesiredInputs, ...path: readonly string[]): unknown {
   return valueAt(childOf(inputs, "StatefulSet/store"), "spec", "template", ...path);
 }

@@ -95,12 +95,12 @@ function badEdit(world: World): void {
 /** Simulates `kubectl delete pvc` for one or all claims. A claim remains while a pod uses it. */
 export function deleteClaims(world: World): void {
   const { kubernetes, random } = world;
-  // Don't delete claims before the status has a cluster ID, because the store has no data yet.
+  // Inject no volume claim deletion until the store exists and has a cluster ID.
   if (world.cluster.status?.clusterId === undefined) return;
   const isOfAll = random.chance(0.3);
   for (const claim of isOfAll ? kubernetes.claims : [random.pick(kubernetes.claims)]) {
     const pod = kubernetes.podAt(claim?.ordinal ?? -1);
-    // A pod above the StatefulSet's replicas will be deleted, so it doesn't protect its claim.
+    // A claim's deletion waits for its pod, unless a scale-down is about to delete that pod.
     const isSurplus = (claim?.ordinal ?? 0) >= (kubernetes.statefulSet?.replicas ?? Infinity);
     const isProtected =
       !isSurplus && pod?.deletingUntil === null && kubernetes.isNodeUp(pod.nodeName);
@@ -113,7 +113,7 @@ function setClock(world: World): void {
   for (const shard of world.shards) shard.clockErrorMs = errorMs;
 }
 
-/** Advances the world without operator passes, as if the operator were slow to restart. */
+/** Advances the simulation without reconciles, as if the operator were slow to restart. */
 function leaveAlone(world: World): void {
   for (let ticks = world.random.below(60); ticks > 0; ticks--) world.tick();
 }

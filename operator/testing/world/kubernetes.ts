@@ -24,7 +24,7 @@ export interface SimPod {
   readonly revision: string;
   image: string;
   nodeName: string | null;
-  /** The number of ticks until the process is up. Null if it isn't starting. */
+  /** Simulation ticks until the pod's process is up. Null if it isn't starting. */
   startsIn: number | null;
   isUp: boolean;
   /** Whether the pod's container was running when the kubelet last reported. */
@@ -93,7 +93,7 @@ export class SimKubernetes {
   pods: SimPod[] = [];
   /** The claims that the StatefulSet's pods mount. */
   claims: SimClaim[] = [];
-  /** The claims of other volume generations, which the StatefulSet doesn't use. */
+  /** Volume claims that the StatefulSet doesn't mount, such as those from before a recovery. */
   inactiveClaims: SimClaim[] = [];
   /** The volume generation of the latest StatefulSet's claim template. */
   volumeGeneration = 1;
@@ -259,7 +259,7 @@ export class SimKubernetes {
   #runPod(pod: SimPod, isReady: (pod: SimPod) => boolean): void {
     pod.isInService = pod.isReady && pod.deletingUntil === null;
     if (pod.deletingUntil !== null && (pod.nodeName === null || this.isNodeUp(pod.nodeName))) {
-      // A kubelet takes a tick or two to stop a pod.
+      // Remove a terminating pod after a random delay, as a kubelet takes a moment to stop it.
       if (this.#random.chance(0.6)) this.removePod(pod);
       return;
     }

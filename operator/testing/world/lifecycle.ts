@@ -20,7 +20,7 @@ export function run({ world, operator }: Life, passes: number, ticksAfterEach = 
   }
 }
 
-/** A world with a KVCluster and its Secrets, which `planStatefulSetOnly` doesn't create. */
+/** Creates a simulated Kubernetes that already has a KVCluster and its Secrets. */
 export function createWorld(seed: number, spec: Partial<KVClusterSpec>): World {
   const world = new World(seed);
   for (const [name, secret] of secretsOf(makeCluster(spec))) world.secrets.set(name, secret);

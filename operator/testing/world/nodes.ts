@@ -208,7 +208,7 @@ export class SimNodes {
     else if (isReplacement)
       checkReplacement(this.#world, member, this.#world.cluster.spec.replicas);
     else checkScaleDown(this.#world, member);
-    // Check that the pod has left the Service, unless the operator's clock is set wrong.
+    // A removed member must have left the Service first, unless the operator's clock is wrong.
     const isInService = pod?.isInService === true && this.#world.clockErrorMs === 0;
     if (isInService && this.isServing(pod)) {
       throw new Violation(`${member.name} is removed while the Service sends clients to it`);

@@ -1,7 +1,7 @@
 /**
- * A simulated operator, whose passes mirror `reconcile/reconcile.ts`. It repairs from a stale
- * cache, plans everything else on a fresh read, and writes the status with its version as a
- * precondition. It may die after any write.
+ * A simulated operator that reconciles like the real one. It repairs Kubernetes objects from a
+ * stale cache, plans everything else on a fresh read, and writes the status only if the KVCluster
+ * is unchanged. It may crash after any write.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { NodeView, Observed, OperatorDefaults } from "../../src/model/observed.ts";

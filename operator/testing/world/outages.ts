@@ -72,7 +72,7 @@ export function loseService(world: World): void {
     `${kind}/${metadata.name}` === SERVICE ? "exceeded quota" : null;
 }
 
-/** A mutating webhook changes these fields of the Service, now and with every apply. */
+/** Simulates a mutating webhook that sets the Service's fields now and at every apply. */
 export function mutateService(world: World, fields: object): void {
   const mutate = (object: KubeObject): KubeObject =>
     `${object.kind}/${object.metadata.name}` === SERVICE

@@ -47,7 +47,7 @@ export class SimRecovery {
   restores: KVRestore[] = [];
   pods: SimRecoveryPod[] = [];
   commits = 0;
-  /** Names of claims whose logs are damaged in a way that only a replay finds. */
+  /** Volume claims whose Raft logs pass inspection, but fail when a recovery replays them. */
   readonly unreplayable: Set<string> = new Set();
   /** Whether the archive is behind or ahead of every member's data, or can't be read. */
   archive: "behind" | "ahead" | "unreadable" = "behind";
@@ -141,7 +141,7 @@ export class SimRecovery {
     return pod !== undefined;
   }
 
-  /** Kills the machines of the recovery's pods. They are evicted, but no kubelet confirms it. */
+  /** Simulates losing the machines of the recovery pods, which then stay in Terminating. */
   loseMachines(): void {
     const deletingUntil = this.#world.now + RUNS_MS;
     this.pods = this.pods.map((pod) => ({ ...pod, isLeaving: true, deletingUntil }));
@@ -167,7 +167,7 @@ export class SimRecovery {
     this.commits += 1;
   }
 
-  /** Checks a finished recovery: no node runs, and it chose the longest readable log. */
+  /** Asserts that no node runs when a recovery ends, and that it used the longest readable log. */
   #checkCommit({ disk }: SimClaim): void {
     const { kubernetes, store } = this.#world;
     if (kubernetes.pods.length > 0) throw new Violation("a recovery commits while nodes run");

@@ -32,7 +32,7 @@ export function checkData(scene: Scene): void {
   throw new Violation(`${intact.length} of ${voters.length} voters (${names}) have their data`);
 }
 
-/** Reports whether a member's data would survive the deletion of its pod. */
+/** Whether a member's data is intact and on a volume claim that isn't being deleted. */
 function isLasting({ kubernetes }: Scene, { id }: SimMember): boolean {
   return kubernetes.claims.some(
     ({ disk, isDeleting }) => !isDeleting && disk?.nodeId === id && !disk.isCorrupt,

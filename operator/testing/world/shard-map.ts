@@ -36,11 +36,11 @@ function activeEntry(clusterId: string): Entry {
 
 export class SimShardMap {
   current: MapState = NO_MAP;
-  /** The outdated shard map that shard 0 has after a salvage from a lagging member. */
+  /** The outdated shard map that shard 0 has after being recovered from a lagging member. */
   salvaged: MapState | null = null;
-  /** How likely a response is outdated, and how likely a request takes effect after its timeout. */
+  /** Probability that a shard map response is stale, or that a timed-out request is applied. */
   unreliability = 0;
-  /** If true, no shard has enough space to receive a move. */
+  /** If true, no shard has enough disk space to take over a key range from another. */
   isFull = false;
   #previous: MapState = NO_MAP;
   #delayed: { readonly request: ShardingRequest; readonly at: number }[] = [];

@@ -45,7 +45,7 @@ export class ShardedWorld implements Sharding {
     for (const shard of this.#dismantled) {
       if (this.map.names(shard)) throw new Violation(`${shard.name} joins while it is deleted`);
       if (shard.kubernetes.claims.some(({ disk, isSuperseded }) => disk && !isSuperseded)) continue;
-      // Give the deleted shard a new cluster ID, in case its number is used again.
+      // Give the deleted shard a new cluster ID, in case a shard with its number is added later.
       shard.store = new SimStore(shard.name, `${shard.name}-${shard.kubernetes.newUid()}`);
       shard.mayLoseData = false;
       this.#dismantled.delete(shard);
@@ -139,7 +139,7 @@ export class ShardedWorld implements Sharding {
     this.#dismantled.add(shard);
   }
 
-  /** The user deletes everything of a shard that isn't in the map. */
+  /** Simulates a user deleting all objects and volumes of a shard that isn't in the shard map. */
   discard(shard: World): void {
     const { kubernetes } = shard;
     this.#dismantle(shard);

@@ -89,7 +89,7 @@ export class SimStore {
     };
   }
 
-  /** Makes a salvaged cluster the current store. */
+  /** Switches the simulated store to the new cluster that a recovery wrote to this disk. */
   continueFrom({ clusterId, members, nodeId }: Disk): void {
     Object.assign(this, { clusterId, members, leader: null, commitIndex: nodeId });
     this.#size = 1;

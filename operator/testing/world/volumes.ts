@@ -49,7 +49,7 @@ function isLess(a: string, b: string): boolean {
   return (compareQuantities(a, b) ?? 0) < 0;
 }
 
-/** Validates and applies a claim's new size, as Kubernetes does since 1.32. */
+/** Resizes a volume claim, rejecting the same sizes as Kubernetes 1.32 and later. */
 export function resizeClaim(claim: SimClaim, size: string, growth: VolumeGrowth): void {
   if (growth === "rejected") {
     throw new SimKubeError("forbidden", "the storageclass must support resize");

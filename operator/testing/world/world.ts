@@ -67,7 +67,7 @@ export class World {
   /** The simulated world of shard 0, which shares its machines and Secrets. Null in shard 0. */
   readonly parent: World | null;
   sharding: Sharding | null = null;
-  /** Revisions of the pod template whose nodes have the setting `sharding.shard`. */
+  /** The pod template revisions in which sharding is turned on for the nodes. */
   readonly shardedRevisions: Set<string> = new Set();
   readonly random: Random;
   readonly kubernetes: SimKubernetes;
@@ -86,18 +86,18 @@ export class World {
   /** The number of log entries that clients write per tick. */
   writes = 5;
   restartsByUs = 0;
-  /** How far the operator's clock is ahead. */
+  /** How far the simulated operator's clock is ahead of the true time, in ms. */
   clockErrorMs = 0;
-  /** Whether data loss is expected, because the user deleted the data or everything is lost. */
+  /** Whether the test has destroyed data on purpose, so losing it isn't the operator's fault. */
   mayLoseData = false;
   volumeGrowth: VolumeGrowth = "done";
-  /** Why the user's pod template makes every StatefulSet invalid. */
+  /** If set, the simulated API server rejects every StatefulSet as invalid, with this message. */
   templateError: string | null = null;
   /** The simulated error, such as a quota, that blocks recreating the StatefulSet, or null. */
   replacementError: string | null = null;
   /** Runs when an eviction arrives, before the API server handles it. */
   beforeEviction: (() => void) | null = null;
-  /** A quota or a policy. Returns why an object may not be applied, or null if it may. */
+  /** Simulates a quota or admission policy: returns why an object is rejected, or null. */
   forbid: (object: KubeObject) => string | null = () => null;
   /** Simulates a mutating admission webhook. */
   webhook: (object: KubeObject) => KubeObject = (object) => object;
@@ -151,7 +151,7 @@ export class World {
     this.remember();
   }
 
-  /** Empties every volume. */
+  /** Simulates total data loss by emptying every volume. */
   loseData(): void {
     this.mayLoseData = true;
     for (const claim of this.kubernetes.claims) claim.disk = null;
@@ -206,7 +206,7 @@ export class World {
     for (const shard of this.shards) shard.#deleteOwned();
   }
 
-  /** Deletes the KVCluster but not its objects, as for a shard whose KVCluster owns none. */
+  /** Deletes only the KVCluster resource, and leaves its Kubernetes objects in place. */
   deleteResource(): void {
     this.#cluster = null;
   }
@@ -300,7 +300,7 @@ export class World {
     const { kubernetes } = this;
     return {
       children: new Map(this.children),
-      // The objects that admission webhooks changed. Empty, as the operator tracks them itself.
+      // Report no webhook changes here, because the operator keeps track of those itself.
       mutations: new Map(),
       secrets: new Map(this.secrets),
       unmanaged: new Set(this.unmanaged),
@@ -326,7 +326,7 @@ export class World {
     return { cluster: this.cluster, ...this.view() };
   }
 
-  /** Records the current state for `observeLate`. */
+  /** Saves the current state, so that it can later be served as a stale cache. */
   remember(): void {
     if (this.#cluster === null || this.sharding !== null) return;
     this.#history.push(this.observe());
@@ -556,7 +556,7 @@ export class World {
     const isMember = this.store.members.some(
       ({ id, name }) => name === member || id === claim.disk?.nodeId,
     );
-    // Fail on any plan that deletes a member's claim, even though the reconciler would refuse it.
+    // Fail on any plan that deletes a member's claim, even though the reconciler would reject it.
     if (isMember) throw new Violation(`the claim of member ${member} would be deleted`);
     claim.isDeleting = true;
   }

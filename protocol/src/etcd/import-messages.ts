@@ -30,11 +30,11 @@ const Load = message({ kvs });
 const Replay = message({ kvs, revision: int64(2) });
 const Leases = message({ leases: repeated(nested(1, () => LeaseRecord)) });
 
-/** Request of `Import/Apply`. `ImportStep` in node/src/kv/types.ts describes the steps. */
+/** Request of `Import/Apply`: one step of importing etcd's data, such as loading keys. */
 export const ImportRequest = message({
   /** A random ID of the sending process. */
   run: text(1),
-  /** The step's sequence number, which is one more than that of the previous step. */
+  /** The request's sequence number within the import, one more than the previous request's. */
   sequence: int64(2),
   step: oneof({
     begin: text(3),

@@ -67,7 +67,7 @@ scenario(
   },
 );
 
-scenario("a silent or dead bucket stops no write, and fills no disk", async (archive) => {
+scenario("an unresponsive or unreachable backup bucket doesn't block writes or fill the node's disk", async (archive) => {
   archive.url = server.url("outage");
   const log = { ...SHORT_LOG, bytesMax: 4 * MIB, segmentBytes: MIB };
   const site = await archive.start({ settings: { log } });

@@ -119,7 +119,7 @@ scenario(
     ];
     const { code, stderr } = await kv(words, { env });
     assert.equal(code, 0, String(stderr));
-    // The node's settings still name the leaked key.
+    // Restart with the leaked recovery key still configured. It must not decrypt new backups.
     await site.restart();
     await site.save("after");
     await site.fullBackup();

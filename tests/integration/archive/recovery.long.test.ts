@@ -28,7 +28,7 @@ async function copyMember(archive: TestArchive, site: Site, name: string): Promi
   return copy;
 }
 
-/** Sets up a member that has only the key "old", and an archive that has two later writes. */
+/** Sets up a lagging member's disk with one write, and a backup archive with two more. */
 async function leaveBehind(archive: TestArchive) {
   const site = await archive.start();
   await site.save("old");
@@ -55,7 +55,7 @@ scenario(
     assert.partialDeepStrictEqual(await salvage("--skip-archive"), { source: "member", keys: 1 });
     renameSync(`${archive.root}-unmounted`, archive.root);
 
-    // If the full backup is damaged, the salvage starts from the member's data instead.
+    // With a damaged full backup, the recovery replays the archive's log onto the member's data.
     const segment = archive.segmentOf(last);
     flipBit(archive.files("*/parts/*/*")[0]);
     assert.partialDeepStrictEqual(await salvage(), { source: "archive", keys: 3 });

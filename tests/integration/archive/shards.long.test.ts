@@ -23,7 +23,7 @@ interface Write {
   readonly value: string;
   readonly revision: number;
   readonly time: string;
-  /** The phase of the move that was running right after the write. */
+  /** The phase that the key range move between shards was in right after this write. */
   readonly phase: string;
 }
 

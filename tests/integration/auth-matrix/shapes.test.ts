@@ -88,7 +88,7 @@ test("listing or deleting a range that extends beyond the granted prefix is reje
   await seed(matrix);
   const proposals = matrix.node.memory.proposals;
   const token = tokenFor([app]);
-  /** Only a list may have an open-ended range. Such a delete is rejected for every caller. */
+  /** Open-ended key ranges. They're valid in a list, but a delete with one is always rejected. */
   const open = [range("app/2", ""), range("", "app/2"), "start=app/2", "end=app/2", "prefix="];
   const outside = [
     ...open,

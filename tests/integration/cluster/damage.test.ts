@@ -201,7 +201,7 @@ test(
 );
 
 test(
-  "a node whose identity is unreadable serves nothing and names the file",
+  "a node with a damaged identity.json serves nothing, and its error names that file",
   DEADLINE,
   onShared(async (cluster) => {
     const [node] = cluster.others(await cluster.leader());

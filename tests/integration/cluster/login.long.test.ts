@@ -20,7 +20,7 @@ import {
 const kv = programOf("cli/src/kv.ts");
 const run = promisify(execFile);
 
-/** `kv` renews a token that has less than 30 s left, so it renews this one each time. */
+/** A token lifetime below the 30 s at which `kv` renews tokens, so every command renews it. */
 const TOKEN_SECONDS = 25;
 
 test(

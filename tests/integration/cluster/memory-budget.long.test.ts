@@ -220,7 +220,7 @@ async function fillEverything(
   let usage: Usage = new Map();
   for (const kind of new Set([first, ...Object.keys(floods)])) {
     for (const client of greedy(kind)) floods[kind]?.(client, memoryMiB / SMALLEST_MIB);
-    // Expect a flood to use 60% of the memory it may, not counting what light clients keep.
+    // Wait until the flood of requests fills 60% of the memory that it's allowed to use.
     const halfBytes = (guaranteed.get(kind) ?? assert.fail(kind)) / 2;
     const bytesMin = 0.6 * (kind === first ? (max.get(kind) ?? 0) - halfBytes : halfBytes);
     await eventually(`${kind} is full`, async () => {

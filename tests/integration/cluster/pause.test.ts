@@ -39,7 +39,7 @@ test(
     });
     await load.progresses();
     await eventually("it serves reads again", () => load.readsServed > 20);
-    // The pause looks like a disk stall to the old leader. That must not depose the new one.
+    // The resumed ex-leader suspects a disk stall. Check that this causes no new election.
     assert.equal(rejoined.term, elected.term, "the old leader's return cost the new one its lead");
     t.diagnostic(await verify(cluster, load));
   }),

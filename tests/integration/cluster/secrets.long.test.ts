@@ -21,7 +21,7 @@ const onShared = shareCluster();
 const CONFIGURATION_REJECTED = { code: 2, signal: null };
 
 test(
-  "a new active key encrypts, the old one still decrypts, and a node can't start without it",
+  "after a key rotation, new values use the new encryption key, and the old key is still needed for old values",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const load = await startLoad(cluster);

@@ -1,4 +1,4 @@
-/** Patroni manages PostgreSQL through the JSON gateway. */
+/** Tests Patroni (PostgreSQL failover) with KVCluster as its etcd, through the JSON gateway. */
 import assert from "node:assert/strict";
 import { execFile, execFileSync } from "node:child_process";
 import { chownSync, globSync } from "node:fs";

@@ -18,7 +18,7 @@ function nameOf(n: number): string {
 interface Stores {
   readonly source: Etcd;
   readonly target: Etcd;
-  /** Starts a new run of the copy command. */
+  /** Starts another copy of the keys from the source etcd to the target. */
   readonly start: (onKey?: (n: number) => Promise<void>) => Merge;
 }
 

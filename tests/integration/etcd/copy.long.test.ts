@@ -171,7 +171,7 @@ test(
 );
 
 test(
-  "a history that is too long for one message is read in fragments",
+  "kv copy-etcd copies a history of watch events that is too large for one gRPC message",
   DEADLINE,
   onCluster(async (cluster, t) => {
     const move = await prepareMove(cluster, t);

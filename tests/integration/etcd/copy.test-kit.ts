@@ -27,7 +27,7 @@ export interface RunningKv {
   signal(signal: NodeJS.Signals): void;
   /** Waits for the given exit code, or for a signal if it's null. @returns the output */
   exits(code: number | null): Promise<string>;
-  /** Presses Ctrl-C, and expects success. */
+  /** Sends Ctrl-C to the running `kv` command, and expects it to exit successfully. */
   finish(): Promise<string>;
 }
 

@@ -12,7 +12,7 @@ const run = promisify(execFile);
 /** Runs `etcdctl` with a token that allows everything. */
 type Etcdctl = (...args: readonly string[]) => Promise<string>;
 
-/** A subject with colons, which matter because etcdctl splits `user:password` at the first. */
+/** A token subject with colons, to test etcdctl's splitting of `user:password` at a colon. */
 const ACCOUNT = "system:serviceaccount:shop:app";
 
 async function environmentOf(cluster: TestCluster): Promise<NodeJS.ProcessEnv> {

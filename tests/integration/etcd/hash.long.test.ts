@@ -1,4 +1,4 @@
-/** HashKV on real members. */
+/** Tests that the members of a real cluster return equal hashes from etcd's HashKV call. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";

@@ -54,7 +54,7 @@ export interface ClusterOptions {
   readonly namePrefix?: string;
 }
 
-/** Options of every cluster in this process, for a file that runs other files' tests. */
+/** Defaults for all test clusters in this process, so a file can rerun tests on restored ones. */
 export const defaultOptions: { isRestored?: boolean } = {};
 
 export interface PeerNetwork {
@@ -114,7 +114,7 @@ export class TestCluster {
     return mintToken({ secret, subject: "admin", ttlSeconds: 7200, grants: everything });
   }
 
-  /** Starts a blank node's process, which isn't a member yet. */
+  /** Starts a node with an empty data directory, without adding it to the cluster. */
   async addProcess(
     name: string = `${this.#options.namePrefix ?? ""}node-${this.nodes.length + 1}`,
   ): Promise<TestNode> {

@@ -96,7 +96,7 @@ export class ShardedStore {
     );
   }
 
-  /** Runs a part of a test. A failure shows the end of every node's log. */
+  /** Runs test code against the store. If it fails, prints the end of every node's log. */
   async check(scenario: () => Promise<void>): Promise<void> {
     try {
       await scenario();

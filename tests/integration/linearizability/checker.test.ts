@@ -9,7 +9,7 @@ import { distort, drawHistory } from "./random-history.test-kit.ts";
 
 const SEEDS = 4_000;
 
-test("the checker accepts correct histories, including rejected and unknown writes", () => {
+test("the linearizability checker accepts correct histories, even with rejected writes and unknown outcomes", () => {
   let resolved = 0;
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const history = drawHistory(new Random(seed), { operations: 40, clients: 5, keys: 3 });

@@ -44,7 +44,7 @@ export class Line {
 
 /** Buffer limit, so that a sender feels backpressure as it would without the proxy. */
 const WAITING_BYTES_MAX = 262_144;
-/** A slow link buffers less, so that its connections take turns. */
+/** A small buffer for a slow link, so that one connection can't starve the others on it. */
 const SLOW_WAITING_BYTES_MAX = 32_768;
 const OPEN: LinkState = { type: "open" };
 

@@ -12,15 +12,15 @@ import { eventually, pause } from "../harness/polling.test-kit.ts";
 import type { LinkState } from "./fault-network.test-kit.ts";
 import type { Site } from "./site.test-kit.ts";
 
-/** The test setup that faults need, except disk faults. It can be one shard of a store. */
+/** The cluster, network and client that faults other than disk faults are injected through. */
 export type PlainSite = Pick<Site, "cluster" | "network" | "productClient">;
 
 export interface Scene<Where = PlainSite> {
   readonly site: Where;
   readonly random: Random;
-  /** Writes completed so far. */
+  /** Returns how many writes the test's workload has completed so far. */
   readonly written: () => number;
-  /** The revision before which the history may be compacted. */
+  /** A fault may compact the store up to this revision. The checker needs the later history. */
   readonly baseRevision: number;
 }
 
@@ -191,7 +191,7 @@ async function lagBehindLog(scene: Scene): Promise<void> {
   await node.kill();
   const until = scene.written() + ENTRIES_FOR_A_SNAPSHOT;
   await eventually("the others write on", () => scene.written() >= until);
-  // Wait for the other nodes to trim their logs. After a snapshot, that may take a minute.
+  // Wait until the running nodes trim their logs, so that the stopped node needs a snapshot.
   await eventually(
     "the others' logs begin later",
     async () => {

@@ -39,7 +39,7 @@ export class LockContest {
     return this.#held.length;
   }
 
-  /** Stops the clients once one more gets the lock. Returns violations, or throws their errors. */
+  /** Waits for one more lock acquisition, stops the clients, and returns any violations. */
   async end(): Promise<readonly Violation[]> {
     const before = this.taken;
     await Promise.race([this.#running, eventually("the lock is free", () => this.taken > before)]);

@@ -12,7 +12,7 @@ import type {
 
 const KEYS = 1_000;
 const UNKNOWN_SHARE = 0.005;
-/** Operations that take effect within this time of each other overlap. */
+/** The longest simulated delay of a request or response, so that operations overlap. */
 const LATENCY = 20;
 
 export function drawLongHistory(count: number): History {

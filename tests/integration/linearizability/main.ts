@@ -27,7 +27,7 @@ const { values } = parseArgs({
   },
 });
 
-/** Minimum faults per round. A round keeps its history in memory until it's checked. */
+/** Minimum number of faults to inject before the recorded operations are checked and freed. */
 const FAULTS_OF_ROUND_MIN = 12;
 
 const minutes = Number(values.minutes);

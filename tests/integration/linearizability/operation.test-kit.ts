@@ -107,7 +107,7 @@ export interface History {
   /** The state before the first operation was called. */
   readonly base: { readonly revision: number; readonly records: readonly NamedRecord[] };
   readonly operations: readonly Operation[];
-  /** Every revision after the base up to the last, in order. */
+  /** The changes of every revision that the store wrote during the test, in order. */
   readonly revisions: readonly RevisionChanges[];
 }
 
@@ -124,7 +124,7 @@ export type Rule =
   | "revisions follow real time"
   | "reads are not stale"
   | "reads show one revision"
-  /** Rules about watches and locks. */
+  /** The rules that the checker applies to watch events and lock holders. */
   | "a watch reports each change once"
   | "one holder at a time"
   | "tokens grow";

@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { eventually } from "../harness/polling.test-kit.ts";
 
 const MIB = 1_048_576;
-/** The file is sparse: only what was written takes space. */
+/** The size of the disk image. It's a sparse file, so only written data takes space. */
 const DISK_BYTES = 2_048 * MIB;
 /** Perl that shuts down an ext4 file system without flushing its journal. Node has no ioctl. */
 const SHUTDOWN = `

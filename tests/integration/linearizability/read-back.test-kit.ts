@@ -26,8 +26,8 @@ export interface CheckOptions {
   /** The nodes to read from. Each provides its final state and a share of the history. */
   readonly nodes: readonly Performer[];
   /**
-   * Identifies writes from outside the workload. Either the one key prefix that outsiders wrote to,
-   * or, if they wrote anywhere, a client for finding the workload's own revisions with a watch.
+   * How to recognize revisions that other clients created: either the one key prefix that they
+   * wrote to, or a client with which to watch the workload's keys and so find its own revisions.
    */
   readonly others: string | KVStoreClient;
   /** More operations to check, such as earlier writes that may still take effect. */
@@ -94,7 +94,7 @@ async function readBack(
     typeof others === "string"
       ? (revision: number) => reader.changesUnder(others, revision)
       : await watchForOthers(workload, others);
-  // After a linearizable read, a node has applied every revision that is read back.
+  // Do a linearizable read on each node first, so that it has all the revisions to check.
   await Promise.all(nodes.map((node) => readState(node, prefix)));
   const found: RevisionChanges[] = [];
   await forEachAtMost(revisions, READS_AT_ONCE, async (revision) => {

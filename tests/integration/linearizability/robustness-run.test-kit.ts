@@ -33,7 +33,7 @@ export interface RunOptions {
   readonly faultsOfRound: number;
   /** Each client's pause between operations, which leaves CPU time for restarting nodes. */
   readonly pauseMs?: number;
-  /** Returns whether to start another round. */
+  /** Decides from the statistics so far whether to run another round of faults. */
   readonly goesOn: (stats: Stats) => boolean;
   readonly log: (line: string) => void;
 }

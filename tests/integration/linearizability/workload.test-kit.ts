@@ -55,8 +55,8 @@ export interface WorkloadOptions {
   /** The prefix of the workload's keys. Nothing else may write under it during the run. */
   readonly prefix?: string;
   /**
-   * "contended": every kind of read and write, on the same 120 keys. "inserts": every write puts a
-   * new key, so the final state shows all of them and the check survives a compaction.
+   * The kind of load. "contended": all kinds of reads and writes, on the same 120 keys. "inserts":
+   * each write puts a new key, so the result can be checked even after a compaction.
    */
   readonly mix?: "contended" | "inserts";
   readonly valueBytes?: number;

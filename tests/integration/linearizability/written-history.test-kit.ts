@@ -63,7 +63,7 @@ export function during(
   return { client: 1, request, calledAt, returnedAt, outcome };
 }
 
-/** Returns the revision history that a correct store has after these writes, one revision each. */
+/** Builds the revision history of a correct store that executes these writes in order. */
 export function revisionsOf(...writes: readonly Request[]): readonly RevisionChanges[] {
   let store = new ModelStore();
   return writes.map((write) => {

@@ -149,7 +149,7 @@ export class Newcomer {
     return { code, ...done };
   }
 
-  /** Pastes a curl line, asking curl for the status too. */
+  /** Runs a documented curl command in a shell, and returns the HTTP status and the body. */
   async curl(line: string): Promise<Curled> {
     const asked = line.replace(/^curl /, "curl -sS --max-time 20 -w '\\n%{http_code}' ");
     const { code, stdout, stderr } = await this.paste(asked);

@@ -42,7 +42,7 @@ function installNode(version: string): string {
   return join(prefix, "bin");
 }
 
-/** Replaces a directory that contains micromamba with links to its other commands. */
+/** Returns a PATH directory as it is or, if it has micromamba, a copy without that command. */
 function hideMicromamba(path: string): string {
   if (!existsSync(join(path, "micromamba"))) return path;
   const links = join(mkdtempSync(join(directory, "path-")), "bin");

@@ -70,9 +70,9 @@ export class OrdinaryClient {
   }
 
   /**
-   * Puts and gets a value, then leaves its connection idle until the node closes it, and repeats.
-   * After a fixed pause instead, a request could cross the close, which no server can prevent
-   * (RFC 9112, section 9.5).
+   * Starts a client that puts and gets a value, waits until the node closes the idle connection,
+   * and repeats. It doesn't use a fixed pause, because a request sent just as the node closes the
+   * connection would fail (RFC 9112, section 9.5).
    */
   static idle(key: string, { base, token }: Target): OrdinaryClient {
     const client = new PlainClient(base, token, { maxSockets: 1 });

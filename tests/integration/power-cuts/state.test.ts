@@ -20,7 +20,7 @@ const CUTS = Number(process.env["POWER_CUTS"] ?? (isLong ? 6 : 2));
 const ENTRIES_MIN = 2_000;
 const ENTRIES_MAX = 12_000;
 
-/** A process that writes to the disk, and what it reported. */
+/** A child process that applies entries to RocksDB, and the progress that it has reported. */
 class Writer {
   readonly #child: ChildProcess;
   readonly #lines: AsyncIterator<string>;

@@ -39,7 +39,7 @@ const longestBatch = json("POST /v1/batch", {
 });
 const longestPut: Request = { line: `PUT /v1/kv/${OWN}large`, body: "v".repeat(1_572_864) };
 
-/** The range of lease IDs is so small that requests hit other clients' leases. */
+/** Random requests use only this many lease IDs, so that they hit other clients' leases. */
 const LEASES_MAX = 20;
 
 function leaseId(random: Random): string {

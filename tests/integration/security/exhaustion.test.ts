@@ -83,7 +83,7 @@ test(
 );
 
 if (isLong) {
-  // This test starts its own node, and may then wait for 50 s.
+  // Use a long timeout, as this test starts its own node and may wait 50 s for a disconnect.
   test("clients that never read their responses are disconnected", {
     timeout: 180_000,
   }, async (t) => {

@@ -77,7 +77,7 @@ test(
 );
 
 test(
-  "a node with an unusable secret file refuses to start and names the file",
+  "a node with an unusable secret file fails to start and names the file",
   DEADLINE,
   async (t) => {
     const cluster = new TestCluster({ nodes: 0 });

@@ -29,7 +29,7 @@ test(
       }
     };
     const startedMs = performance.now();
-    // Floods with both methods, because puts bypass node:http and deletes don't.
+    // Flood with both PUT and DELETE, because the node parses them with different HTTP code.
     const floods = Array.from({ length: CONNECTIONS }, (_, i) => flood(i % 2 ? "PUT" : "DELETE"));
     await Promise.all([...floods, target.isUnharmed()]);
     // The rate limit allows a burst of one second's worth of requests.

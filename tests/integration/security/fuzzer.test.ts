@@ -23,7 +23,7 @@ const MEMORY_MIB = 512;
 const CLIENTS = 4;
 const FRAMES_MAX = 50;
 const RESPONSE_MS_MAX = 100;
-/** The attacker stays a learner, because an unresponsive voter would stop the cluster. */
+/** Disables learner promotion, since the fuzzer's member would break the quorum as a voter. */
 const settings = { raft: { promotionMs: 0 } };
 
 interface Sent {
@@ -63,7 +63,7 @@ async function attackAsPeer(
     if (response.ok) position = ((await response.json()) as ClusterStatus).node;
     const at = { random, term: position.term, index: position.appliedIndex };
     const purpose = random.pick(["messages", "messages", "snapshot", "urgent"] as const);
-    // Go on if the node refuses the connection, as it does a second one for snapshots.
+    // Continue if the node rejects the connection, as it rejects a second snapshot connection.
     const peer = await port.proved(t, { self, purpose }).catch(() => null);
     if (peer === null) continue;
     const { socket } = peer.connection;

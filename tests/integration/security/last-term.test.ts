@@ -42,7 +42,7 @@ test(
         return (await client.get("kept", { consistency: "stale" }))?.text() === "yes";
       };
       await eventually("the store is read without a leader", read);
-      // The put waits longer than an election takes, so its failure shows that none can succeed.
+      // The put's timeout exceeds an election's duration, so NO_LEADER shows that elections fail.
       await assert.rejects(client.put("kept", "no", { timeoutMs: 5_000 }), { code: "NO_LEADER" });
       assert.ok(await read());
       const { term } = (await client.cluster()).node;

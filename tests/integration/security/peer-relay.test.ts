@@ -28,7 +28,7 @@ interface Relay {
   readonly rejected: number;
 }
 
-/** Given the bytes already relayed to the dialing node, returns the bytes to inject next. */
+/** An attack: given the bytes relayed so far to the dialing node, returns bytes to inject. */
 type Injection = (passed: Buffer) => Uint8Array;
 
 function countRecords(stream: Buffer): number {

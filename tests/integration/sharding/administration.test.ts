@@ -61,7 +61,7 @@ scenario("any node serves a cluster request for the shard that the request names
   await assert.rejects(store.via(0).cluster({ shard: 2 }), { code: "SHARDING_INVALID" });
 });
 
-scenario("status, members, top and check say which shard they describe", async () => {
+scenario("kv status, kv members, kv top and kv check name the shard that their output describes", async () => {
   const both = /shard 0, cluster \w+, leader node-1,.*shard 1, cluster \w+, leader s1-node-1,/s;
   assert.match(await output("status"), both);
   assert.match(await output("members"), both);

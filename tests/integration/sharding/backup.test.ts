@@ -1,4 +1,4 @@
-/** Backup, restore and salvage of a sharded store. Each test continues where the last one ended. */
+/** Backup, restore and quorum recovery of a sharded store. Each test builds on the last. */
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { cpSync, existsSync, rmSync } from "node:fs";
@@ -84,7 +84,7 @@ async function restore(shards: number): Promise<void> {
   await wipe();
   const nodes = store.nodes.slice(0, shards);
   const members = nodes.map(({ name, peerAddress }) => `${name}=${peerAddress}`).join(",");
-  // Names one shard more than the backup has, as the operator does if its spec has more.
+  // Pass one more shard than the backup has, as the operator does if the spec has more.
   const flags = [
     "--shards",
     `${members},spare=spare:1`,

@@ -110,7 +110,7 @@ scenario(
 );
 
 scenario(
-  'reading key "c" returns a revision no lower than that of earlier writes to "c/k" on another shard',
+  "a read of a key reports a revision no lower than that of an earlier write on another shard",
   async () => {
     for (const via of SHARDS) {
       using client = gateway(via);
@@ -178,7 +178,7 @@ scenario("a shard that is down stalls only its own watches on a stream", async (
     await stream.receives("a/w");
     assert.match((await stream.create("c/new")).cancelReason, /SHARD_UNAVAILABLE: shard 2/);
     await stream.receives("a/w");
-    // If a stream's only watch needs the unavailable shard, the stream fails, so clients retry.
+    // A stream whose only watch needs the unavailable shard must fail, so that its client retries.
     await assert.rejects(watchStream(client).create("c/new"), /SHARD_UNAVAILABLE/);
   });
   await stream.receives("c/w");

@@ -80,7 +80,7 @@ async function recovered(): Promise<void> {
   }
 }
 
-/** Injects faults in pairs. The second begins before the store has recovered from the first. */
+/** Injects faults in overlapping pairs, so the store is still recovering when the second hits. */
 async function playFaults(round: Round, moves: ConstantMoves): Promise<number> {
   const productClient = (endpoints: readonly string[]) => store.shard(0).connect({ endpoints });
   const scene = { random, written: () => round.written, baseRevision: round.baseRevision };
@@ -132,7 +132,7 @@ async function playRounds(clients: RoundClients): Promise<void> {
   }
 }
 
-test("partitions, lists, watches and locks stay correct through faults and moves", () =>
+test("reads, writes, lists, watches and locks stay correct during faults and moves of keys between shards", () =>
   store.check(async () => {
     await store.form();
     await store.configure(3, { prefixes: ["", PREFIX] });

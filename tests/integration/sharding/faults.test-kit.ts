@@ -10,7 +10,7 @@ import {
   type Scene,
 } from "../linearizability/faults.test-kit.ts";
 
-/** The test setup for a fault in a sharded store. `cluster` is the shard that it hits. */
+/** What a fault in a sharded store acts on: the store, and the shard (`cluster`) that it hits. */
 export type ShardSite = PlainSite & { readonly store: ShardedStore };
 type ShardScene = Scene<ShardSite>;
 type Links = readonly (readonly [from: string, to: string])[];

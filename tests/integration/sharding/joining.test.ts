@@ -1,4 +1,4 @@
-/** A second shard joins, is recovered and leaves. Each test continues where the last one ended. */
+/** Tests adding, recovering and removing a second shard. Each test builds on the last. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { mintToken, readSecret } from "@kvcluster/client";

@@ -46,7 +46,7 @@ async function whileWriting(shard: number, task: () => Promise<unknown>): Promis
   await Promise.all([write(), task().finally(() => (isRunning = false))]);
 }
 
-/** Opens a watch that has caught up. `end` is the code of its error. */
+/** Opens a watch and waits until it's caught up. `end` resolves with its final error code. */
 async function watch(prefix: string, via: number): Promise<{ end: Promise<unknown> }> {
   const revision = await put(`${prefix || "1/"}key`, "first");
   const events = store
@@ -61,7 +61,7 @@ async function watch(prefix: string, via: number): Promise<{ end: Promise<unknow
 }
 
 scenario(
-  "a shard rebuilt from a surviving disk serves nothing until it's recovered, while other shards serve",
+  "a shard rebuilt from a surviving disk serves nothing until it rejoins the store, but other shards keep serving",
   async () => {
     await leaveSurvivor(store, 1);
     const lost = await store.via(0).put("1/lost", "");
@@ -116,7 +116,7 @@ scenario(
   },
 );
 
-scenario("shard 0 is recovered with the leases that are on its surviving disk", async () => {
+scenario("after shard 0 is recovered from a surviving disk, the store has the leases that were on that disk", async () => {
   const known = await store.via(1).lease({ ttlMs: 3_600_000 });
   await leaveSurvivor(store, 0);
   const missed = await store.via(1).lease({ ttlMs: 3_600_000 });
@@ -178,7 +178,7 @@ scenario(
   },
 );
 
-scenario("shard recovery refuses to replace a shard that still has a leader", async () => {
+scenario("shard recovery rejects a request to replace a shard that still has a leader", async () => {
   const old = nodeOf(store, 1);
   await leaveSurvivor(store, 1);
   const next = await store.shard(1).addProcess();
@@ -195,7 +195,7 @@ scenario("shard recovery refuses to replace a shard that still has a leader", as
   assert.equal((await former.get("1/key"))?.text(), "replaced");
 });
 
-scenario("the recovered store restarts, and its backup has each key once", async () => {
+scenario("after shard recoveries, the store survives a restart, and its backup contains each key exactly once", async () => {
   for (const node of store.nodes) await node.kill();
   for (const node of store.nodes) node.start();
   await contentsOf(store);

@@ -59,7 +59,7 @@ scenario("a node of a removed shard keeps reporting the store's current revision
 });
 
 scenario(
-  "after a shard is removed and its number is reused, its old node forwards that number's requests to the new shard",
+  "a node of a removed shard routes requests to the new cluster that has taken over its shard number",
   async () => {
     const settings = { sharding: { shard: 1 } };
     const next = new TestCluster({

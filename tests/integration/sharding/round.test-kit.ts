@@ -36,7 +36,7 @@ export interface RoundClients {
 export type Counts = Record<"operations" | "lists" | "events" | "locks", number>;
 
 export class Round implements AsyncDisposable {
-  /** The revision of the first list. */
+  /** The store's revision at the start of this test round, from its first list of keys. */
   baseRevision = 0;
   readonly #clients: RoundClients;
   readonly #random: Random;
@@ -87,7 +87,7 @@ export class Round implements AsyncDisposable {
    */
   async check(unresolved: Map<string, readonly Operation[]>): Promise<Counts> {
     await Promise.all(this.#workloads.map((workload) => workload.progresses(10)));
-    // Stops the load first, so that a lock that isn't released means a bug and not overload.
+    // Stop the requests before checking the locks, so that overload can't look like a stuck lock.
     await this.#stopRequests();
     assert.deepEqual(await this.#contest.end(), []);
     await this.#listing;
@@ -149,7 +149,7 @@ export class Round implements AsyncDisposable {
   }
 }
 
-/** Narrows a list of all partitions to a read of one partition. */
+/** Converts a recorded list of all keys into a list of one prefix, to check it separately. */
 function partOf(list: Operation, prefix: string): Operation {
   const { outcome } = list;
   assert.ok(outcome.type === "ok" && outcome.response.type === "page");

@@ -1,4 +1,4 @@
-/** Moves and backups of shards that are far apart. */
+/** Tests range moves and backups when the network links between shards are slow. */
 import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";

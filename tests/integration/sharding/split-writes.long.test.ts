@@ -183,7 +183,7 @@ scenario(
   "kv copy-etcd splits transactions that span shards, and preserves the order of the keys' create revisions",
   async (t) => {
     const { source, copy } = await prepareMove(store.shard(0), t);
-    // Shard 0 writes more often, so its revisions run ahead.
+    // Put most keys on shard 0, so that its revision runs ahead of the other shard's.
     const keys = Array.from({ length: 60 }, (_, at) => `p/${at % 4 === 3 ? "b" : "a"}${at}`);
     for (const key of keys) await source.write(put(key));
     await source.write(put("p/x"), put("p/b"), put("z"));

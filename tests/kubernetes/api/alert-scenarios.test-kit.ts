@@ -39,7 +39,7 @@ function growing(step: number, start = 0): string {
   return `${start}${step < 0 ? "" : "+"}${step}x${minutes}`;
 }
 
-/** Buckets of a histogram of which every observation falls below `bound`. */
+/** Builds Prometheus histogram series in which every observation falls below `bound`. */
 function histogram(series: (le: string) => string, bound: number): Record<string, string> {
   const bounds = ["0.005", "0.1", "0.25", "0.5", "1", "+Inf"];
   return Object.fromEntries(
@@ -93,7 +93,7 @@ const healthyBackup = backup({
   gaps_total: steady(1),
   restorable_since_timestamp_seconds: steady(-DAY),
   next_full_timestamp_seconds: steady(600),
-  // A last restore test 1,000 days before the test's clock starts, which stands for "never".
+  // Simulate "no restore test has ever run" with a timestamp 1,000 days in the past.
   last_test_timestamp_seconds: steady(-1000 * DAY),
 });
 

@@ -57,7 +57,7 @@ function namesIn(value: unknown): string[] {
 
 const PROMTOOL_IMAGE = "quay.io/prometheus/prometheus:v2.42.0";
 
-/** The promtool in PATH (`lab install` installs Debian's), or else the same in a container. */
+/** Returns the command for promtool: the one in PATH, or else one that runs in a container. */
 function findPromtool(): readonly [string, ...string[]] {
   if (spawnSync("promtool", ["--version"]).status === 0) return ["promtool"];
   // Makes the directory readable, because the container runs as another user.

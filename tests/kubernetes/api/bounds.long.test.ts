@@ -38,7 +38,7 @@ function field(holder: JsonObject, key: string): JsonObject {
   return isJsonObject(value) ? value : {};
 }
 
-/** Every field, list item and map value of the schema for which `base` has a value. */
+/** Yields each field of the CRD's schema, at any depth, that the sample object `base` sets. */
 function* fieldsOf({ path, schema, base }: Field): Iterable<Field> {
   yield { path, schema, base };
   const value = at(base, path);

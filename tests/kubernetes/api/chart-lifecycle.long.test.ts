@@ -117,7 +117,7 @@ test("deleting a KVCluster is rejected until the operator has applied whenDelete
       },
       { withinMs: 60_000 },
     );
-    // Check the deletion of a KVCluster that is one shard of another, which deletes no data.
+    // Deleting a shard's own KVCluster deletes no data, so check that it's allowed.
     const shard = ["kvcluster", "store-s1", "-n", namespace];
     const spec = "spec: {shardOf: {name: store, uid: a, number: 1}}";
     const shardManifest = `${manifest.replace("store", "store-s1")}\n${spec}`;

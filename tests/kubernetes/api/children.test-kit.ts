@@ -62,7 +62,7 @@ function inputsFor(cluster: KVCluster): DesiredInputs {
   return {
     cluster: { ...cluster, status: { ...cluster.status, backup } },
     image: "localhost/kvcluster/node:none",
-    // Starts no pods, because there is no image and no operator to bootstrap them.
+    // Use zero replicas, because this test has no node image and no operator to run pods.
     replicas: 0,
     voters: 3,
     issuer: { type: "known", issuers: ["https://api.example"], jwks: '{"keys":[]}' },

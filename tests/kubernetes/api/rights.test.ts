@@ -132,7 +132,7 @@ after(async () => {
   for (const name of ours) await deleteDefinitions("crd", name);
 });
 
-/** A store that never responds. */
+/** A fake connection to the store's nodes, which reports every pod as unreachable. */
 const silent: MembersPort = {
   queryNodes: async (_, { pods }) =>
     pods.map(({ name }) => ({ pod: name, type: "unreachable", why: "nobody is there" })),
@@ -212,7 +212,7 @@ test("the operator can reconcile a cluster with the chart's permissions", {
   await applyCluster(switched(true));
   await holds("the cluster is seen", async () => (await port.cluster(key)) !== null);
   await settle();
-  // The operator creates the restore test CronJob only after the store reports an archive.
+  // Fake a backup status, because the operator creates its restore test CronJob only then.
   await applyCluster({ ...switched(true), backup: { s3: { url: "s3://backups/store" } } });
   const patch = JSON.stringify({
     status: { backup: { timeline: "a", periods: [], keysNeeded: [] } },
@@ -279,7 +279,7 @@ test("the operator reads from Events why a quota rejects a pod", {
   await holds("it is made again", () => exists(["pod", "store-0", "-n", namespace]));
 });
 
-test("the chart's permissions cover the actions that only a running store triggers", {
+test("the chart's RBAC rules allow the operator actions that only occur with running pods, such as evictions", {
   timeout: 120_000,
 }, async () => {
   const claim = "data-store-0";

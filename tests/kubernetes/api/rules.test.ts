@@ -257,7 +257,7 @@ test("a spec that violates a rule is rejected at its field, with advice on how t
   }
 });
 
-test("unusual but valid values are accepted", async () => {
+test("the CRD accepts unusual but valid spec values, such as a size of 0.25Gi or an image digest", async () => {
   const legal: readonly (readonly [Path, Json | undefined])[] = [
     [["storage", "size"], "0.25Gi"],
     [["storage", "size"], "268435456"],
@@ -277,7 +277,7 @@ test("unusual but valid values are accepted", async () => {
     [["replicas"], 4],
     [prefixes, ["", "/", "/registry/", "ü/", "ü/ö/"]],
     [prefixes, ["a/b/c/", "a/d/"]],
-    // The input for which the CEL rules are most expensive.
+    // The most and longest prefixes allowed, which is the costliest input for the CEL rules.
     [prefixes, Array.from({ length: 32 }, (_, i) => `${i}/`.padStart(128, "a"))],
     [["tls"], { mode: "CertManager", issuerRef: { name: "company" } }],
     [["monitoring", "serviceMonitor", "interval"], "2m"],
@@ -469,7 +469,7 @@ test("the CRD validates an archive's location, schedules and restore target", as
   }
 });
 
-test("spec.bootstrap can be removed from a standby KVCluster only after all of its shards are restored", async () => {
+test("a standby KVCluster's spec.bootstrap can be removed only after all of its shards are restored", async () => {
   await server().create({ paused: true, ...archiveSpecs.standby }, "standby");
   const removeWith = async (status: object): Promise<Response> => {
     await server().kube.patch(`${server().pathOf("standby")}/status`, { status });

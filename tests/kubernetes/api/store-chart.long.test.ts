@@ -8,7 +8,7 @@ import { clusterChart, helms, kubectl } from "./helm.test-kit.ts";
 const server = atApiServer("store-chart");
 
 for (const [i, helm] of helms.entries()) {
-  test(`an upgrade with ${helm} refuses to scale up a store that was scaled to 0 with kubectl`, async () => {
+  test(`an upgrade with ${helm} fails instead of scaling up a store that was scaled to 0 with kubectl`, async () => {
     const name = `store-${i}`;
     const at = ["-n", server().namespace];
     const upgrade = (replicas: number): Promise<string> =>

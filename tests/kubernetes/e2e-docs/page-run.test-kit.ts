@@ -57,7 +57,7 @@ export class PageRun implements StepContext {
     if (!this.#isOutage) assert.deepEqual(failures, [], "requests of the application failed");
   }
 
-  /** A page must leave every store healthy, and the application working. */
+  /** Checks that the stores and the sample application work after a docs page's commands. */
   async checkOutcome(): Promise<void> {
     const { kube, namespace } = this.stage;
     const path = `${API}/namespaces/${namespace}/kvclusters`;

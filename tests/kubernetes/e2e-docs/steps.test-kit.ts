@@ -76,7 +76,7 @@ async function createEmptyClaims({ stage }: StepContext): Promise<void> {
   await stage.kube.apply(...claims);
 }
 
-/** Creates a copy of the default storage class, and substitutes it for `fast` in the page. */
+/** Copies the default storage class, to use where the docs' commands name the class `fast`. */
 async function createStorageClass({ stage, workspace }: StepContext): Promise<void> {
   const { kube, namespace } = stage;
   const isDefault = ({ metadata }: KubeItem): boolean =>
@@ -249,7 +249,7 @@ async function startEtcdAndTarget(context: StepContext): Promise<void> {
   workspace.placeholders.set("https://store:2379", `https://127.0.0.1:${port}`);
 }
 
-/** Returns a step that runs one command in the page's terminal. */
+/** Builds a docs test step that runs one shell command in the terminal of the page's test. */
 function shellStep(command: (args: string) => string): Step {
   return async ({ terminal }, args) => {
     assert.ok(args.every((arg) => /^[\w.-]+$/.test(arg)));

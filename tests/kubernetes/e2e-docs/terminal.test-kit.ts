@@ -74,7 +74,7 @@ export class Terminal {
     }
     await this.waitFor(/\[ended with \d+\]\n/);
     const codes = [...this.#output.matchAll(/\[(?:ended|failed) with (\d+)\]/g)];
-    // kubectl logs exits with 1 at a Ctrl-C.
+    // Accept exit code 1 from an interrupted `kubectl logs`, which returns that on Ctrl-C.
     const interruptedCode = / logs /.test(command) ? 1 : INTERRUPTED_CODE;
     const allowed = interrupt === null ? [0] : [0, interruptedCode];
     if (codes.some(([, code]) => !allowed.includes(Number(code)))) this.#fail("the command failed");

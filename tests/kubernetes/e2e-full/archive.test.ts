@@ -24,7 +24,7 @@ let recoveryKey: { readonly recipient: string; readonly identity: string };
 const stage = setStage("archive", {
   withOperator: false,
   prepare: async ({ operator }) => {
-    // Installs cluster-wide, because a Role in the watched namespace would be deleted with it.
+    // Install the operator cluster-wide, as the test deletes the namespace and its Roles.
     await operator.install([]);
     s3 = await startS3Server({ host: HOST, tls: true });
     using directory = mkdtempDisposableSync(join(tmpdir(), "kv-recovery-"));
@@ -53,7 +53,7 @@ async function putSecret(
   stringData: object,
 ): Promise<void> {
   await kube.apply({ apiVersion: "v1", kind: "Secret", metadata: { name, namespace }, stringData });
-  // Annotating a pod makes the kubelet refresh its Secrets.
+  // Annotate the pods, which makes the kubelet refresh their mounted Secrets at once.
   const mark = `e2e/secret=${Date.now()}`;
   await kube.kubectl(["-n", namespace, "annotate", "pods", "--all", "--overwrite", mark]);
 }
@@ -62,7 +62,7 @@ function giveRecoveryKey(store: Store): Promise<void> {
   return putSecret(store, "store-recovery-key", { "recovery-key": recoveryKey.identity });
 }
 
-/** Deletes the namespace, and creates it with nothing but access to the bucket. */
+/** Recreates the namespace empty, except for the credentials of the backup bucket. */
 async function newSite(namespace = stage().namespace): Promise<Store> {
   const { kube } = stage();
   await stage().emptyNamespace(namespace);

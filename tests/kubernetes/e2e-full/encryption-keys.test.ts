@@ -142,7 +142,7 @@ test("a million values are re-encrypted under load, and the old key is deleted",
   });
   stage().measure(t, stats);
   assert.equal(failed, 0);
-  // Restarts the nodes, so that they can't still have the old key in memory.
+  // Restart the nodes, so that they can't still have the deleted encryption key in memory.
   await store.roll();
   const { hashes } = await areReadable(program);
   assert.equal(new Set(hashes).size, 1, hashes.join("\n"));

@@ -22,7 +22,7 @@ const stage = setStage("linearizable", {
 /** The minimum number of writes for the run to be meaningful. */
 const WRITES_MIN = 3_000;
 const READS_MIN = 3_000;
-/** The writes to wait for while a node is down. They take far longer than an election. */
+/** How many writes must succeed while a node is down. That takes longer than an election. */
 const WRITES_WITHOUT_A_NODE = 500;
 
 async function drain(node: string): Promise<void> {

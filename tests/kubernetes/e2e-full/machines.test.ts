@@ -129,7 +129,7 @@ test("losing two of three machines is reported, changes no member, and heals whe
   assert.equal(condition.reason, "QuorumLost", condition.message);
   const events = (await store.events()).filter(({ reason }) => reason === "QuorumLost");
   assert.match(events[0]?.note ?? "", /\d/);
-  // Waits for longer than the operator would before it replaces a member.
+  // Wait past the operator's delay for replacing a member, to show that it replaces none.
   await becomes(
     "the brake of a replacement has run out",
     async () => performance.now() > startedMs + 60_000 || new NotYet("waiting"),

@@ -2,7 +2,7 @@
 import type { Store } from "../harness/store.test-kit.ts";
 import { becomes, NotYet } from "../harness/waiting.test-kit.ts";
 
-/** Allows for renewal at two thirds of the 5-minute lifetime, plus the kubelet's refresh delay. */
+/** Time limit for a 5-minute certificate to be renewed and for the kubelet to deliver it. */
 const RENEWED_WITHIN_MS = 330_000;
 const NOT_AFTER_METRIC = 'kvcluster_certificate_not_after_timestamp_seconds{port="client"}';
 

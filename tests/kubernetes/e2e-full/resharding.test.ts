@@ -35,7 +35,7 @@ test("resharding 1 → 3 → 2 → 1, a rolling update and a key rotation fail n
   assert.deepEqual(failures, []);
 });
 
-/** Powers off a Kubernetes node during a range copy, until a move has finished without it. */
+/** Powers off a Kubernetes node while keys move between shards, until a move has finished. */
 async function loseNodeDuringMove(): Promise<void> {
   const copying = async (): Promise<number | NotYet> => {
     const { move } = await store.map();

@@ -66,7 +66,7 @@ class Clients {
   async stop(): Promise<void> {
     this.#isStopping = true;
     await this.#running;
-    // Lists first, which aligns the shards' revisions, so the final put is the watch's last event.
+    // List before the final put. That aligns the shards' revisions, so the watch gets it last.
     await client.list({ prefix: "load/", pageSize: 1 }).next();
     await client.put(LAST_KEY, "");
     await this.#watching;

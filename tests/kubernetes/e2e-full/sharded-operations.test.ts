@@ -52,7 +52,7 @@ test(
   },
 );
 
-test("editing and deleting a shard's KVCluster restarts no pod", options, async () => {
+test("editing or deleting the child KVCluster of a shard restarts no pod", options, async () => {
   const before = await podUids();
   const [edited, deleted] = [stage().store("store-s1"), stage().store("store-s2")];
   const { failures } = await store.underLoad(async () => {
@@ -113,7 +113,7 @@ for (const [number, name] of ["store", "store-s1"].entries()) {
   });
 }
 
-test("all shards hibernate and wake up", options, async () => {
+test("a sharded store keeps its data when it's scaled to zero replicas and back", options, async () => {
   await store.change({ replicas: 0 });
   assert.deepEqual(await store.pods(), []);
   await store.change({ replicas: 3 });

@@ -120,7 +120,7 @@ export class ShardedStore {
     const keys = { ...ring.keys, [id]: randomBytes(32).toString("base64") };
     const stringData = { "key-ring.json": JSON.stringify({ ...ring, active: id, keys }) };
     await kube.patch(path, { stringData });
-    // Annotating a pod makes the kubelet refresh its Secrets.
+    // Annotate the pods, which makes the kubelet refresh their mounted Secrets at once.
     await this.kubectl("annotate", "pods", "-l", "kvcluster.io/store=store", `e2e/${id}=added`);
     const isUsed = new RegExp(`^kvcluster_encryption_key_info\\{.*"${id}".* 1$`, "m");
     for (const { name } of (await this.pods()).map(({ metadata }) => metadata)) {

@@ -70,7 +70,7 @@ export async function run(
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
     output.stderr += text;
   });
-  // A program that does not read its input closes the pipe; its exit code shows why.
+  // Ignore a broken stdin pipe. If the program failed, its exit code reports that.
   child.stdin.on("error", () => {});
   child.stdin.end(input ?? "");
   const timer = setTimeout(() => {

@@ -132,7 +132,7 @@ function ordinaryRequests(): number {
   return ordinary.reduce((sum, { requests }) => sum + requests, 0);
 }
 
-/** Ends the current measurement window. An ongoing write outage is split at the boundary. */
+/** Returns the load's statistics since the last call, splitting any ongoing outage there. */
 function closeWindow(): LoadWindow {
   const { fromMs, fromOperation } = window;
   window = { fromMs: performance.now(), fromOperation: workload.operations.length };

@@ -23,7 +23,7 @@ export class Stage {
   readonly kube: Kube;
   readonly images: Images;
   readonly operator: Operator;
-  /** Namespace of the file's KVClusters, under the restricted pod security standard. */
+  /** The namespace for this test file's KVClusters. It enforces restricted pod security. */
   readonly namespace: string;
   readonly #namespaces: string[] = [];
 
@@ -89,7 +89,7 @@ export class Stage {
   async close(): Promise<void> {
     try {
       await undoAll();
-      // Empty the test namespaces before removing the operator, which deleting a KVCluster needs.
+      // Empty the namespaces first, because deleting a KVCluster needs a running operator.
       await Promise.all(this.#namespaces.map((name) => emptyNamespace(this.kube, name)));
       await this.#clearOperator(emptyNamespace);
       await this.operator.forgetDefinition();

@@ -53,7 +53,7 @@ async function listNames(server: ApiServer): Promise<readonly string[]> {
 }
 
 test(
-  "Kubernetes stores its objects in a KVCluster while the store's leader is killed",
+  "a Kubernetes API server backed by KVCluster loses no object that it creates while the store's leader is killed",
   DEADLINE,
   onCluster(
     async (cluster, t) => {

@@ -61,7 +61,7 @@ export function useLabOn(lab: string, etcdFlags: readonly string[]): void {
     // Replace etcd with an idle process. Teardown finds it by the directory in its arguments.
     etcd: `exec tail -f ${home}/run/nodes`,
     etcdctl: "exit 0",
-    // Drops the first two arguments, which are the lab's own `--etcd-servers` and its value.
+    // Replace the API server's first two arguments, which point it at the test cluster's etcd.
     "kube-apiserver": `exec "$original" ${etcdFlags.join(" ")} "\${@:3}"`,
   });
 }

@@ -89,7 +89,7 @@ async function count({ kube }: Stage, beginning: string): Promise<number> {
 const CACHES_FILLED = "apiserver_watch_cache_initializations_total";
 const READ_FROM_CACHE = 'apiserver_watch_cache_consistent_read_total{fallback="false"';
 
-/** Has the operator create the sample store and restart its pods, during the other load. */
+/** Installs the operator and has it create and restart a sample store, as load on Kubernetes. */
 async function play(stage: Stage): Promise<void> {
   const { kube, namespace, operator } = stage;
   await operator.install();

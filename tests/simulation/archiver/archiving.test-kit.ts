@@ -40,7 +40,7 @@ interface Node {
   readonly replica: ReplicaService;
 }
 
-/** The replica options that continuous backups need, and a callback for after its start. */
+/** The options with which a simulated node takes continuous backups, and a start callback. */
 export interface ArchivedNode {
   readonly setup: {
     readonly keys: MemberKeys;
@@ -129,7 +129,7 @@ export class Archiving {
     return this.#world.queue.nowUs >= this.#auditAtUs;
   }
 
-  /** Checks the archive and runs due admin actions. Call it between simulated events. */
+  /** Checks some restore points of the backup archive, and runs any admin action that is due. */
   async step(): Promise<void> {
     const { queue, random } = this.#world;
     const { isFaulty } = this.#bucket;
@@ -150,7 +150,7 @@ export class Archiving {
     if (this.#ring.length > 0 && random.chance(0.08)) this.#ring.push(`k${this.#ring.length + 1}`);
   }
 
-  /** Stops the bucket's faults, and waits until no switch to read-only is pending or active. */
+  /** Ends the bucket's faults, and waits until no shard is, or is about to become, read-only. */
   async endFaults(runFor: (spanUs: number) => Promise<unknown>): Promise<void> {
     this.#bucket.isFaulty = false;
     await this.#require(runFor, () => {
@@ -201,7 +201,7 @@ export class Archiving {
     return this.#truth().shards[shard]?.log.model.settings.demotedAt !== undefined;
   }
 
-  /** Returns the leader of each shard in the map, if that leader could pass a read barrier. */
+  /** Returns each shard's leader, if that leader could currently serve a linearizable read. */
   #leaders(): readonly (Node | undefined)[] {
     const { shards } = this.#truth();
     const count = shards[0]?.log.model.settings.sharding?.map.shards.length ?? 1;

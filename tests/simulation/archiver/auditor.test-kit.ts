@@ -1,4 +1,4 @@
-/** Picks restore points that the archive's listing or the leaders advertise, and restores them. */
+/** Checks the backup archive by restoring points in time that are reported as restorable. */
 import { isDeepStrictEqual } from "node:util";
 import type { BackupStatus, RestorablePeriod, RestoreTarget } from "@kvcluster/protocol";
 import type { ShardReport, StoreCatalog, Timelines } from "../../../node/src/archive/index.ts";
@@ -22,7 +22,7 @@ export class Auditor {
   readonly #world: Surroundings;
   readonly #options: AuditorOptions;
   readonly #restores: Restores;
-  /** When each moved key range left its old shard, by the revision of the handover. */
+  /** The time of each handover of a key range between shards, keyed by its revision. */
   readonly #releases = new Map<number, number>();
   /** A simulated standby, which keeps its listings and restored states for the whole run. */
   readonly #standby: { readonly timelines: Timelines; readonly states: Map<string, ArchivedState> };
@@ -70,7 +70,7 @@ export class Auditor {
     this.#checkKeys(store);
   }
 
-  /** Checks that a read-only primary's archive is complete. @returns false if it isn't demoted */
+  /** Checks that all writes were archived once the store went read-only. False if it hasn't. */
   async checkDemotion(): Promise<boolean> {
     const store = await this.#list();
     if (store === null || !this.#world.system.archive.isDemoted(store)) return false;
@@ -97,7 +97,7 @@ export class Auditor {
     }
   }
 
-  /** Describes what the archive hasn't caught up with. The result is empty if there is no lag. */
+  /** Describes what is still missing from the backup archive, or returns "" if nothing is. */
   async findLag(): Promise<string> {
     const { endsInGap, summarize } = this.#world.system.archive;
     const { truth } = this.#options;
@@ -139,7 +139,7 @@ export class Auditor {
       : null;
   }
 
-  /** Picks a restore target in a period, often at one of its ends or near the commit of a move. */
+  /** Picks a point to restore within a restorable period, often an end or near a range move. */
   #pick({ from, to }: RestorablePeriod): RestoreTarget {
     const { random } = this.#world;
     const { includes } = this.#world.system.archive;
@@ -161,7 +161,7 @@ export class Auditor {
       : { type: "revision", revision: within(from.revision, to.revision) };
   }
 
-  /** Checks that a period which a leader reports is restorable, unless its backup has expired. */
+  /** Restores points of a period that a leader reports as restorable, unless they've expired. */
   #checkReported(store: StoreCatalog, period: RestorablePeriod): void {
     const { includes, compareTo } = this.#world.system.archive;
     for (let count = 0; count < 8; count += 1) {

@@ -36,7 +36,7 @@ export class Bucket {
   /** Objects that were stored although their put failed, so a leader may not know of them. */
   readonly latePuts: Set<string> = new Set();
   isFaulty = false;
-  /** The time at which the last failed or slow request ended. */
+  /** When the simulated bucket's last failed or slow request ended. */
   troubledUntilUs: number = Number.NEGATIVE_INFINITY;
   readonly #world: Surroundings;
   readonly #latencyUs: number;

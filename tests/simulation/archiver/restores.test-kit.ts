@@ -158,7 +158,7 @@ export class Restores {
       PROPERTIES.once,
       () => `${owners}`,
     );
-    // Makes the archived shard summaries unreadable, so the restore must replay each shard.
+    // Make decryption fail for the archive's shard summaries, so the restore must replay logs.
     const open = () => Promise.reject(new system.archive.ArchiveError("ARCHIVE_KEY_MISSING", ""));
     const { cipher } = this.#archive;
     const withoutSamples = {
@@ -212,7 +212,7 @@ export class Restores {
     const { appliedIndex } = summary;
     const included = log.timesMs.slice(this.areClocksRight ? 0 : full.index + 1, appliedIndex + 1);
     const next = log.timesMs.slice(appliedIndex + 1).find((timeMs) => timeMs > 0);
-    // A restore to exactly a full backup's time may omit later entries, if the log has a gap.
+    // Allow a restore to a full backup's exact time to end at that backup, without later entries.
     const isBackup = target.timeMs === full.timeMs;
     const isComplete =
       isBackup || !this.areClocksRight || next === undefined || next > target.timeMs;

@@ -49,7 +49,7 @@ class ArchivedCluster implements Archive {
     this.cluster = cluster;
   }
 
-  /** Starts an archiver on a node. @param tickMs its tick; raise it to simulate days faster */
+  /** Starts continuous backups on a node. @param tickMs raise it to simulate days faster */
   start(at: number, options: Partial<ArchiverOptions> = {}, tickMs = 100): Archiver {
     const { runtime, ...parts } = this.cluster.partsOf(at);
     const archiver = new Archiver({
@@ -299,7 +299,7 @@ test("a full backup that doesn't fit into the bucket leaves no parts behind", as
 });
 
 for (const kind of ["full", "parts", "log"]) {
-  test(`a bucket that loses new objects in ${kind}/ is reported, and not flooded`, async () => {
+  test(`if the bucket loses new objects in ${kind}/, the archiver reports it and doesn't upload backups endlessly`, async () => {
     const archive = await startSingle();
     let manifests = 0;
     archive.onPut = async (path) => {

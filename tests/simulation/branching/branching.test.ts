@@ -11,7 +11,7 @@ const SMALL = { shards: 1, votersWanted: 1, eventCount: 3, thinkUs: 200_000 } as
 /** The most seeds to try per scenario. Most produce all required situations in one or two. */
 const SEEDS_MAX = 20;
 
-/** Each scenario, and the counters that its seeds must reach. */
+/** The simulated disaster scenarios, each with the events that it must produce at least once. */
 const RUNS: readonly (readonly [Partial<BranchingScenario>, ...string[]])[] = [
   [{ events: ["rollback", "clone", "rival clone"] }, "branches", "reported points restored"],
   [{ events: ["rollback", "rival clone"], shards: 2 }, "branches", "restores to time"],

@@ -9,12 +9,12 @@ import type { StateReader } from "../../../node/src/replica/index.ts";
 /** A store's contents, as a map from each key to the revision at which it was written. */
 export type Contents = ReadonlyMap<string, number>;
 
-/** The key prefix of each shard. A store with one shard has all of them. */
+/** The test's two key prefixes: one for each shard, or both on a store's only shard. */
 export const PREFIXES = ["p/a/", "p/b/"] as const;
 
 interface Write {
   readonly revision: number;
-  /** When the write was sent and seen, by the site's clock. Its log entry's time is in between. */
+  /** When a client sent the write, and when it first saw it applied, by the store's clock. */
   readonly sentMs: number;
   readonly seenMs: number;
 }
@@ -32,7 +32,7 @@ export class ClientRecord {
     return record;
   }
 
-  /** Copies the record for a cloned store, where each write so far may or may not be present. */
+  /** Copies the record of client writes for a cloned store, which may lack any of them. */
   fork(): ClientRecord {
     const record = new ClientRecord();
     for (const [key, { sentMs }] of this.writes) record.expect(key, sentMs);

@@ -100,7 +100,7 @@ export class Events {
     site.start();
   }
 
-  /** Restarts a site, and copies its disks while it's down, for later rollbacks and clones. */
+  /** Restarts a simulated store, and copies its disks meanwhile for later rollbacks and clones. */
   async #restart(site: Site): Promise<void> {
     if (this.#random.chance(0.5)) await site.stop();
     site.crash();
@@ -124,7 +124,7 @@ export class Events {
     this.#launchCopy({ site: source.site, origin }, kind);
   }
 
-  /** Clones a running store at once, so that both compete to write to the same archive history. */
+  /** Starts a copy of a running store, so that both try to write to the same backup history. */
   async #startRival(site: Site): Promise<void> {
     const random = this.#random;
     if (random.chance(0.7)) site.bucket.beginOutage(random.between(100_000, 700_000));
@@ -161,7 +161,7 @@ export class Events {
     };
   }
 
-  /** Simulates a lost quorum. Each shard's last member was cut off or has an older disk copy. */
+  /** Simulates a lost quorum that leaves each shard only one member, with outdated data. */
   async #loseQuorum(site: Site): Promise<void> {
     const random = this.#random;
     const survivor = random.pick(site.volumes);
@@ -242,7 +242,7 @@ export class Events {
     await Promise.all(promotions);
   }
 
-  /** Deletes a random object from the bucket. All kinds are equally likely, recent objects more. */
+  /** Deletes a random archive object: first picks its kind, then prefers recent objects. */
   #loseObject(): void {
     const { contents, lost } = this.#world;
     const kinds = Map.groupBy(contents.objects.keys(), (path) => /\/(\w+)\//.exec(path)?.[1]);

@@ -1,4 +1,4 @@
-/** Makes the first disks of a store: blank ones, or ones with a restored state. */
+/** Creates the initial disks of a simulated store, either empty or restored from a backup. */
 
 import { chooseShard } from "../../../node/src/backup/restore/restore-shard.ts";
 import { restoreShards, type TimelineOrigin, toRevision } from "../../../node/src/kv/index.ts";

@@ -1,4 +1,4 @@
-/** One process of a site: the shipped replica, router and archiver on a simulated disk. */
+/** One node of a simulated store: the real replica, router and archiver on a simulated disk. */
 import type { Archiver, BackupAction, ObjectStore } from "../../../node/src/archive/index.ts";
 import { toNodeId } from "../../../node/src/raft/index.ts";
 import type { Replica, ReplicaPort, Runtime } from "../../../node/src/replica/index.ts";
@@ -25,7 +25,7 @@ export interface Volume {
   readonly disk: Disk;
 }
 
-/** What a node needs from its site. */
+/** What a simulated node needs from the store that it belongs to, such as network and clock. */
 export interface NodeSite {
   readonly name: string;
   readonly store: string;
@@ -42,7 +42,7 @@ export class Node {
   readonly clusterId: string;
   readonly nodeProcess: NodeProcess<ProcessWatch>;
   readonly replica: Replica;
-  /** The interface for requests to the replica, through which the archiver can block writes. */
+  /** The replica as requests see it, wrapped so that continuous backups can block writes. */
   readonly service: ReplicaPort;
   readonly archiver: Archiver;
   readonly shards: Shards | null;

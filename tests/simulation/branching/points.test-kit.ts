@@ -58,7 +58,7 @@ export class Points {
     return stores;
   }
 
-  /** Asserts that one timeline's listing advertises no restore point that is gone. */
+  /** Asserts that every restore point listed for one backup history is still in the bucket. */
   async checkListing(id: string): Promise<void> {
     const { system, contents } = this.#world;
     const timeline = (await system.archive.listTimelines(contents)).find((one) => one.id === id);
@@ -70,7 +70,7 @@ export class Points {
         this.#requireListed(store, period, PROPERTIES.restorable);
   }
 
-  /** Tests three restore points: one from the listing, one from a leader, and one used before. */
+  /** Restores three points in time: a listed one, one a leader reported, and one tried before. */
   async checkSome(): Promise<void> {
     const random = this.#random;
     const stores = (await this.checkListings()).filter((one) => this.#advertised(one).length > 0);
@@ -85,7 +85,7 @@ export class Points {
     if (earlier !== undefined && this.#includes(earlier, point)) await this.#check(earlier, point);
   }
 
-  /** Restores the end of every restorable period. */
+  /** Restores and checks the last revision of every period that the archive can restore. */
   async checkAll(): Promise<void> {
     for (const store of await this.checkListings())
       for (const { to } of this.#advertised(store))
@@ -100,7 +100,7 @@ export class Points {
     return (await this.#check(store, { type: "revision", revision })) ?? new Map();
   }
 
-  /** The writes of a site that the archive can restore. */
+  /** Returns the keys written to a simulated store that its backup archive can restore. */
   async archivedWritesOf({ timelines, record }: Site): Promise<readonly string[]> {
     const latest = await this.latestOf(timelines.at(-1) ?? "");
     return [...latest.keys()].filter((key) => record.writes.has(key));
@@ -148,7 +148,7 @@ export class Points {
     const what = `${JSON.stringify(point)} of ${store.id}`;
     const built = await new Replay(this.#world).build(store, point).catch((error: unknown) => {
       if (codeOf(error) === "") throw error;
-      // Allows the failure if the bucket lost a `states/` object, which no listing can reveal.
+      // Accept a failed restore if the bucket lost a shard state object, as listings can't show it.
       if (this.#world.hasLost(store, /\/states\//)) return null;
       throw new Violation(PROPERTIES.restorable, `${what}: ${error}`);
     });
@@ -208,7 +208,7 @@ export class Points {
     return this.#advertised(store).some((one) => this.#world.system.archive.includes(one, point));
   }
 
-  /** Picks a point in a period. It's often the end, where histories diverge. */
+  /** Picks a time or revision to restore, often a period's end, where store histories diverge. */
   #pick({ from, to }: RestorablePeriod): Point {
     const random = this.#random;
     const within = (min: number, max: number): number =>

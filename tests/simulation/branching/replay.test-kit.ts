@@ -24,7 +24,7 @@ export function toStore(shards: readonly BuiltShard[]): BuiltStore {
   return { shards, contents: new Map(records.map(([key, one]) => [key, one.modRevision])) };
 }
 
-/** Replays an archive. It keeps the states that it has built, so that a standby can continue. */
+/** Rebuilds shard states from a backup archive, and keeps them so a standby can continue. */
 export class Replay {
   readonly #world: World;
   /** The replayed state of each shard, by shard number. */

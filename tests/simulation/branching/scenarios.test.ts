@@ -14,7 +14,7 @@ const system = await loadSystem(shippedSource);
 interface Stage {
   readonly world: World;
   readonly sites: Sites;
-  /** The original site, which has already uploaded a full backup. */
+  /** The simulation's original store, which has already uploaded a full backup. */
   readonly first: Site;
 }
 
@@ -29,7 +29,7 @@ function pathsOf({ contents }: World, part: string): readonly string[] {
   return [...contents.objects.keys()].filter((path) => path.includes(part));
 }
 
-test("shard 0 of a cloned store uploads nothing if the shared archive has newer data of another shard than the clone", () =>
+test("a cloned store's shard 0 uploads no backups if the archive has newer data for another shard than the clone", () =>
   play({ shards: 2 }, async ({ world, sites, first }) => {
     const log = `${first.leader(0)?.archiver.report()?.directory}/log/`;
     first.crash(first.nodes.filter(({ volume }) => volume.shard === 0));

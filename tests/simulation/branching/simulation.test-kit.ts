@@ -85,7 +85,7 @@ export class BranchingSimulation {
     if (!site.origin.isArchived) return;
     await this.#sites.require(site, "the archive", async () => {
       const status = site.status();
-      // Accept an incomplete archive if the store is read-only and reports why uploads stopped.
+      // Accept missing backups if the store is read-only and reports why its uploads stopped.
       const problems = status?.shards.flatMap((shard) => shard.problems) ?? [];
       if (site.isDemoted && problems.some(({ code }) => STOPPED.includes(code))) return true;
       const written = Math.max(0, ...[...site.record.writes.values()].map((one) => one.revision));

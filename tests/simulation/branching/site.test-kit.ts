@@ -20,22 +20,22 @@ export const DEADLINE_MS = 2000;
 const GROW_EVERY_US = 200_000;
 const WRITER = { issuer: "simulation", subject: "client" };
 
-/** One switch of a shard to read-only mode, and the simulated stores whose data includes it. */
+/** A shard's switch to read-only for a failover, and the simulated stores that inherited it. */
 export interface Demotion {
   readonly shard: number;
   readonly sites: Set<Site>;
 }
 
-/** The disks and the history that a new site starts with. */
+/** The disks and the recorded client writes that a new simulated store starts with. */
 export interface Origin {
   readonly volumes: readonly Volume[];
   readonly record: ClientRecord;
   /** The store's name, as it's recorded in the archive. */
   readonly store: string;
   readonly clockErrorMs: number;
-  /** The highest revision that clients had seen before the site's restore or recovery began. */
+  /** The highest revision that clients had seen before this store's restore or recovery began. */
   readonly revisionMin: number;
-  /** IDs of this store's ancestor backup histories. A standby's takeover of one stops it. */
+  /** The IDs of the backup histories that this store was restored or cloned from. */
   readonly ancestors: readonly string[];
   /** For each shard, the switch to read-only mode that may be stored on its disks, if any. */
   readonly demotions: readonly (Demotion | undefined)[];
@@ -175,7 +175,7 @@ export class Site implements NodeSite {
     this.destroyedUs = Math.min(this.destroyedUs, this.#world.queue.nowUs);
   }
 
-  /** Cuts a node off from the others, but not from the bucket. */
+  /** Cuts a node off from the store's other nodes, but not from the backup bucket. */
   async isolate({ host }: Volume, forUs: number): Promise<void> {
     this.disturbedUntilUs = Math.max(this.disturbedUntilUs, this.#world.queue.nowUs + forUs);
     for (const other of this.#volumes.filter((one) => one.host !== host)) {

@@ -42,7 +42,7 @@ export class Sites {
     return Math.max(0, ...seen.flatMap(([id, revision]) => (counts(id) ? revision : [])));
   }
 
-  /** Creates a site and starts its nodes. */
+  /** Creates a simulated store and starts its nodes. If too many run, it destroys one first. */
   add(origin: Origin): Site {
     const { running } = this;
     if (running.length >= RUNNING_MAX) this.#world.random.pick(running).destroy();
@@ -52,7 +52,7 @@ export class Sites {
     return site;
   }
 
-  /** Starts a site with its clients, sometimes while it can't reach the bucket. */
+  /** Starts a simulated store and its clients, sometimes during an outage of the backup bucket. */
   launch(origin: Origin, why: string): Site {
     const { random } = this.#world;
     const site = this.add(origin);
@@ -88,7 +88,7 @@ export class Sites {
     });
   }
 
-  /** Takes a step toward a two-shard layout. @returns whether shard 1 owns its prefix */
+  /** Takes the next step in splitting a store into two shards. @returns whether that is done */
   async #placeShards(site: Site): Promise<boolean> {
     const [home, other] = [site.leader(0), site.leader(1)];
     const admin = home?.shards?.admin;

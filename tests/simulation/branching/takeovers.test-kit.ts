@@ -1,4 +1,4 @@
-/** Checks that a standby's promotion loses no write if it says so, and stops the old primary. */
+/** Checks that promoting a standby stops the old primary, and loses no write unless reported. */
 import type { StoreCatalog } from "../../../node/src/archive/index.ts";
 import { segmentName } from "../../../node/src/archive/names.ts";
 import { assertProperty } from "../checks/violation.test-kit.ts";
@@ -18,7 +18,7 @@ interface Fence {
 interface Claim {
   readonly store: StoreCatalog;
   readonly contents: Contents;
-  /** The times that shards were made read-only, if still in effect where the archived log ends. */
+  /** The switches to read-only mode that are in effect at the end of the shards' archived logs. */
   readonly demotions: readonly Demotion[];
 }
 
@@ -95,7 +95,7 @@ export class Takeovers implements SiteEvents {
     this.checkClaims();
   }
 
-  /** Checks that the standby has every write of the demoted store, including any later ones. */
+  /** Checks that each promotion reported as lossless kept every write of the old primary. */
   checkClaims(): void {
     for (const { store, contents, demotions } of this.#claims) {
       if (this.#world.hasLost(store, /\/(log\/|markers\/promoted)/)) continue;

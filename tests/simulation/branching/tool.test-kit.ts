@@ -19,7 +19,7 @@ import { NO_CIPHER, PROPERTIES, type World } from "./world.test-kit.ts";
 const LATEST = { type: "latest" } as const;
 const FOLLOW_EVERY_US = 1_000_000;
 const POLL_US = 200_000;
-/** The number of polls after which the administrator gives up a planned promotion. */
+/** How often the simulated administrator polls a standby's promotion before giving up. */
 const POLLS_MAX = 10;
 
 export class Tool {

@@ -27,7 +27,7 @@ export const PROPERTIES = {
   catchesUp: "every store gets archived in the end",
 } as const;
 
-/** Ordinary events, which must never make a store start a new history in the archive. */
+/** Routine faults, such as restarts, which must never start a new backup history. */
 export const ORDINARY_EVENTS = [
   "leader crash",
   "restart",
@@ -54,7 +54,7 @@ export interface BranchingScenario extends Scenario {
   /** The kinds of events that the run picks from. */
   readonly events: readonly EventName[];
   readonly eventCount: number;
-  /** The maximum clock error of a restored store, and of the tool that restores it. */
+  /** The maximum clock error of a simulated store that is restored, and of the restore tool. */
   readonly clockErrorMs: number;
   readonly archiver: Omit<ArchiverOptions, "name" | "namespace">;
 }
@@ -176,7 +176,7 @@ export class World implements Surroundings {
     return true;
   }
 
-  /** Pauses simulated time while `work` runs on the real event loop, as a log replay does. */
+  /** Pauses simulated time while `work`, such as a log replay, runs on the real event loop. */
   pause<T>(work: () => Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => this.#pauses.push(() => work().then(resolve, reject)));
   }
@@ -191,7 +191,7 @@ export class World implements Surroundings {
       const pause = this.#pauses.shift();
       if (pause === undefined) this.queue.step();
       else await pause();
-      // Promise chains can have any length. `nextTick` waits until all of them have settled.
+      // Let all pending promise callbacks run before the next simulated event.
       await new Promise((resolve) => process.nextTick(resolve));
       assertProperty(this.queue.steps <= STEPS_MAX, "bounded work", () => "the run doesn't end");
     }

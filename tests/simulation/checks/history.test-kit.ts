@@ -231,7 +231,7 @@ export class History {
     for (let position = versions.length - 1; position >= 0; position -= 1) {
       const version = versions[position];
       if (version !== undefined && sameRecord(version.record, record)) return true;
-      // Stop here: older versions were replaced before the oldest revision the read may see.
+      // Fail the check here, because any older version of the key would be a stale read.
       if (version !== undefined && version.revision <= floor) return false;
     }
     return false;

@@ -1,4 +1,4 @@
-/** The reference state that the committed log produces, and the command behind each revision. */
+/** A reference model of the store, built from the committed log, with each revision's command. */
 import {
   type Command,
   type CommandResult,

@@ -136,7 +136,7 @@ const setOptions: Command = (cluster, parameters) => {
   }
 };
 
-/** Adds a node: `add-node 4 joining` with a blank log, or `add-node 1 of=3 terms=1,1,4`. */
+/** The script command that adds a node, such as `add-node 1 of=3 terms=1,1,4` (its log). */
 const addNode: Command = (cluster, [id = "", ...rest]) => {
   const values = new Map(rest.map((one) => one.split("=") as [string, string]));
   const count = Number(values.get("of") ?? 0);

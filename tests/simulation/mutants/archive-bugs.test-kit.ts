@@ -65,7 +65,7 @@ export const archiveBugs: readonly Mutant[] = [
     edits: [{ file: "archive/read/layout.ts", find: ": finishMoves(states)", replace: ": states" }],
     caughtBy: byUnit(
       "node/src/archive/read/layout.test.ts",
-      "a key range that was moving between shards is restored on its destination shard, despite other moves' records",
+      "a restore gives a half-moved key range to its destination shard, even if other shards have unfinished moves",
     ),
   },
   {

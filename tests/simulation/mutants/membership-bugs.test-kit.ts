@@ -92,7 +92,7 @@ export const membershipBugs: readonly Mutant[] = [
     ],
     caughtBy: {
       suite: "simulation",
-      // Includes "progress", because this bug can also keep a new cluster from ever forming.
+      // The check "progress" may detect this bug too, as it can keep a new cluster from forming.
       properties: ["progress", "members by the log", "commit what a majority holds durably"],
       scenario: { ...CHURN, faults: ["crash", "crashAll"], faultEveryUs: 200_000 },
       seedsMax: 30,

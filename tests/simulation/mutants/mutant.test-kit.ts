@@ -36,7 +36,7 @@ export interface ByTests {
 
 export interface Mutant {
   readonly bug: string;
-  /** The bug's source: a project and issue as in raft-pitfalls, or where the rule is stated. */
+  /** Where the injected bug comes from: another project's issue, or the rule that it breaks. */
   readonly seenIn: string;
   readonly edits: readonly Edit[];
   readonly caughtBy: BySimulation | ByTests;

@@ -11,7 +11,7 @@ const PROTOCOL = "the move protocol";
 const REPLACED = "the move protocol, ADR 13";
 const STORAGE = "ranges that return, ADR 13";
 
-/** Expects a violation in a simulation with single-node shards, which complete the most moves. */
+/** Declares that the sharded simulation must detect a bug through one of these properties. */
 function violates(...names: readonly (keyof typeof PROPERTIES)[]): BySimulation {
   return {
     suite: "simulation",

@@ -131,7 +131,7 @@ test("every shard of a standby store follows the archive, and a promotion reuses
   assert.equal(parent.cluster.status?.restore?.lostSecondsMax, 0);
 });
 
-test("a standby's pending planned promotion can be changed to a forced one, even if the primary's shard count changed", async () => {
+test("a standby's pending promotion can be switched from planned to forced, even if the primary's shard count changed", async () => {
   const shardCounts = [
     [2, 3],
     [3, 2],
@@ -183,7 +183,7 @@ test("a former primary becomes a standby only once all of its shards' volume cla
   await reaches(stage, /^True Restoring: pod demo-restore is restoring/);
 });
 
-test("a restored shard 0 isn't combined with the retained volumes of other shards", async () => {
+test("if shard 0 is restored from a backup, the operator doesn't combine it with other shards' old volumes", async () => {
   const stage = begin(0, { ...archiving(), ...sharded(2) });
   await stage.settle();
   const { parent } = stage;

@@ -19,7 +19,7 @@ for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
     const undisturbed = await runUndisturbed(steps);
     assert.equal(undisturbed.world.store.bootstraps, 1);
     const wanted = endState(undisturbed.world);
-    // Rotates the crash points, so that scenarios with the same first steps sample different ones.
+    // Start each scenario at a different crash point, so that they don't all test the same ones.
     const all = killsAround(undisturbed.writes);
     const kills = draw([...all.slice(3 * index), ...all.slice(0, 3 * index)], 127);
     for (const kill of kills) {
@@ -33,7 +33,7 @@ for (const [index, [name, steps]] of Object.entries(scenarios).entries()) {
   });
 }
 
-/** Loses two volumes when one replacement a day is allowed. @returns the operator's writes */
+/** Destroys two volumes with a limit of one replacement a day. @returns the operator's writes */
 async function loseTwo(kill: Kill | null): Promise<readonly string[]> {
   const repair = { enabled: true, replaceAfterSeconds: 60, replacementsPerDayMax: 1 };
   const stage = new Stage({ kill });

@@ -1,4 +1,4 @@
-/** What people, quotas and policy engines do to the Kubernetes objects of a cluster. */
+/** Simulated faults in which users, quotas and webhooks change or block Kubernetes objects. */
 import type { KubeObject } from "../../../operator/src/model/index.ts";
 import type { Random } from "../../../operator/testing/world/random.ts";
 import type { World } from "../../../operator/testing/world/world.ts";

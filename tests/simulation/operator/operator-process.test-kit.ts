@@ -21,11 +21,11 @@ import { SimKubeError } from "../../../operator/testing/world/error.ts";
 import type { Random } from "../../../operator/testing/world/random.ts";
 import type { World } from "../../../operator/testing/world/world.ts";
 
-/** When the operator is killed in a write. "middle": a member is added but hasn't joined. */
+/** When, relative to a write, the operator is killed. "middle": halfway through `addMember`. */
 export type Moment = "before" | "middle" | "after";
 
 export interface Kill {
-  /** The number of the write at which the operator is killed, starting at 0. */
+  /** The index, from 0, of the operator's write during which the simulation kills it. */
   readonly write: number;
   readonly moment: Moment;
 }
@@ -110,7 +110,7 @@ export class OperatorProcess {
     while (this.#history.length > kept) this.#history.shift();
   }
 
-  /** Returns what the cache of one object kind shows: a state up to `lateBy` snapshots old. */
+  /** Simulates a stale informer cache: returns a state that is up to `lateBy` updates old. */
   #cached(kind: string): Snapshot {
     const { lateBy = 0, random } = this.#options;
     // Half of the time, the cache has the maximum lag, as if an event had been lost.
@@ -121,7 +121,7 @@ export class OperatorProcess {
     return this.#history[Math.max(0, at - oldest)] ?? this.#snapshot();
   }
 
-  /** Carries a write out, unless the process is killed before it. */
+  /** Performs one of the operator's writes, unless the simulation kills the operator first. */
   async #write<T>(what: string, act: () => T, half: () => void = () => {}): Promise<T> {
     if (this.isKilled) return await never();
     const number = this.writes.length;
@@ -202,7 +202,7 @@ export class OperatorProcess {
     return {
       ...(certificates === undefined ? {} : { certificates }),
       secrets,
-      // A cached read reports only unmanaged Secrets. Unmanaged claims need an uncached read.
+      // Report only Secrets as name conflicts here, since foreign claims need an uncached read.
       unmanaged: new Set([...unmanaged].filter((key) => key.startsWith("Secret/"))),
       configMaps,
       issuer,

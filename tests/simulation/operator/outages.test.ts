@@ -38,7 +38,7 @@ async function installed(replicas = 3): Promise<Stage> {
   return stage;
 }
 
-/** Runs the operator and checks the status against the clients after every pass. */
+/** Runs the operator, and checks after each reconcile that the status matches what clients see. */
 async function watch(stage: Stage, ms: number): Promise<void> {
   const { world } = stage;
   let failingSince = new Map<string, number>();

@@ -115,7 +115,7 @@ test("killing the operator around any write doesn't change the result of a recov
   const all = [...stage.writes.keys()]
     .slice(from)
     .flatMap((write) => (["before", "after"] as const).map((moment) => ({ write, moment })));
-  // Always tests the crash points around the recovery's commit.
+  // Always kill the operator at the writes that commit the recovery, and sample the rest.
   const commit = stage.writes.findIndex((write) => write.startsWith("commitRecovery"));
   const isClose = ({ write }: { write: number }): boolean => write >= commit && write < commit + 4;
   for (const kill of [...all.filter(isClose), ...draw(all, 31)]) {
@@ -242,7 +242,7 @@ test("a member's damaged log stalls a quorum recovery until the user skips that 
   assert.equal(world.recovery.get().status?.source, "demo-4");
 });
 
-test("without a usable volume, the recovery fails and the nodes start again", async () => {
+test("if no member has a usable volume, a quorum recovery fails and the operator restarts the nodes", async () => {
   const stage = await install();
   const { world } = stage;
   const { disk } = world.kubernetes.claimAt(2) ?? {};
@@ -274,7 +274,7 @@ test("a recovery doesn't stop a surviving pod if its volume claim or the encrypt
   }
 });
 
-test("a recreated KVCluster uses the recovered volumes, never the superseded ones", async () => {
+test("a KVCluster that is recreated after a quorum recovery uses the recovered volumes, never the older ones", async () => {
   const { stage } = await loseTwoAndRecover();
   const { world } = stage;
   const { clusterId } = world.store;
@@ -292,7 +292,7 @@ test("a recreated KVCluster uses the recovered volumes, never the superseded one
   assert.equal(world.kubernetes.claimAt(0)?.name, "data2-demo-0");
 });
 
-test("a KVRestore that comes back with a restored namespace doesn't start a quorum recovery while the nodes start up", async () => {
+test("a KVRestore that is recreated by a namespace restore doesn't start a quorum recovery while nodes are starting", async () => {
   const stage = await install();
   const { world } = stage;
   const clusterId = world.store.clusterId ?? "";
@@ -351,7 +351,7 @@ test("a recovery doesn't use a volume that an earlier scale-down left behind", a
   assert.match(messageOf(world), /demo-3, demo-4 .*no longer members/);
 });
 
-test("old members' pods are replaced if they start just as the operator commits to a quorum recovery", async () => {
+test("the operator replaces old members' pods that start just as a quorum recovery passes its point of no return", async () => {
   const stage = await install();
   const { world } = stage;
   const { kubernetes } = world;

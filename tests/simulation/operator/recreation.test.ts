@@ -138,7 +138,7 @@ test("with whenDeleted: Delete, the CA is deleted together with the KVCluster", 
   assert.deepEqual([publishedCa(world), world.certificates.secrets.size], [undefined, 0]);
 });
 
-test("retained claims whose volumes are empty don't silently become a new store", async () => {
+test("a KVCluster that is recreated on retained but empty volumes doesn't silently bootstrap a new store", async () => {
   const stage = await install({});
   const { world } = stage;
   world.delete();

@@ -107,7 +107,7 @@ function isAtRest(result: ReconcileResult | "killed"): boolean {
   if (result.type === "gone") return true;
   const { failures, status } = result;
   const progressing = status.conditions?.find(({ type }) => type === "Progressing");
-  // A repair or an action that never ends makes the cluster Stalled, and Progressing False.
+  // Progressing is also False while a repair or action is stuck, so check for those too.
   const isRepeating = status.conditions?.some(({ message }) => message.includes("had no effect"));
   const isBusy = isRepeating === true || progressing?.reason === "Repairing";
   return failures.length === 0 && progressing?.status === "False" && !isBusy;

@@ -57,7 +57,7 @@ const changeRetention: Change = ({ parent }) => {
   parent.editSpec({ storage: { ...parent.cluster.spec.storage, retention } });
 };
 
-/** Recreates the parent KVCluster, which then knows only the shards in the shard map. */
+/** Recreates a sharded store's KVCluster, so it must find its shards from the shard map. */
 const recreateParent: Change = ({ parent, world }) => {
   const { spec, status, metadata } = parent.cluster;
   if (status?.observedGeneration !== metadata.generation || status.sharding?.unrestored) return;
@@ -75,7 +75,7 @@ const recreateParent: Change = ({ parent, world }) => {
   parent.create({ ...spec, bootstrap: {} });
 };
 
-/** Follows the status's advice: deletes shards of a deleted KVCluster that aren't in use. */
+/** Deletes unused shards that a deleted KVCluster left behind, as the status advises. */
 function discardLeftovers({ parent, world }: ShardedStage): void {
   const { status, metadata } = parent.cluster;
   if (metadata.uid === "uid-demo-1") return;

@@ -30,7 +30,7 @@ export function condition(world: World, type: Condition["type"]): string {
   return `${found?.status} ${found?.reason}: ${found?.message}`;
 }
 
-/** All volumes but the first are lost, and the user asks for a recovery. */
+/** Destroys all of a shard's volumes but the first, and requests a quorum recovery. */
 export function loseQuorum(shard: World): void {
   shard.log.push(`${shard.name} loses its quorum`);
   shard.mayLoseData = true;

@@ -55,7 +55,7 @@ test("a sharded store with TLS grows, shrinks, and grows again despite retained 
   assert.equal(parent.cluster.status?.sharding, undefined);
 });
 
-test("a bad image stops at shard 0, a good one rolls out shard by shard, and shard leaders spread over machines", async () => {
+test("a broken image is rolled out only to shard 0, a good one shard by shard, and shard leaders spread over machines", async () => {
   const stage = new ShardedStage();
   const { parent, shards } = stage.world;
   for (const machine of [3, 4, 5]) parent.kubernetes.nodes.delete(`node-${machine}`);
@@ -231,7 +231,7 @@ test("no shard is deleted when shard 0 is recovered from a member whose shard ma
   assert.equal(map.salvaged, null);
 });
 
-/** Returns a planner that sees a falsified observation, with `from` replaced by `to`. */
+/** Builds a buggy planner by replacing text in the cluster state that the real one sees. */
 function believing(part: keyof Observed, from: RegExp, to: string): Planner {
   return (observed, defaults) => {
     const changed = JSON.parse(JSON.stringify(observed[part] ?? []).replace(from, to));

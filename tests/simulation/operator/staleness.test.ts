@@ -37,7 +37,7 @@ test("a store is never bootstrapped twice, even if the operator's stale cache do
     const { world } = stage;
     world.create();
     while (world.cluster.status?.clusterId === undefined) await stage.pass();
-    // All volumes are lost at the worst moment: every node is blank again.
+    // Lose all volumes right after the bootstrap, while the operator's cache may not show it.
     world.loseData();
     for (let pass = 0; pass < 30; pass += 1) await stage.pass();
     const { conditions = [], clusterId } = world.cluster.status ?? {};

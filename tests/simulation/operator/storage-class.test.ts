@@ -170,7 +170,7 @@ test("a storage class migration continues after hibernation and after the KVClus
   assert.equal(classesOf(stage), "fast");
 });
 
-test("a storage class that a webhook substitutes doesn't cause endless migrations", async () => {
+test("a webhook that replaces the storage class doesn't make the operator migrate volumes endlessly", async () => {
   const stage = await install({ replicas: 1 });
   stage.world.webhook = (object) =>
     JSON.parse(

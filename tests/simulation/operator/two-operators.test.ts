@@ -9,7 +9,7 @@ import { OperatorProcess } from "./operator-process.test-kit.ts";
 const LATE_BY = 3;
 const PASSES = 100;
 
-test("only one of two operators changes a cluster, until the spec names the other", async () => {
+test("of two operators, only the one whose class the spec names changes a cluster, also after that name changes", async () => {
   for (const seed of draw([1, 2, 3, 4, 5], 5)) {
     const world = new World(seed);
     const random = createRandom(seed);

@@ -78,7 +78,7 @@ export class Oracle {
   readonly expired: Set<string> = new Set();
   readonly #state = new ReferenceState();
   readonly #changes: Change[] = [];
-  /** For each key, the highest revision at which a client may already have read it. */
+  /** For each key, the highest revision it was read at. No later write may go at or below it. */
   readonly #closed = new Map<string, number>();
   readonly #writers = new Map<number, number>();
   /** Each request's result, or null if its client was told that it had no effect. */
@@ -116,7 +116,7 @@ export class Oracle {
     versions.set(key, [...(versions.get(key) ?? []), change]);
   }
 
-  /** Records a request's result. @param result null if its client was told it had no effect */
+  /** Records a write's result, and checks that it has only one. Null means it had no effect. */
   decided(id: string, result: CommandResult | null): void {
     assertProperty(!this.#results.has(id) || this.expired.has(id), PROPERTIES.once, () => {
       return `${id}: ${inspect(this.#results.get(id))}, and then ${inspect(result)}`;
@@ -132,7 +132,7 @@ export class Oracle {
     });
   }
 
-  /** Checks the result of a get. @param floor the value of `latest` when the read started */
+  /** Checks a get's result. @param floor the oldest revision that the get may have seen */
   checkGet(key: string, floor: number, found: KvRecord | undefined): void {
     const versions = [{ revision: 0, record: undefined }, ...(this.#state.versions.get(key) ?? [])];
     const isRight = versions.some((one) => one.revision >= floor && sameRecord(one.record, found));

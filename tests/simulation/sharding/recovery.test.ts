@@ -26,7 +26,7 @@ const NUMBERS = [0, 1, 2];
 const KEYS = ["a/", "b/"];
 const SEEDS = 150;
 
-/** A state machine, and a model of its records: each key's value counts its writes. */
+/** A test shard: a real state machine, and the expected value of each of its keys. */
 class Shard extends ShardMachine {
   readonly values = new Map<string, number>();
   readonly #log: ((shard: Shard) => unknown)[] = [];
@@ -143,7 +143,7 @@ function plan(shards: readonly Shard[]): RecoveryPlan {
   return planRecovery(candidates, Math.max(...shards.map(revisionOf)) + 1);
 }
 
-/** Recovers with several callers that take turns or give up. @returns the incomplete ranges */
+/** Recovers lost shards with interleaved callers. @returns the key ranges that lost keys */
 function recover(store: Store, shards: readonly Shard[], random: Random): readonly Interval[] {
   const incomplete: Interval[] = [];
   const callers: RecoveryPlan["steps"][number][][] = [[], []];

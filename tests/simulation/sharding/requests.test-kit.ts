@@ -1,4 +1,4 @@
-/** The requests of simulated clients. Each uses a router as the service does, and is checked. */
+/** The requests that simulated clients send to a sharded store, and checks of their results. */
 import {
   ALL_KEYS,
   type Command,
@@ -110,7 +110,7 @@ export class Requests {
     await this.#send(shards, write);
   }
 
-  /** Retries an earlier write, which may still be running or may predate several moves. */
+  /** Resends a random earlier write with its idempotency key, to test its deduplication. */
   async retry(shards: Shards): Promise<void> {
     const recent = this.#idempotent.slice(-this.#random.pick([2, 100]));
     if (recent.length > 0) await this.#send(shards, this.#random.pick(recent));
@@ -262,7 +262,7 @@ export class Requests {
     };
   }
 
-  /** Picks a past revision. Half are close to the end of a move, and a few are compacted. */
+  /** Picks a past revision to read. Half are near a range move's end, and a few are compacted. */
   #pastRevision(): Revision {
     const random = this.#random;
     const latest = Math.max(1, this.#oracle.latest(ALL_KEYS));
@@ -280,7 +280,7 @@ export class Requests {
   }
 
   #condition(key: string): Condition {
-    // Write keys ending in 3 only once, so they often return from another shard unchanged.
+    // Never overwrite keys ending in 3, so some keys move between shards and back unchanged.
     if (key.endsWith("3")) return { type: "absent" };
     if (this.#random.chance(0.7)) return { type: "none" };
     const revision = this.#oracle.current(key)?.modRevision;

@@ -1,4 +1,4 @@
-/** One simulated shard: a cluster with the checks of Raft, whose nodes also run `Shards`. */
+/** One simulated shard: a Raft cluster with safety checks, whose nodes run the sharding code. */
 import type { EventQueue } from "../../../bench/scale/event-queue.ts";
 import type { ShardEntry } from "../../../node/src/kv/index.ts";
 import { type ClusterId, toClusterId } from "../../../node/src/raft/index.ts";
@@ -146,7 +146,7 @@ export class Shard {
       trace.record({ atUs: queue.nowUs, who: host, what, details: [fields] });
       if ("err" in fields) failed(fields.err);
     };
-    // Reports corruption at once, because a router would hide it by retrying on another member.
+    // Fail the run on unexpected corruption, which a retry on another member would hide.
     const onReadError = (error: unknown): never => {
       const isCorrupt = error instanceof Error && "code" in error && error.code === "CORRUPT";
       if (isCorrupt && !machine.hasRot)

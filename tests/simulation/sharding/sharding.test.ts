@@ -8,7 +8,7 @@ import { loadSystem, shippedSource } from "../system.test-kit.ts";
 import { ShardedSimulation } from "./simulation.test-kit.ts";
 
 const SEEDS = isLong ? 30 : 4;
-/** Minimum coverage counts by counter prefix. The first four seeds reach far more. */
+/** How often the simulations must reach each kind of event, so that they test enough. */
 const REACHED_MIN = {
   "step adopt done": 10,
   "step discard done": 1,
@@ -43,7 +43,7 @@ test("the sharded simulation is deterministic: the same seed gives the same trac
   assert.equal(traceHash, traceHashes.get(1));
 });
 
-test("a node that restarts with an old shard map doesn't mistake a revision for a future one", async () => {
+test("a node that restarts with an old shard map doesn't reject an existing revision as being in the future", async () => {
   const outcome = await new ShardedSimulation(system, 1002).run();
   assert.ok(outcome.violation === null, describeFailure(outcome));
 });

@@ -27,7 +27,7 @@ import { Shard, type World } from "./shard.test-kit.ts";
 import { checkOwners } from "./shard-model.test-kit.ts";
 import { Workload } from "./workload.test-kit.ts";
 
-/** How long the store may take to progress: over a read's deadline and a canceled move's pause. */
+/** Time limit for the store to make progress. It allows for a canceled range move's delay. */
 const PROGRESS_US = 90_000_000;
 const CHECK_US = 50_000;
 const STEPS_MAX = 5_000_000;
@@ -41,9 +41,9 @@ interface CommittedStep {
 
 function drawShardedScenario(random: Random): Scenario {
   const base = drawScenario(random);
-  // Single-node shards complete more moves, and each of their crashes takes a shard down.
+  // Sometimes use single-node shards: they finish more range moves, and any crash stops one.
   const votersWanted = random.pick([1, 3]);
-  // The size limit must fit one batch of a range copy.
+  // Raft's queues must be large enough for one batch of keys moving between shards.
   const bytesMax = 2 ** 22;
   return {
     ...base,
@@ -149,7 +149,7 @@ export class ShardedSimulation {
     const world = this.#world;
     const { scenario, network, random } = world;
     const faults = scenario.faults.filter((one) => STORE_FAULTS.includes(one));
-    // A network partition within a shard needs at least two machines.
+    // Skip network partitions within a shard if it has only one machine.
     const local = scenario.faults.filter((one) => one !== "split" || scenario.machines > 1);
     const scopes = [
       ...this.#shards.map((shard) => ({ ...shard, faults: local })),
@@ -181,7 +181,7 @@ export class ShardedSimulation {
     const { random, scenario, coverage } = this.#world;
     const workload = this.#workload;
     await this.#require("progress", () => workload.pending.length === 0);
-    // Keeps all shards after clock jumps, which could delay a shard's removal by hours.
+    // Remove no shard if clocks may jump, because a jump could delay the removal by hours.
     const count = scenario.faults.includes("clockJump") ? 3 : random.integer(1, 3);
     const shards = this.#shards.slice(0, count);
     await this.#requireSuccess(() => workload.configure(count));
@@ -309,7 +309,7 @@ export class ShardedSimulation {
     });
     while (!isOver) {
       queue.step();
-      // A router's promise chains can have any length. `nextTick` waits until all have settled.
+      // Let all of the routers' pending promise callbacks run before the next simulated event.
       await new Promise((resolve) => process.nextTick(resolve));
       if (archiving?.isDue) await archiving.step();
       if (this.#violation !== null) throw this.#violation;

@@ -73,7 +73,7 @@ export class Workload {
     this.#isOn = false;
   }
 
-  /** Adds or drains shards. */
+  /** Sets the store's number of shards, which adds shards or moves the keys off surplus ones. */
   configure(count: number): Promise<boolean> {
     const shards = this.#shards.slice(1, count).map(({ address }) => address);
     const spec = { shards, prefixes: ["p/"], balances: this.#random.chance(0.5), retainMs: 0 };

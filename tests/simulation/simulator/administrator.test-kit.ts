@@ -84,7 +84,7 @@ export class Administrator {
     else if (this.#mayDisturb) this.#disturb(members);
   }
 
-  /** Applies the membership to a machine: wipes it if it was removed, or joins it if added. */
+  /** Wipes a machine whose member was removed, or makes it join if its member was added. */
   #follow(machine: Machine, members: readonly Member[], seen: RaftStatus): void {
     const member = members.find(({ name }) => name === machine.name);
     const { nodeId } = machine;

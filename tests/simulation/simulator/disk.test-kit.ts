@@ -113,7 +113,7 @@ export class Disk {
         syncUs: () => this.#busyUs(),
       },
       onPowerLoss: (error) => {
-        // The power is lost, so the process is gone and the request gets no response.
+        // Rethrow a simulated power loss, which ends the process without a response to the request.
         throw error;
       },
       onFatal: (error) => {
@@ -160,7 +160,7 @@ export class Disk {
     this.#disk.files.misdirectNextWrite(this.#setup.random.integer(1, 8) * 512);
   }
 
-  /** Damages a block of the state. @returns false when there is none yet */
+  /** Corrupts a row of the state database. @returns false if the database is still empty */
   corruptState(): boolean {
     const row = this.#disk.corruptState();
     if (row === null) return false;

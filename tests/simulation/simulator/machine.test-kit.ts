@@ -63,7 +63,7 @@ export function checkState({ reader, summary, who }: Found, model: Model, random
   }
 }
 
-/** The state of a machine. `rejected` means that its process refused to start on the disk. */
+/** The state of a simulated machine. "rejected": its process rejected the disk at startup. */
 export type MachineState = "blank" | "down" | "up" | "rejected";
 
 export interface MachineOptions {
@@ -217,7 +217,7 @@ export class Machine {
     this.#wallOffsetMs += byMs;
   }
 
-  /** The disk is replaced by an empty one. */
+  /** Stops the simulated machine, and replaces its disk with an empty one. */
   wipe(): void {
     if (this.#state === "up") this.#stop("down");
     if (!this.#setup.wipedKeepTheirId) this.#incarnation = this.#drawIncarnation();

@@ -60,7 +60,7 @@ export class Nemesis {
     }
   }
 
-  /** Also stops restarting crashed processes, which is then left to the caller. */
+  /** Stops injecting faults for good, and leaves restarting crashed processes to the caller. */
   retire(): void {
     this.#isRetired = true;
   }
@@ -229,13 +229,13 @@ export class Nemesis {
     return true;
   }
 
-  /** Reports whether a voter may be lost for good, because all others are and will stay intact. */
+  /** Reports whether a fault may destroy this voter's data without endangering the quorum. */
   #mayLoseOne(machine: Machine): boolean {
     const { machines, administrator, log, scenario } = this.#options;
     const { members } = log.configuration;
     if (machine.nodeId === null || administrator.isBusy) return false;
     const voters = members.filter(({ role }) => role === "voter");
-    // A membership change with an unknown outcome may still be in some node's log.
+    // If membership changes run, require a fourth voter, since a removal may still be pending.
     const votersMin = scenario.churnEveryUs > 0 ? 4 : 3;
     const bearers = machines.filter(({ nodeId }) => members.some(({ id }) => id === nodeId));
     const areAllWell = bearers.length === members.length && machines.every((m) => m.isWell);
@@ -250,7 +250,7 @@ export class Nemesis {
     machine.damaged();
     if (fault === "flipBit") machine.disk.flipBit();
     if (fault === "misdirect") machine.disk.misdirectNextWrite();
-    // Corrupt a row without crashing the machine, because a running node finds such damage.
+    // Corrupt a database row without a crash, because a running node must detect that itself.
     if (fault === "corruptState") return machine.disk.corruptState();
     const { queue, random } = this.#options;
     // Crashes the machine soon, so that the restart reads the damaged data.

@@ -74,7 +74,7 @@ export class SnapshotStream {
     receiver.station.run(() => receiver.handlers?.onSnapshot(incoming));
   }
 
-  /** The sender's process reads the next chunk and puts it on the wire. */
+  /** Makes the simulated sender read the snapshot's next chunk and send it. */
   #pull(): void {
     this.#after(() => {
       this.#from.station.run(() => {

@@ -136,7 +136,7 @@ export class NodeProcess<Watch extends ProcessWatch = MemberChecker> implements 
     else this.#record("receives", [from, message]);
   }
 
-  /** The commit index that a client could see. */
+  /** The commit index in the replica's status, or null if the replica isn't running. */
   get commitIndex(): LogIndex | null {
     return this.replica?.status().raft.commitIndex ?? null;
   }

@@ -49,7 +49,7 @@ const CLUSTER_ID = "0123456789abcdef0123456789abcdef" as ClusterId;
 const FORMATION_US = 30_000_000;
 /** The step limit, ten times what a busy run takes. Exceeding it indicates a message storm. */
 const STEPS_MAX = 2_000_000;
-/** How long an idle cluster is checked for elections, before and after time is skipped. */
+/** How long an idle cluster is watched for needless elections, before and after a time skip. */
 const IDLE_US = 2_000_000;
 /** The time within which requests in flight end after the clients have stopped. */
 const LAST_REQUESTS_US = 3_500_000;
@@ -191,7 +191,7 @@ export class Simulation {
     await this.#requireProgress();
   }
 
-  /** Picks a minority of the voters that stays down. */
+  /** Picks a minority of the voters to keep down while the others must make progress. */
   #chooseAbsent(): ReadonlySet<Machine> {
     const absent = new Set<Machine>();
     if (!this.#scenario.minorityStaysDown) return absent;
@@ -209,7 +209,7 @@ export class Simulation {
     return absent;
   }
 
-  /** Returns the fewest voters that any node may assume, since uncommitted removals count too. */
+  /** Returns the lowest number of voters that any node may believe the cluster to have. */
   #fewestVoters(committed: number): number {
     // While a membership change is in flight, assume one voter fewer, as it may be a removal.
     if (this.#administrator.isBusy) return committed - 1;

@@ -297,7 +297,7 @@ export class Workload {
     }
   }
 
-  /** Runs `begin` in the process; `done` is called once, also when the process dies meanwhile. */
+  /** Runs a request in a simulated process, and calls `done` once it ends or the process dies. */
   #watch(
     nodeProcess: NodeProcess,
     done: (acknowledged: boolean) => void,

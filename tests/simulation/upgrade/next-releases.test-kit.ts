@@ -75,7 +75,7 @@ const writesOwnFiles: readonly Edit[] = [
   },
 ];
 
-/** A release that only changes the command format, so a node can still be downgraded. */
+/** Source edits for a next release that changes only the command format, allowing downgrades. */
 export const nextCommands: readonly Edit[] = [
   ...knowsNextCommands,
   writesCommands("this.#applier.summary.settings.featureVersion"),
@@ -96,7 +96,7 @@ export const hastyCommands: readonly Edit[] = [
   writesCommands(String(NEXT_VERSION)),
 ];
 
-/** A buggy release that changes the record format node by node, which breaks the state hash. */
+/** Source edits for a buggy release whose nodes write a new record format without agreeing. */
 export const hastyRecords: readonly Edit[] = [
   { file: RECORD, find: "const FORMAT_VERSION = 1;", replace: "const FORMAT_VERSION = 2;" },
   {

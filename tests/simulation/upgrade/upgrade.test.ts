@@ -18,7 +18,7 @@ import {
 
 const SEEDS = isLong ? 3 : 1;
 const PEACE = { votersWanted: 3, machines: 3, faults: [], churnEveryUs: 0 } as const;
-/** The faults. None replaces a member, as a joining node needs the cluster's feature version. */
+/** The faults during an upgrade. None adds a node, as one on the old release couldn't join. */
 const FAULTS: Partial<Scenario> = {
   ...PEACE,
   faults: ["crash", "pause", "isolate", "split", "oneWay", "stall", "slowDisk", "storm"],

@@ -27,7 +27,7 @@ async function runStep(step: Step, site: Site, recorder: Recorder): Promise<void
   assert.equal(site.oomKills, 0, "a process exceeded its memory");
   cluster.assertNoUnexpectedEnd();
   assert.deepEqual(errors.slice(0, 5), []);
-  // An election takes a second term if the votes are split.
+  // Allow two terms if the leader was stopped, as a vote may split, and otherwise none.
   assert.ok(elections <= (step.stopsLeader ? 2 : 0), `${elections} elections`);
 }
 

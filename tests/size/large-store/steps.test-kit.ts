@@ -104,7 +104,7 @@ async function replaceMember(site: Site): Promise<string> {
   return "From an empty directory to a voter, with one snapshot";
 }
 
-/** Compacts all history, and waits until no state is much larger than the live data. */
+/** Compacts all history, and waits until no node's database is much larger than its live data. */
 async function compact(site: Site, liveBytes: number): Promise<void> {
   await site.cluster.client().compact(await site.revision());
   for (const node of site.cluster.nodes) {

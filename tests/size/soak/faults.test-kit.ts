@@ -1,4 +1,4 @@
-/** The faults of the soak. None restarts the first node, because a restart would hide a leak. */
+/** Faults for the soak test. None restarts the first node, since that would hide its leaks. */
 import assert from "node:assert/strict";
 import type { TestCluster } from "../../integration/harness/cluster.test-kit.ts";
 import type { TestNode } from "../../integration/harness/node.test-kit.ts";

@@ -14,7 +14,7 @@ const COUNTERS = 20;
 const IDLE_WATCHES = 200;
 const LEASES = 30;
 const VALUE_BYTES = 2000;
-/** Jobs are created `batch` at a time, and deleted `rounds` rounds later. */
+/** The load creates job keys in batches of 50, and deletes each batch 600 iterations later. */
 const JOBS = { batch: 50, rounds: 600 };
 
 interface Counter {

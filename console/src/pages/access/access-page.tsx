@@ -43,7 +43,7 @@ function Rules({ access }: { access: AccessResponse }): JSX.Element {
   useEffect(() => flagPage("access", isDead), [isDead]);
   if (value === null && error === null) return <Skeleton />;
   const problem = { tone: "bad", sentence: messageOf(error) } as const;
-  // True if the request failed and the loaded rules are for an earlier query. They're then hidden.
+  // Hide the displayed access rules if they're from an earlier query and the new one failed.
   const isOther = error !== null && valuePath !== path;
   return (
     <div class="page">

@@ -32,7 +32,7 @@ export function pathOf(question: Question): string {
   return `/v1/access/rules?${new URLSearchParams(verb === "admin" ? { verb } : { verb, key })}`;
 }
 
-/** Recovers the query from a request path that `pathOf` has built. */
+/** Parses an access query (who may do what to which key) back out of its API request path. */
 export function questionIn(path: string): Question {
   return questionOf(new URL(path, "http://console").searchParams);
 }
@@ -47,7 +47,7 @@ function count(policies: AccessRules["policies"], one: string, many: string): st
   return policies.length === 1 ? `1 policy ${one}` : `${policies.length || "No"} policies ${many}`;
 }
 
-/** Returns the headline: the query's result or, without a query, the most severe problem. */
+/** Returns the access page's headline: the permission query's result, or the worst problem. */
 export function summarize(
   { policies }: AccessRules,
   question: Question,

@@ -37,7 +37,7 @@ test("the backups page shows that the store is demoted to read-only even if cont
   ]);
 });
 
-test("each problem is listed once with its shards, the most severe first", () => {
+test("the backups page lists each problem once with the affected shards, the most severe first", () => {
   const problems = [{ task: "delete", code: "AccessDenied", message: "" }] as const;
   assert.deepEqual(judge({ problems }, { problems }, { isEnabled: false }), [
     "bad: Backups need attention",
@@ -68,7 +68,7 @@ test("the last restore test is outdated if it's eight days old, or predates a ga
   assert.equal(isTestOutdated({ ...healthy, lastTest: beforeGap }, nowMs), true);
 });
 
-test("the backups page reports a standby's takeover, a start from a cloned disk, and a second cluster in the archive", () => {
+test("the backups page warns if a standby took over, the store started from a cloned disk, or another cluster shares its archive", () => {
   assert.equal(judge({ demotedAt: 1, demotion: "replaced" })[1], "A standby has taken over");
   const status = {
     ...{ timeline: "b", periods: [], shards: [healthy] },

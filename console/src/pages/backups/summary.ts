@@ -10,7 +10,7 @@ import { formatDateTime } from "../../components/formats.ts";
 
 /** Archive lag above which a shard counts as lagging. The alerts use the same threshold. */
 const LAG_MS_MAX = 300_000;
-/** Archive lag above which the summary states the last restorable time. */
+/** If backups lag more than this, the page's headline shows the last restorable time. */
 const RECENT_MS = 60_000;
 /** Age at which a restore test is outdated. By default, tests run weekly. */
 const TEST_AGE_MS_MAX = 8 * 86_400_000;
@@ -124,7 +124,7 @@ function findingsOfHistory({ parent, otherTimelines }: BackupStatus, nowMs: numb
   return [branch, ...shared];
 }
 
-/** Returns the backup problems, most severe first. One that several shards have is listed once. */
+/** Returns the backup problems, most severe first. Shards with the same problem share an entry. */
 export function findBackupProblems(status: BackupStatus, nowMs: number): readonly Finding[] {
   const { shards } = status;
   const isOff = shards.every(({ isEnabled }) => !isEnabled);

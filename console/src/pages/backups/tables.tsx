@@ -1,4 +1,4 @@
-/** The restorable periods, and what each shard's leader reports. */
+/** Tables of the backups page: the restorable time periods, and each shard's backup status. */
 import { isUnchanged } from "@kvcluster/client/health";
 import type { BackupStatus, ShardBackupStatus } from "@kvcluster/protocol";
 import type { JSX } from "preact";

@@ -14,7 +14,7 @@ function orderOf(bound: JsonKey | null): string {
   return String.fromCharCode(...new TextEncoder().encode(bound.key));
 }
 
-/** Returns the ranges in key order, with the moving range cut out of its owner's range. */
+/** Returns the shards' key ranges in order, with a range that is being moved as its own item. */
 export function segmentsOf({ ranges, move }: Pick<ShardsResponse, "ranges" | "move">): Segment[] {
   const resting = ranges.map((range): Segment => ({ ...range, isMoving: false }));
   if (move === null) return resting;
@@ -25,7 +25,7 @@ export function segmentsOf({ ranges, move }: Pick<ShardsResponse, "ranges" | "mo
       ...(orderOf(range.start) < start ? [{ ...range, end: move.start }] : []),
       ...(move.end !== null && end < orderOf(range.end) ? [{ ...range, start: move.end }] : []),
     ];
-    // Estimate the sizes of the range's parts that aren't moving, by splitting their total evenly.
+    // Estimate the size of each part that isn't moving as an equal share of the remaining bytes.
     const bytes = Math.max(0, range.bytes - move.totalBytes) / parts.length;
     return parts.map((part) => ({ ...part, bytes }));
   });

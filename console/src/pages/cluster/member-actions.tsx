@@ -12,7 +12,7 @@ export interface MemberActionsProps {
   readonly others: number;
   readonly voters: number;
   readonly canDrain: boolean;
-  /** Whether the member can be removed. False if the operator would replace it. */
+  /** Whether to offer removing the member. False if the Kubernetes operator manages it. */
   readonly canRemove: boolean;
   readonly onChanged: () => void;
 }
@@ -36,7 +36,7 @@ function remove(name: string): Promise<unknown> {
 
 function HandOver({ member, onDone }: { member: MemberRow; onDone: () => void }): JSX.Element {
   const { name, role } = member;
-  // Keep the role from when the dialog opened, so an election can't flip the button's action.
+  // Freeze whether the member leads, so an election can't change what the open dialog does.
   const [isLeader] = useState(role === "Leader");
   return (
     <Dialog

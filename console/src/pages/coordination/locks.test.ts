@@ -27,7 +27,7 @@ function item(
   };
 }
 
-test("a lock is a key that ends in the hexadecimal ID of its own lease", () => {
+test("the console treats a key as a lock if its last path segment is the hexadecimal ID of its own lease", () => {
   assert.deepEqual(lockNamesOf(lease("26", "deploy/web/1a", "session/26", "1a")), ["deploy/web"]);
 });
 

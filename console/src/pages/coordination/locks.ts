@@ -21,7 +21,7 @@ export interface Waiter {
 
 export interface LockQueue {
   readonly name: string;
-  /** The holder, and then the waiters in order. */
+  /** The lock's holder, followed by the clients that wait for the lock, in queue order. */
   readonly waiters: readonly Waiter[];
 }
 

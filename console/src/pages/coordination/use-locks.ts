@@ -12,7 +12,7 @@ const REFRESH_MS = 3_000;
 
 export interface Coordination {
   readonly leases: readonly KnownLease[];
-  /** Whether there are more leases than `leasesMax`. */
+  /** Whether the list of leases was truncated because there are too many to show. */
   readonly isCut: boolean;
   readonly locks: readonly LockQueue[];
 }
@@ -40,7 +40,7 @@ async function askLease(id: string, signal: AbortSignal): Promise<KnownLease | n
     const details = await fetchJson<LeaseDetails>(`/v1/leases/${id}`, { signal });
     return { ...details, endsAt: askedAt + details.remainingMs };
   } catch (error) {
-    // The lease has ended since it was listed.
+    // Skip a lease that has ended since it was listed.
     if (error instanceof KVClientError && error.status === 404) return null;
     throw error;
   }

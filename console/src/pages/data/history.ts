@@ -14,7 +14,7 @@ const BYTES_MAX = 8 * 1_024 * 1_024;
 
 export interface History {
   readonly versions: readonly StoredValue[];
-  /** Why there are no older versions, or null while they're still being read. */
+  /** A message that says why the key's history ends here, or null while it's still loading. */
   readonly end: string | null;
 }
 

@@ -29,7 +29,7 @@ export type Read =
 
 interface KeyState {
   readonly read: Read;
-  /** The last revision at which the list's watch saw this key exist, or null if it saw none. */
+  /** The last revision at which the directory's watch saw this key exist, or null if never. */
   readonly existedAt: number | null;
   readonly refresh: () => void;
 }

@@ -34,7 +34,7 @@ export function placeOf(rows: readonly LevelRow[], id: ByteString): number {
   return low;
 }
 
-/** Returns the row that a changed key belongs to. @param begin the prefix of the listed keys */
+/** Returns the list row for a changed key: the key itself, or the subdirectory that has it. */
 function rowOf(change: WatchedChange, begin: ByteString): LevelRow {
   const id = fromJson(change);
   const end = id.indexOf(DELIMITER, begin.length);

@@ -13,7 +13,7 @@ import { applyChanges, type KnownRows, rowsOf } from "./level-rows.ts";
 const PAGE_ROWS = 200;
 /** How long changes are batched before rendering, so a busy directory doesn't slow the page. */
 const GATHER_MS = 150;
-/** Above this rate of changes, the list stops following them until it's refreshed. */
+/** If more changes than this await rendering, the key list stops updating until refreshed. */
 const GATHERED_MAX = 500;
 /** Maximum number of changes that are kept for rows whose pages aren't loaded yet. */
 const AHEAD_MAX = 2_000;
@@ -45,7 +45,7 @@ export class Level {
   readonly state: Signal<LevelState> = signal(nothing);
   /** Recently changed keys, even unlisted ones, each with the last revision at which it existed. */
   readonly changed: Signal<ReadonlyMap<ByteString, number>> = signal(new Map());
-  /** Whether the first page has loaded or failed. Changes before that are never reported. */
+  /** Whether the first page of keys has loaded or failed. Watching starts only after that. */
   readonly hasBegun: ReadonlySignal<boolean> = computed(
     () => this.state.value.revision !== null || this.state.value.error !== null,
   );
@@ -62,7 +62,7 @@ export class Level {
     this.#options = options;
   }
 
-  /** Loads the next page unless one is already loading. */
+  /** Loads the directory's next page of keys, unless one is already loading. */
   loadMore(): void {
     if (this.#isLoading || this.state.value.isComplete) return;
     this.#isLoading = true;
@@ -117,7 +117,7 @@ export class Level {
         if (this.#gathered.length > GATHERED_MAX || this.#ahead.size > AHEAD_MAX) break;
       }
     } catch {
-      // Ignores a failed watch. The list is marked as not live, and a refresh shows the error.
+      // If the watch fails, just mark the key list as no longer live. A refresh shows the error.
     }
     if (!signal.aborted) this.#change({ isLive: false });
   }

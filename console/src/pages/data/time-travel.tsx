@@ -68,12 +68,12 @@ export function TimeTravel({ view, name, latest, onChanged }: TimeTravelProps): 
   const { versions, end } = useHistory(name, latest);
   const newest = versions.length - 1;
   const chosen = useSignal<readonly [number, number] | null>(null);
-  /** The version to restore, and the latest one. The restore fails if the key changes again. */
+  /** The key's version to restore, and its latest one, which must still be current then. */
   const restored = useSignal<Pick<RestoreProps, "restored" | "latest"> | null>(null);
   useEffect(() => {
     chosen.value = null;
   }, [chosen, latest]);
-  // Index the two compared versions from the newest, as older ones may still be loading.
+  // Count the compared versions from the newest, so they don't shift as older ones load.
   const [fromAge, toAge] = chosen.value ?? [1, 0];
   const before = versions[fromAge];
   const after = versions[toAge];

@@ -35,7 +35,7 @@ test("the directory of a key and the parent of a directory are derived from thei
   assert.deepEqual(["a/b/", "a/", "a//", "/", ""].map(parentOf), ["a/", "", "a/", "", ""]);
 });
 
-test("the data page's top-level folders are the widest key prefixes that the user may read", () => {
+test("the data page's top-level directories are the widest key prefixes that the user may read", () => {
   const grants = [
     { prefix: "flags/checkout/", verbs: ["read"] },
     { prefix: "b/", verbs: ["read", "write"] },

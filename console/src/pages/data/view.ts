@@ -37,7 +37,7 @@ function read(query: URLSearchParams, name: string): ByteString | null {
   try {
     return atob(base64);
   } catch {
-    // A truncated URL can't be decoded, so the parameter is ignored.
+    // Ignore a URL parameter that isn't valid base64, as when the link was truncated.
     return null;
   }
 }

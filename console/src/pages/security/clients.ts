@@ -7,7 +7,7 @@ import {
 } from "@kvcluster/protocol";
 
 export interface Use {
-  /** The usage on the member where it's highest, or null if it isn't known yet. */
+  /** How much of a limit the client uses on its busiest member, or null if not yet known. */
   readonly used: number | null;
   readonly limit: number;
 }

@@ -6,7 +6,7 @@ import { ApiError } from "../../service/index.ts";
 import { type Call, callerOf, type Methods, unary } from "../rpc/index.ts";
 import { fromInt64 } from "./keys.ts";
 
-/** Largest number in an import: half of the safe integers, so revisions never run out. */
+/** Largest revision or other number that an import accepts, leaving room for later writes. */
 const NUMBER_MAX = 2n ** 52n;
 
 function toNumber(value: bigint): number {

@@ -19,7 +19,7 @@ export function toRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   return { start: key, end: isOpen(rangeEnd) ? noBytes : rangeEnd };
 }
 
-/** Reports whether a range can hold no key. etcd accepts that, but the service rejects it. */
+/** Whether a key range is empty (start ≥ end). etcd allows that, but the service layer doesn't. */
 export function isEmpty({ start, end }: KeyRange): boolean {
   return end !== null && end.length > 0 && Buffer.compare(start, end) >= 0;
 }

@@ -26,8 +26,8 @@ import {
 import { fromInt64, toHeader, toInt64 } from "./keys.ts";
 
 /**
- * Yields what has arrived since the last batch: at least one item and at most `itemsMax`, in order.
- * It reads at most one batch ahead. An error of the source is thrown after the items before it.
+ * Groups a stream's items into ordered batches of 1 to `itemsMax`, reading at most one batch ahead.
+ * If the stream fails, the items before the error are yielded first.
  * @param onItem is called for each item as it arrives. If it returns false, the batch is full.
  */
 export async function* inBatches<T>(
@@ -81,9 +81,9 @@ const SECONDS_MAX = 9_000_000_000n;
 const LEASES_PER_PAGE = 1000;
 /** Maximum number of renewals in a batch, which takes about 10 ms of the event loop. */
 const RENEWALS_PER_BATCH_MAX = 2048;
-/** The memory of a renewal until its response is sent. */
+/** Bytes charged to the memory budget for a lease renewal until its response is sent. */
 const RENEWAL_BYTES = 256;
-/** Renewals per stream that bypass the memory budget, so leases stay alive when it's used up. */
+/** How many lease renewals per stream are served even if the memory budget is used up. */
 const UNCHARGED_RENEWALS = 32;
 /** The memory of a lease in a list that is being built. */
 const LISTED_LEASE_BYTES = 80;
@@ -214,7 +214,7 @@ export const leaseMethods: Readonly<Record<string, Method>> = {
   "/etcdserverpb.Lease/LeaseKeepAlive": streaming(
     [LeaseKeepAliveRequest, LeaseKeepAliveResponse],
     keepAlive,
-    // As in etcd, a client without write permission sees its leases as expired.
+    // Needs no write permission to call. As in etcd, leases then appear expired to the client.
     { ...reads, streams: "both", isOpenEnded: true },
   ),
   "/etcdserverpb.Lease/LeaseTimeToLive": unary(

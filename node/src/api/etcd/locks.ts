@@ -81,7 +81,7 @@ async function findLeader({ name }: LeaderRequest, call: Call): Promise<LeaderRe
   return toLeader(await call.service.locks.holderOf(callerOf(call), name, null), call);
 }
 
-/** Runs an operation only if the given election leader still holds its key. */
+/** Runs an election operation, such as resigning, only if the leader's key still exists. */
 async function asLeader(
   leader: LeaderKey | undefined,
   operation: (key: Uint8Array) => ClientOperation,
@@ -117,7 +117,7 @@ async function observe(
 
 const reads = { access: "read", holds: "keys" } as const;
 const writes = { access: "write", holds: "values", mutates: true } as const;
-/** Rules for lock and campaign calls, which wait in a queue without a deadline. */
+/** Settings of the Lock and Campaign methods: they count as writes and have no deadline. */
 const waits = { ...writes, isOpenEnded: true };
 
 export const lockMethods: Readonly<Record<string, Method>> = {

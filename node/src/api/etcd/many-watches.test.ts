@@ -47,7 +47,7 @@ async function deleteAll(etcd: TestEtcd): Promise<bigint> {
 
 async function heapBytes(): Promise<number> {
   setFlagsFromString("--expose-gc");
-  // Collect garbage three times: the test runner releases a promise only a turn after that.
+  // Run GC in three event loop turns, as the test runner frees promises a turn after a GC.
   for (let round = 0; round < 3; round += 1) {
     await turn();
     runInNewContext("gc")();

@@ -105,7 +105,7 @@ test("transactions and deletes can return ranges larger than the memory budget",
   assert.deepEqual([deleted, keysOf(prevKvs)], [201n, lists[1]]);
 });
 
-test("when a node serves every third page of a list, computing the totals scans each key at most twice", async (t) => {
+test("counting the remaining keys for several pages of one list scans each key at most twice in total", async (t) => {
   await using etcd = await filled();
   const scans = t.mock.method(etcd.node.memory.reader, "scan").mock;
   const countFrom = async (at: number): Promise<number> =>
@@ -176,7 +176,7 @@ test("a sorted range request fails with a retryable error if other requests have
   await using etcd = await withSmallKeys();
   const { transactions } = etcd.service.memory;
   transactions.overdraw(null, BUDGET_BYTES);
-  // Use up the memory that is set aside for clients that use little, by posing as many of them.
+  // Pose as many clients, to use up the memory that is reserved for light users.
   for (const subject of keys) transactions.overdraw({ issuer: "", subject }, 1024);
   await assert.rejects(list(etcd, { sortTarget: Target.CREATE }), /too many requests/);
 });

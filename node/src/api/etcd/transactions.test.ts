@@ -136,7 +136,7 @@ test("transactions nest as deeply as in etcd", async () => {
   assert.deepEqual(await readAll(etcd), ["a=1, lease 0"]);
 });
 
-test("only serializable reads succeed without a leader, even for an empty range", async () => {
+test("without a leader, a transaction succeeds only if all of its operations are serializable reads", async () => {
   await using etcd = await makeEtcd();
   const { memory } = etcd.node;
   memory.reject("DEADLINE_EXCEEDED");

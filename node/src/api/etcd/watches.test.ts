@@ -114,7 +114,7 @@ test("a watch that starts at a future revision gets no earlier progress notifica
   assert.equal((await call.send(watchOf("b", "")).next())?.created, true);
 });
 
-test("a compaction also applies to changes that are still in memory", async () => {
+test("a watch can't read compacted history, even if the node still has those changes in memory", async () => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   const earlier = watch(etcd).send(watchOf("a", "z", { prevKv: true }));
   await earlier.next();

@@ -168,7 +168,7 @@ test("unauthenticated clients can't send large messages", async () => {
   assert.equal((await login.ended).status, 3);
 });
 
-test("requests on a stream go through the scheduler, but don't queue behind watch events", async (t) => {
+test("each request on a watch stream is scheduled as its own task, and isn't blocked by pending watch events", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   t.mock.method(etcd.service.scheduler.sends, "run", () => new Promise(() => undefined));
   const turns = t.mock.method(TaskQueue.prototype, "run").mock;
@@ -285,11 +285,11 @@ test("a removed node closes its connections, so that clients move to other nodes
   await assert.rejects(put(etcd, "a", ""), /^Error: 14: etcdserver: server stopped$/);
   for (let i = 0; i < 100; i += 1) await turn();
   etcd.node.phaseNow = "serving";
-  // The drained connection must reject new calls, although the node is serving again.
+  // The connection that the node began to close must reject new calls, even after it recovers.
   await assert.rejects(async () => await put(etcd, "a", ""), { code: /^ERR_HTTP2_/ });
 });
 
-test("the gRPC server refuses connections until the node first becomes ready, and accepts them from then on", async (t) => {
+test("the gRPC server accepts connections only after the node has first become ready", async (t) => {
   await using api = await makeApi();
   const server = makeServer(api);
   t.after(() => server.close());

@@ -137,7 +137,7 @@ test("a sorted range with a limit, or a count, needs no memory for the other key
   };
   const newest = { sortTarget: Target.CREATE, sortOrder: Order.DESCEND, limit: 2n };
   assert.deepEqual(await ask(newest), [["t=t", "s=s"], true, 20n]);
-  // Keys that compare as equal stay in key order.
+  // All keys have the same version, so sorting by version must leave them in key order.
   const tied = { ...newest, sortTarget: Target.VERSION };
   assert.deepEqual(await ask(tied), [["a=a", "b=b"], true, 20n]);
   const byValue = { ...newest, sortTarget: Target.VALUE, keysOnly: true };

@@ -61,7 +61,7 @@ export abstract class DelimitedReader {
     this.#bytes -= this.#wanted;
     this.#buffer = this.#bytes === 0 ? noBytes : this.#buffer.subarray(this.#wanted);
     this.#wanted = 0;
-    // Copy a small remainder out of a large buffer, since only its own size is charged.
+    // Move a few leftover bytes to a small buffer, so they don't keep a large one in memory.
     if (this.#bytes > 0 && 4 * this.#bytes < this.#buffer.buffer.byteLength)
       this.#resize(this.#bytes);
     return message;

@@ -52,7 +52,7 @@ async function openStreams(etcd: TestEtcd, call: TestEtcd["call"]): Promise<Prom
 
 for (const [needsLeader, text] of [
   [true, /^etcdserver: no leader$/],
-  // Avoid etcd's error text here: the Go client would drop the watch instead of resuming it.
+  // The error must not say "no leader", or etcd's Go client wouldn't resume its watch.
   [false, /^kvcluster: STALENESS_EXCEEDED/],
 ] as const) {
   test(`all gRPC streams end on a node that has been without a leader for too long (client requires a leader: ${needsLeader})`, async () => {

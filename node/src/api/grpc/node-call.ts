@@ -20,7 +20,7 @@ export const headerNames: ReadonlySet<string> = new Set([
   "grpc-encoding",
   "grpc-timeout",
   "hasleader",
-  // The `grpc-metadata-` headers are for the JSON gateway.
+  // Clients of the JSON gateway send gRPC metadata in headers prefixed with `grpc-metadata-`.
   "grpc-metadata-token",
   "grpc-metadata-hasleader",
   "origin",
@@ -119,7 +119,7 @@ interface Request {
 export function toCall({ service, limits, timeouts }: Shared, request: Request): Call {
   const { headers, peer, rules, client } = request;
   const { requestDefaultMs, requestMaxMs } = timeouts;
-  // On a long-lived stream, such as a watch, ignore the client's deadline for single requests.
+  // Each request within a long-lived stream gets the default timeout, not the stream's deadline.
   const askedMs = rules.isOpenEnded ? null : readTimeout(headers);
   const deadlineMs = Math.max(1, Math.min(askedMs ?? requestDefaultMs, requestMaxMs));
   return {

@@ -104,7 +104,7 @@ test(
 test("a watch that waits for buffer space keeps no events in memory, and rereads them from the store later", async (t) => {
   await using etcd = await makeEtcd("--limits.memoryBudgetBytes=4194304");
   const keys = ["a1", "a2", "a3"];
-  // Each value is larger than a client's guaranteed share of memory.
+  // Use values too large to be buffered for a client while the watch memory budget is exhausted.
   for (const key of keys) await put(etcd, key, "1".repeat(40_000));
   const { watchBuffers } = etcd.service;
   const other = { destroyed: false, destroy: () => undefined };

@@ -45,7 +45,7 @@ test("streams without watches count against the memory budget until they're clos
   assert.equal((await calls.at(-1)?.ended)?.status, -1);
 });
 
-test("an HTTP/2 request that is refused for lack of memory doesn't affect later requests on its connection", async (t) => {
+test("an HTTP/2 request that is rejected for lack of memory doesn't affect later requests on its connection", async (t) => {
   await using etcd = await makeEtcd("--timeouts.shutdownGraceMs=0");
   const session = connect(`http://${etcd.address}`);
   const reserve = t.mock.method(etcd.service.memory.streams, "tryReserve").mock;

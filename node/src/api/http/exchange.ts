@@ -223,7 +223,7 @@ export class Exchange implements CallSource {
 
   /** Reserves memory for a body. @returns its Content-Length header @throws ApiError OVERLOADED */
   #hold(length: number, status: number): readonly string[] {
-    // Errors reserve no memory. They're short, and a failed reservation couldn't be reported.
+    // Reserve memory only for successful responses. Errors are short, and must always be sendable.
     if (status < 400) this.#options.responses.hold(this, this.#response, length);
     this.admitted.count(length);
     return ["content-length", String(length)];

@@ -280,7 +280,7 @@ test("a closing server serves the connections in its accept queue", async () => 
     await wire.untilClosed();
     return wire.statuses.join();
   });
-  // The kernel has established the connections by now. The server accepts one in each turn.
+  // Let the server accept some connections, so it closes while the rest are in its accept queue.
   await setImmediate();
   await on.api.server.close();
   assert.deepEqual(await Promise.all(clients), Array(10).fill("201"));

@@ -17,7 +17,7 @@ export type QueryOf<P extends TProperties> = { readonly [Name in keyof P]?: Stat
 /** A complete request that matches its route's schema. */
 export interface Call<Query = Fields, Body = unknown> {
   readonly caller: Caller;
-  /** The admitted call. It's missing if another node has admitted and forwarded the request. */
+  /** The request's caller and rate limit state. Absent if another node forwarded the request. */
   readonly admitted?: AdmittedCall;
   readonly service: Service;
   readonly limits: LimitsConfig;

@@ -41,7 +41,7 @@ async function forward(
 ): Promise<Response | null> {
   const { shard } = query;
   if (shard === undefined) {
-    // Reject a proxied change that names no shard: it may reach any, and member IDs repeat.
+    // Behind a proxy, admin changes must name a shard, or they could reach the wrong one.
     const isProxied = headers["x-forwarded-for"] !== undefined || headers.forwarded !== undefined;
     if (!(mutates && isProxied && service.gate.isSharded)) return null;
     throw new ApiError("INVALID_PARAMETER", "the store has several shards: name one with ?shard=");

@@ -43,7 +43,7 @@ export class LargeResponse {
   #keptBytes = 0;
   #heldBytes = 0;
   #listedBytes = 0;
-  /** Size of the largest piece of any list too big for memory, which is re-encoded when sent. */
+  /** The size of the largest chunk that will be encoded on the fly while the response is sent. */
   #pieceBytesMax = 0;
 
   constructor(call: Call) {

@@ -15,7 +15,7 @@ import { clientLeftError, GrpcError, statusCodes } from "./status.ts";
 /** The etcd version that a node reports, which clients use to decide which features exist. */
 export const ETCD_VERSION = "3.7.0";
 
-/** Measures a response in its client's format, which may be JSON. */
+/** Computes a response's size in the format that its client receives: protobuf or JSON. */
 export interface Meter {
   /** Measures one part of the response, as it would be passed to `Client.write`. */
   add(part: Uint8Array): Promise<void>;
@@ -23,7 +23,7 @@ export interface Meter {
   total(): number;
 }
 
-/** The stream of a call. */
+/** The client's side of an RPC call, to which the method sends its responses. */
 export interface Client extends Pick<Messages, "send"> {
   /** Whether the client has disconnected, or was disconnected by this node. */
   readonly destroyed: boolean;
@@ -52,7 +52,7 @@ export interface Call {
   readonly needsLeader: boolean;
   /** The timeout of each request of the call. */
   readonly deadlineMs: number;
-  /** The timeout of a slow request: the node's maximum, unless the client has set one. */
+  /** The timeout for slow operations: the client's deadline if set, or else the node's maximum. */
   readonly longDeadlineMs: number;
   readonly client: Client;
 }
@@ -74,7 +74,7 @@ export interface Method extends Signature, MethodRules {
 
 /** Bytes that a request may have in addition to the longest value, for keys and other fields. */
 const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
-/** Bytes that a request without values may have in addition to two keys. */
+/** The size limit of a request that has no values is two maximum-size keys plus this overhead. */
 const KEYS_OVERHEAD_BYTES = 8 * 1024;
 
 /** The maximum size of a request, by whether it holds values, keys or credentials. */
@@ -85,10 +85,10 @@ const requestSizes: Readonly<Record<Declaration["holds"], MethodRules["requestBy
   credentials: ({ headerBytesMax }) => headerBytesMax,
 };
 
-/** The access rule, request size class and optional flags with which an RPC method is declared. */
+/** An RPC method's properties: who may call it, its request size limit, and whether it writes. */
 export interface Declaration extends Partial<Pick<Method, "mutates" | "isOpenEnded" | "isLogin">> {
   readonly access: Access;
-  /** The largest kind of content that a request can have, which sets its size limit. */
+  /** Whether requests carry values, only keys, or credentials. This selects their size limit. */
   readonly holds: "values" | "keys" | "credentials";
 }
 

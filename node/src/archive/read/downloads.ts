@@ -108,7 +108,7 @@ export async function* readLog(
   // Log entries aren't yielded until they've been compared with all overlapping log segments.
   let held: LogPiece[] = [];
   let damage: DamageError | null = null;
-  // Reread the full backup's last log entry, to detect a log that another cluster archived.
+  // Start one log entry early, to check that the archived log matches the full backup's end.
   const listed = { ...wanted, after: wanted.after - Number(wanted.followsFull ?? false) };
   for await (const { item, download } of prefetch(listSegments(archive, catalog, listed), read)) {
     if (item.first > next) break;

@@ -44,7 +44,7 @@ test("a shard that was added after the restore's target revision is included onl
   assert.deepEqual(await rangeCounts({ map: mapOf(2) }, {}, { owned }), [0, 0, 1]);
 });
 
-test("a key range that was moving between shards is restored on its destination shard, despite other moves' records", async () => {
+test("a restore gives a half-moved key range to its destination shard, even if other shards have unfinished moves", async () => {
   const source = { decided: { move: 6, until: 1, atMs: 0 } };
   const target = copying({ id: 6, from: 0, to: 2 });
   for (const other of [copying({ id: 5, from: 0, to: 1 }), copying({ id: 7, from: 2, to: 1 })])

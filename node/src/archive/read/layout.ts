@@ -27,9 +27,9 @@ import { listSegments, readLog } from "./downloads.ts";
 
 export interface RestoredShard {
   readonly catalog: Catalog;
-  /** The shard's state as `restoreShards` returns it, or undefined in an unsharded store. */
+  /** The key ranges and shard map that this shard is restored with. Undefined if unsharded. */
   readonly state: ShardState | undefined;
-  /** A hash of the key ownership that the restore expects. Set only when restoring to a time. */
+  /** A hash of the key ranges that the shard should own after a restore to a point in time. */
   readonly fingerprint?: string;
 }
 
@@ -90,9 +90,9 @@ export async function readLayout(request: LayoutRequest): Promise<readonly Resto
 }
 
 /**
- * Completes the range moves that were under way at the restore point. A range goes to its target
- * shard if the source had already given it up, which happens only after a complete copy. A range
- * without an owner goes to the target of the latest move that its source had decided.
+ * Decides which shard owns each key range that was moving at the restore point. The destination
+ * shard gets the range if the source had already given it up, which it does only after a complete
+ * copy. An ownerless range goes to the destination of the last move that its source had decided.
  */
 function finishMoves(states: readonly ShardState[]): readonly ShardState[] {
   const finished = [...states];

@@ -43,7 +43,7 @@ export async function promote(request: PromotionRequest): Promise<Promotion> {
     const history = await timelines.readAll();
     const decision = decide(history, { ...request, type: "promotion", nowMs: nowMs() });
     if (decision.type === "reject") {
-      // Undo only this attempt's takeover markers, as an earlier promotion may have succeeded.
+      // The promotion failed, so withdraw the takeover records that this attempt has uploaded.
       await withdraw(request, history, fenced);
       throw decision.error;
     }

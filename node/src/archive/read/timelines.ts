@@ -39,7 +39,7 @@ export class Timelines {
       catalogs.set(directory, catalog);
       periods = restrict(periods, periodsOf(catalog), membership);
     }
-    // Use the last list of shards that the archived log covers; a list can be ahead of the log.
+    // Skip shard lists that are ahead of the archived log when finding the last restorable one.
     const lastIndex = lastIndexOf(home);
     const reached = Math.max(
       0,

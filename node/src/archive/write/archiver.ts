@@ -15,12 +15,12 @@ import { beginTimeline, propose } from "./tenure.ts";
 import { WriteHold } from "./write-hold.ts";
 
 const TICK_MS = 100;
-/** How long a shutdown waits for the last segment. */
+/** How long a node that is shutting down waits for its last log entries to be backed up. */
 const FLUSH_MS = 2000;
-/** After this long, a former leader assumes that its successor has archived its entries. */
+/** After this long, a former leader assumes that the new leader has backed up the Raft log. */
 const HANDOVER_MS = 15_000;
 
-/** The backup actions that a leader executes. Only other shards send "timeline" and "branch". */
+/** The backup requests that a shard's leader handles. "timeline" and "branch" are internal. */
 export const BACKUP_ACTIONS = [
   "status",
   "flush",
@@ -46,7 +46,7 @@ export interface ShardReport extends ShardClaim {
 
 /** Combines all shards' backup reports. @param others the reports of shards 1, 2 and so on */
 export function combineReports(home: ShardReport, others: readonly ShardReport[]): BackupStatus {
-  // Find the shards that the archive lists as members but that sent no report, having just left.
+  // Find shards that the backups still list as part of the store, but that sent no status report.
   const unknown = Object.entries(home.memberships).filter(
     ([shard, one]) => isOngoing(one) && !others.some(({ directory }) => directory === shard),
   );
@@ -197,7 +197,7 @@ export class Archiver {
     const settings = (): ClusterSettings => replica.status().state.settings;
     if (settings().demotedAt === undefined) return;
     const { archive } = settings();
-    // Become writable at once if no standby can follow: nothing was archived, or this is a copy.
+    // End read-only mode at once if the store has no backups that a standby could take over from.
     const isCopy = archive?.restored && archive.restored.origin !== "recovery";
     if (archive === undefined || isCopy) return await this.#forcePromotion();
     if (destination === null || this.#leadership?.tenure.rejection) return;
@@ -256,7 +256,7 @@ export class Archiver {
     this.#leadership.tick(archive, isHolding);
   }
 
-  /** Proposes this term's archive checkpoint, which ends the members' pause of writes. */
+  /** Commits a backup checkpoint entry, which tells members to stop delaying client writes. */
   #releaseHolds(archive: ArchiveState, term: number): void {
     if (archive.checkedTerm === term) return;
     const { index, revision, timeMs, keys, inheritedKeys, timeline } = archive;

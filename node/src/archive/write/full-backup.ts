@@ -14,8 +14,8 @@ const RETRY_MS = 1000;
 type Setup = EnabledOptions & { readonly uploader: Uploader };
 
 /**
- * Uploads a snapshot in parts, and returns the full backup. The caller writes its manifest.
- * @param onPart is called with the bytes so far; if it throws, the backup ends
+ * Uploads a snapshot in parts, and returns a description of the resulting full backup.
+ * @param onPart called with the number of bytes uploaded so far; throwing aborts the backup
  */
 export async function uploadParts(
   setup: Setup,

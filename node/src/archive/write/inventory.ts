@@ -37,7 +37,7 @@ export class Inventory {
   /** The restorable periods of shards that have left the store, by directory. */
   #formerShards = new Map<string, readonly RestorablePeriod[]>();
 
-  /** Starts an empty inventory of one shard's archive. @param isHome whether it's shard 0 */
+  /** Creates an empty cache of what a shard's backup archive holds. @param isHome if shard 0 */
   constructor(store: ObjectStore, directory: string, isHome: boolean) {
     this.#store = store;
     this.#isHome = isHome;
@@ -76,7 +76,7 @@ export class Inventory {
       if (!catalog.samples.at(-1)?.shards.includes(shard))
         former.set(shard, periodsOf(await new CatalogReader(this.#store, shard).read()));
     }
-    // Until a full backup of this cluster is listed, assume that the archive has other histories.
+    // Assume that other clusters share the bucket until a full backup of this one is listed.
     this.hasOtherTimelines = timelines.length > 1 || catalog.fulls.length === 0;
     this.#formerShards = former;
     this.catalog = catalog;

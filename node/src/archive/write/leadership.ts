@@ -31,7 +31,7 @@ import { Uploader } from "./uploader.ts";
 
 /** Maximum number of restorable periods, and of full backups, that a status lists. */
 export const REPORTED_MAX = 10;
-/** Archiving progress is checkpointed after this many archive segments' worth of Raft log. */
+/** The leader records backup progress whenever the log grows by this many backup files' worth. */
 const OBJECTS_PER_CHECKPOINT = 2;
 /** Number of failed deletes that end a retention pass. */
 const FAILED_DELETES_MAX = 100;
@@ -66,7 +66,7 @@ export class Leadership {
   readonly #tasks: Readonly<Record<BackupProblem["task"] | "checkpoint" | "resume", Task>>;
   readonly #lost: LostBackups;
   #hasEnded = false;
-  /** Set while uploads fail: whether the bucket is full, and when a listing first succeeded. */
+  /** Set while backup uploads fail: whether the bucket is full, and since when listing it works. */
   #blocked: { readonly isFull: boolean; listedAtMs: number | null } | null = null;
   /** The log's size at the last tick, and its growth since the last upload began. */
   #logBytes = { size: 0, growth: 0 };
@@ -250,7 +250,7 @@ export class Leadership {
     return this.#blocked.isFull || nowMs - this.#blocked.listedAtMs >= BLOCKED_MS_MAX;
   }
 
-  /** Checks that this leader may still upload. Warns if its marker in the bucket has vanished. */
+  /** Checks that no other cluster has taken over the archive that this leader uploads to. */
   async #check(depth: "markers" | "lineage"): Promise<void> {
     const { runtime, options, uploader, log } = this.#setup;
     const { tenure } = this;
@@ -288,7 +288,7 @@ export class Leadership {
     await propose(this.#setup, { type: "resume", cancellation });
   }
 
-  /** Proposes a log entry with the archive's progress. It also shows an idle store is unchanged. */
+  /** Proposes a Raft log entry that records how far the backups have progressed. */
   #checkpoint(before: ArchiveState): Promise<unknown> {
     this.#bytesSinceCheckpoint = 0;
     this.#isCheckpointDue = false;
@@ -358,9 +358,9 @@ export class Leadership {
       this.#checkLeader();
     });
     if (this.inventory.coverage.fulls.length > 0) await uploader.renewKeys().catch(tolerate);
-    // Commit a checkpoint entry, which also commits all log entries from before the full backup.
+    // Commit a new log entry, to be sure that all entries in the full backup are committed.
     await this.#checkpoint(replica.status().state.settings.archive ?? archive);
-    // Flush the log, so that the backup is never ahead of the segments and the state samples.
+    // Upload the pending log entries, so that the archived log reaches at least the full backup.
     await this.#log.flush();
     return full;
   }
@@ -375,7 +375,7 @@ export class Leadership {
     const { tenure, inventory, neighbors } = this;
     const isDue = runtime.monotonicMs() >= this.#scanDueAtMs || this.#tasks.list.problem !== null;
     if (!isDue) await this.#check("lineage");
-    // List the archive if that's due, or if someone else has changed its marker objects.
+    // List the whole archive if that's due, or if another process has recorded an event in it.
     const namesOf = (markers: readonly Marker[] = []): string =>
       JSON.stringify(markers.filter(({ id }) => id !== tenure.writer));
     if (isDue || namesOf(tenure.markers) !== namesOf(inventory.catalog?.markers)) {
@@ -427,7 +427,7 @@ export class Leadership {
     if (pass === null) return;
     const errors: unknown[] = [];
     for await (const path of obsoletePaths(store, pass.catalog, pass.plan)) {
-      // After a failed delete, keep marker and sharding state objects: the retry needs them.
+      // If a delete failed, stop before the metadata files: the next cleanup needs them to retry.
       const errorsMax = /\/(markers|states)\//.test(path) ? 1 : FAILED_DELETES_MAX;
       if (this.#hasEnded || errors.length >= errorsMax) break;
       await store.delete(path).catch((error: unknown) => errors.push(error));

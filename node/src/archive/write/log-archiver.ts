@@ -42,7 +42,7 @@ export interface LogEvents {
   readonly writer: string;
   /** Throws unless this leader is still allowed to upload to the backup history. */
   verify(): Promise<unknown>;
-  /** Whether this node still leads. If not, the backlog is left to the next leader. */
+  /** Whether this node is still the leader. If not, the next leader uploads the remaining log. */
   isLeader(): boolean;
   onSample(sample: StateSample): void;
   onSegment(range: LogRange, bytes: number): void;
@@ -50,9 +50,9 @@ export interface LogEvents {
   onGap(): void;
 }
 
-/** The target of a backup flush: the store's state at the last log entry to upload. */
+/** How far an upload of the Raft log must get, and the store's state at that entry. */
 interface Goal extends StateSummary {
-  /** The earliest time that any later entry can have. */
+  /** The earliest timestamp that a log entry appended after this point can have. */
   readonly openMs: number;
 }
 
@@ -60,20 +60,20 @@ export class LogArchiver {
   /** The index up to which all entries are either archived or lost. */
   index: number;
   point: RestorePoint;
-  /** The ID of the archived request to make a demoted store writable again, or empty if none. */
+  /** The ID of the last uploaded request to end the store's read-only mode, or "" if none. */
   cancellation = "";
   readonly #setup: EnabledOptions & { readonly uploader: Uploader };
   readonly #events: LogEvents;
   #queue: Promise<unknown> = Promise.resolve();
-  /** The fingerprint of the shard's sharding state when it was last sampled for the archive. */
+  /** A hash of the shard map and key ranges as last uploaded, to detect when they change. */
   #fingerprint = "";
   #sample: { readonly path: string; readonly plain: Uint8Array } | null = null;
   #isInGap = false;
-  /** The log index of the checkpoint entry from which this leader began to upload the log. */
+  /** The log index from which this leader began to back up the Raft log. */
   readonly #startIndex: number;
   /** The time of the oldest entry that isn't archived. */
   #pendingSinceMs: number | null = null;
-  /** Marks an uploaded segment as archived, once this leader confirms it owns the archive. */
+  /** Records the last upload as backed up. Run after checking that no other cluster took over. */
   #unverified: (() => void) | null = null;
   /** The store's latest state in this leader's term, which limits the log entries it uploads. */
   #own: StateSummary;
@@ -91,7 +91,7 @@ export class LogArchiver {
     this.#own = setup.replica.status().state;
   }
 
-  /** Returns how long entries have waited to be archived. Call it each tick to start the clock. */
+  /** Returns the backup lag: how long log entries have awaited upload. Call it on every tick. */
   lagMs(): number {
     const nowMs = this.#setup.runtime.wallMs();
     if (this.#state.appliedIndex > this.index) this.#pendingSinceMs ??= nowMs;
@@ -168,9 +168,9 @@ export class LogArchiver {
 
   async #uploadSegment({ writer, last, term, latestMs }: ReadSegment, goal: Goal): Promise<void> {
     const { uploader, runtime } = this.#setup;
-    // The store's state is known only if this segment ends at the last entry to be uploaded.
+    // The current store state describes this log file only if it ends at the last applied entry.
     const state = last === goal.appliedIndex ? goal : null;
-    // The restorable time is the last entry's, minus 1 ms if a later entry could share that time.
+    // The upload is complete up to its last entry's time, or 1 ms less if more may share that time.
     const closedMs = latestMs < (state?.openMs ?? 0) ? latestMs : latestMs - 1;
     const point = {
       revision: (state ?? this.point).revision,
@@ -206,7 +206,7 @@ export class LogArchiver {
     const { destination, uploader, replica } = this.#setup;
     let archived = this.#state.settings.archive?.index ?? 0;
     if (this.index === this.#startIndex) {
-      // Find the archived log's end in the bucket: the last leader may not have recorded it.
+      // Ask the bucket how far the log is backed up: the last leader may not have recorded it.
       const { ranges } = await new CatalogReader(destination.store, uploader.directory).read();
       const { firstIndex } = replica.status().raft;
       archived = Math.max(archived, ranges.find(({ last }) => last + 1 >= firstIndex)?.last ?? 0);

@@ -11,7 +11,7 @@ import type { ArchiverSetup } from "./setup.ts";
 /** A full backup that was just uploaded. It counts as lost if the next bucket listing lacks it. */
 export interface Uploaded {
   readonly fullId: string;
-  /** A log index that was archived before this backup finished. Null if the archive has a gap. */
+  /** A log index that the bucket should also have if it has this backup. Null after a log gap. */
   readonly index: number | null;
 }
 
@@ -38,7 +38,7 @@ export class LostBackups {
     return this.#setup.runtime.monotonicMs() < this.#retryAtMs;
   }
 
-  /** Checks that a listing has the last full backup. @param expected the upload to look for */
+  /** Checks that a bucket listing includes the full backup `expected`, which was just uploaded. */
   check({ directory, fulls, markers, ranges }: Catalog, expected: Uploaded | null): void {
     if (expected === null) return;
     if (this.unlisted === expected) this.unlisted = null;

@@ -5,11 +5,11 @@ import type { EnabledOptions } from "./setup.ts";
 
 /** How many of the newest backup histories are checked for other clusters that still upload. */
 const CHECKED_MAX = 10;
-/** Another cluster that shares the archive is inactive after missing this many checkpoints. */
+/** Another cluster in the same bucket counts as stopped after this many missed periodic uploads. */
 const SILENT_CHECKPOINTS_MAX = 3;
 
 export class Neighbors {
-  /** Other writable backup histories that had an upload recently, and after ours began. */
+  /** The backup histories of other clusters that are still uploading to the same archive. */
   active: readonly NamedTimeline[] = [];
   readonly #setup: EnabledOptions;
   /** Backup histories without recent uploads. Each update rechecks only one, in rotation. */

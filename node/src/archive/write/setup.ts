@@ -38,10 +38,10 @@ export interface HomeTimeline {
   readonly isConfirmed: boolean;
 }
 
-/** The part of another shard's report that shard 0 needs. */
+/** A shard's backup status, and whether its leader has secured the right to upload backups. */
 export interface ShardClaim {
   readonly status: ShardBackupStatus;
-  /** Whether the leader has claimed the shard's directory. */
+  /** Whether the shard's leader is confirmed as the only uploader to its backup directory. */
   readonly isConfirmed: boolean;
 }
 

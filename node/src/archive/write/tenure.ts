@@ -105,7 +105,7 @@ export class Tenure {
     this.writer = createId(this.#term, () => setup.runtime.random());
   }
 
-  /** Whether the leader and the other shards have claimed the timeline, so uploads may begin. */
+  /** Whether uploads may begin: each shard's leader is confirmed as its backups' only writer. */
   get isAcquired(): boolean {
     return this.isConfirmed && this.#haveShardsFollowed;
   }
@@ -182,8 +182,8 @@ export class Tenure {
     if (decision.type !== "continue") [this.isVerified, this.isConfirmed] = [false, false];
     const home = await this.#followHome();
     if (decision.type === "continue") return home ? 0 : decision.revisionMin;
-    // If only part of the archive was listed, check again with its last log segment, which shows
-    // whether the archived store was made read-only (demoted).
+    // A quick check found a conflict, so repeat it with the last archived log file, which shows
+    // whether the store that uploaded it was made read-only.
     if (depth === "markers" || depth === "lineage") await this.check("tail");
     else if (decision.type === "branch") await this.branch(decision.reason, decision.firstRevision);
     throw this.rejection ?? superseded("the timeline has changed");
@@ -302,7 +302,7 @@ export class Tenure {
     const { home } = response;
     if (home?.isReplaced && !this.#archive.isReplaced)
       await propose(this.#setup, { type: "fence" });
-    // Follow shard 0 into read-only mode only once, so that a forced promotion isn't undone.
+    // Copy shard 0's read-only state only once, so that a user can force the shard to be writable.
     if (home?.isRejected && !this.#hasFollowedDemotion) {
       await propose(this.#setup, { type: "demote" });
       this.#hasFollowedDemotion = true;

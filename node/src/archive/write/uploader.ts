@@ -26,7 +26,7 @@ export class Uploader {
   /** Encrypts and uploads an object. @throws ArchiveError */
   async put(path: string, plain: Uint8Array): Promise<void> {
     const { destination } = this.#setup;
-    // Encrypt before `prepare`, so that it archives the encryption key that this object uses.
+    // Encrypt first, so that the next step backs up the encryption key that was actually used.
     const sealed = destination.cipher.seal(path, plain);
     await this.prepare();
     await destination.store.put(path, sealed);
@@ -58,7 +58,7 @@ export class Uploader {
     const keys = destination.recoverableKeys();
     const { id } = this.#timeline;
     if (shard === 0 && !(await listTimelines(store)).some((one) => one.id === id)) {
-      // Upload the newest record of the backup history, as its first revision may have risen.
+      // Upload the backup history's latest description, since its first revision may have changed.
       const latest = replica.status().state.settings.archive?.timeline;
       const { name, namespace } = options;
       const timeline = { ...(latest?.id === id ? latest : this.#timeline), name, namespace };

@@ -36,7 +36,7 @@ const LIMITED_BYTES_MAX = 2 ** 20;
 export const ROOM_CHECK_MS = 50;
 /** How long a change waits for room in the queue. */
 export const ROOM_WAIT_MS_MAX = 2000;
-/** The number of clients that a `lost` line names. */
+/** Maximum number of clients that are named in the audit line that reports dropped entries. */
 const LOST_CLIENTS_MAX = 16;
 
 /** A queue of audit entries that must be recorded in full: either changes or reads. */

@@ -16,11 +16,11 @@ export function noExtraBytes(): ExtraBytes {
 
 /** The destination of audit lines, such as a file or stdout. */
 export interface AuditOutput {
-  /** The log's last sealed position, and any lines after it that a killed node left unsealed. */
+  /** Where the audit log's hash chain ends, and any lines that a crash left unhashed after it. */
   readonly end: { readonly sealed: AuditPosition; readonly unsealed: Uint8Array };
   /** If the audit log was truncated, the position that it had reached before; otherwise null. */
   readonly missing: AuditPosition | null;
-  /** Whether the audit file must be rotated. Reads and rejections have their own size limits. */
+  /** Whether the audit file must be rotated. Lines about reads and rejections don't count. */
   readonly isFull: boolean;
   /** Returns the bytes that the current file has left for lines about reads, or rejections. */
   roomFor(extra: AuditExtra): number;
@@ -177,8 +177,8 @@ export class ChainWriter {
     const seal = Buffer.from(auditLine("seal", sealed));
     const extraBytes = noExtraBytes();
     for (const { extra, bytes } of lines) if (extra !== null) extraBytes[extra] += bytes;
-    // If a batch starts with a read or a rejection, charge its closing hash line to that kind's
-    // disk allowance. Otherwise a trickle of rejections could make the audit file rotate.
+    // If a batch starts with a read or a rejected request, don't count its closing hash line toward
+    // file rotation either. Otherwise a trickle of rejected requests could force a rotation.
     const cause = lines[0]?.extra ?? null;
     if (cause !== null) extraBytes[cause] += seal.length;
     await output.write(Buffer.concat([added, seal]), extraBytes);

@@ -16,7 +16,7 @@ interface Part {
   readonly items: number;
 }
 
-/** Splits the lists in `about` across several parts. Each part has all other fields. */
+/** Splits an audit entry with long lists into several entries, which repeat the other fields. */
 function* split(about: object, charsMax: number): Generator<Part> {
   const lists = Object.entries(about).filter(([, value]) => Array.isArray(value));
   const begin = (): Record<string, unknown[]> =>

@@ -41,7 +41,7 @@ export function toGrant({ start, verbs }: KeyGrant): Grant {
   };
 }
 
-/** True when `end` of a grant covers `rangeEnd`; empty means "to the last key" in both. */
+/** Whether a granted key range ends at or after a requested one. An empty end is unbounded. */
 function endCovers(end: Uint8Array, rangeEnd: Uint8Array): boolean {
   return end.length === 0 || (rangeEnd.length > 0 && Buffer.compare(rangeEnd, end) <= 0);
 }

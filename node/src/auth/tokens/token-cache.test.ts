@@ -25,7 +25,7 @@ test("after the cache of verified auth tokens is cleared, it no longer finds a r
   assert.equal(memory.size(), 0);
 });
 
-test("a token that was evicted from the main cache is found by its raw auth header until that index is cleared", () => {
+test("an auth token evicted from the main cache is still found in the cache of recent headers until that is cleared", () => {
   const memory = createTokenCache(1);
   memory.remember("alice", verified(1e9));
   memory.recall("Bearer alice", "alice", 1);

@@ -72,7 +72,7 @@ test("a token's times may be off by the allowed clock skew, but not a second mor
   assert.equal(at({ iat: NOW_SECONDS + 31 }), "tokenNotYetValid");
 });
 
-test("only an otherwise valid token is reported as expired", async () => {
+test("a token is reported as expired only if its signature and audience are valid", async () => {
   using directory = makeDirectory();
   const { verifier, signer } = await makeSecretVerifier(directory);
   const expired = { ...goodClaims(), exp: NOW_SECONDS - 3600 };

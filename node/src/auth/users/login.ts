@@ -41,7 +41,7 @@ export function createLogIn(verifier: Verifier, ttlMs: number, nowMs: () => numb
     const subject = credentials.length === 0 ? null : request.name;
     if (checked === "limited") return reject("loginLimited", `from ${address}`, subject);
     const { policies, loginSecrets: [secret] = [] } = verifier.rules;
-    // The password may have been removed during the check.
+    // Fail if the password is wrong, or was removed from the user while it was being checked.
     if (checked === "wrong" || !findCredential(policies.users, request.name, checked.id)) {
       const detail = subject === null ? "unknown user" : "wrong password";
       return reject("loginFailed", `${detail}, from ${address}`, subject);

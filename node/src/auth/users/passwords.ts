@@ -26,7 +26,7 @@ const JOINED_MAX = 2048;
 const QUEUED_MS_MAX = 4000;
 /** Logins pause for this multiple of a failed check's duration, so failures get 1/8 of a core. */
 const PAUSE_FACTOR = 8;
-/** Each failed login earns a penalty pause. Pauses are skipped until they total this many ms. */
+/** Failed logins delay later ones, but only once their penalties add up to this many ms. */
 const BURST_MS = 8000;
 /** The delay for a password that is known to be wrong. Clients retry without a pause. */
 const REPEATED_FAILURE_MS = 100;
@@ -76,7 +76,7 @@ export class PasswordChecker {
   readonly #failed = new LRUCache<string, true>({ max: CACHED_MAX });
   /** Checks in progress. Concurrent logins with one password share a check. */
   readonly #pending = new Map<string, Promise<PasswordCheck>>();
-  /** IDs of the passwords for which a login is bypassing the queue, or did so and failed. */
+  /** Passwords whose queue bypass is in use or recently failed, so other logins must queue. */
   readonly #skipping = new LRUCache<string, true>({ max: CACHED_MAX, ttl: QUEUED_MS_MAX });
   readonly #hasher = new Semaphore(1);
   readonly #queue = new Semaphore(1);
@@ -87,7 +87,7 @@ export class PasswordChecker {
   /** The monotonic time in ms at which the delays imposed for all failed logins so far end. */
   #pausesEndMs = 0;
 
-  /** @param derive the password hash function; scrypt by default */
+  /** Creates a password checker. @param derive the hash function; scrypt by default */
   constructor(derive: typeof deriveKey = deriveKey) {
     this.#derive = derive;
   }
@@ -112,7 +112,7 @@ export class PasswordChecker {
       return await pending;
     }
     if (credentials.some((one) => hasTag(password, one))) return await pending;
-    // Apply the rate limit even when sharing a running check, or guesses could bypass it.
+    // Rate-limit a login even if it only awaits an identical one, or guessing would be unlimited.
     if (this.#isFull(address) || this.#joined >= JOINED_MAX) return "limited";
     this.#joined += 1;
     return await pending.finally(() => {

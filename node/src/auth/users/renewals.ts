@@ -44,7 +44,7 @@ export class Renewals {
   readonly #extraMs: number;
   /** The renewals by token ID, in the order of their sequence numbers. */
   readonly #entries = new Map<string, Entry>();
-  /** Per password, the latest expiry of an evicted token. Renewals up to it are ignored. */
+  /** Per password, the latest expiry of an evicted token. Keeps peers from re-adding those. */
   readonly #evictedUntilMs = new Map<string, number>();
   /** A random ID that distinguishes this process's cursors from those of other processes. */
   readonly #run = randomUUID();

@@ -21,7 +21,7 @@ export interface KeySources {
   readonly unwrapRing: ((text: string, path: string) => Promise<KeyRing>) | null;
 }
 
-/** One shard's decryption keys. They aren't shared, since other shards may reuse the key IDs. */
+/** The keys that decrypt one shard's backups. Other shards may use the same IDs for other keys. */
 interface ShardKeys {
   /** The recovered keys, each as a one-key ring, by the name of their archive object. */
   readonly recovered: Map<string, KeyRing>;
@@ -48,7 +48,7 @@ export class ArchiveKeys implements ObjectCipher {
     return openObject((key) => this.#find(directory, key), path, sealed);
   }
 
-  /** Encrypts an archive object with the encryption key that last decrypted one of its shard. */
+  /** Encrypts a backup file with the key that most recently decrypted one of the same shard. */
   seal(path: string, plain: Uint8Array): Uint8Array {
     return sealObject(this.#lastUsed(path), path, plain);
   }

@@ -47,7 +47,7 @@ import {
 
 export interface ArchivedStateOptions {
   readonly archive: Archive;
-  /** Returns an empty engine. An earlier one has been closed, and can be deleted. */
+  /** Creates an empty database to restore into. Any earlier one is closed and may be deleted. */
   createEngine(): Promise<Engine>;
   onProgress?(progress: BackupProgress): void;
   /** Called for a damaged full backup before an older one is tried. If omitted, damage throws. */
@@ -57,7 +57,7 @@ export interface ArchivedStateOptions {
    * second pass over the data. Called after one of the shard's archive objects was decrypted.
    */
   resealer?(directory: string): Promise<Resealer | null>;
-  /** Set to keep the replayed state across restarts. The replay then doesn't re-encrypt. */
+  /** Set to make the restore resumable after a restart. Values aren't re-encrypted on replay. */
   readonly saved?: {
     /** Reopens the database that an earlier restore process left on disk, if there is one. */
     reopenEngine(): Promise<Engine | null>;
@@ -115,7 +115,7 @@ export class ArchivedState {
     return this.#built !== null;
   }
 
-  /** The state that the last `advance` restored, and the full backup that it started from. */
+  /** The data restored so far, and the full backup that the restore started from. */
   get built(): Built {
     if (this.#built === null) throw new Error("no state has been built");
     return this.#built;
@@ -186,7 +186,7 @@ export class ArchivedState {
     } catch (error) {
       if (!(error instanceof ArchiveError && BROKEN_LOG.includes(error.code))) throw error;
       const { appliedIndex, revision, settings } = this.built.machine.summary;
-      // Ignore log damage after the target revision, unless later entries could still add to it.
+      // Ignore a damaged archived log if the target revision has already been fully restored.
       const isFinal = settings.sharding === undefined && !settings.import?.isActive;
       if (revision === this.#revisionMax && isFinal) return;
       if (!continues || fulls.every(({ index }) => index <= appliedIndex)) {
@@ -315,7 +315,7 @@ export class ArchivedState {
   async #resealerFor({ directory, samples }: Catalog, full: FullBackup): Promise<Resealer | null> {
     const { archive, resealer } = this.#options;
     if (resealer === undefined || !this.#mayReseal) return null;
-    // Don't re-encrypt while replaying a log with shard moves, which depend on the stored bytes.
+    // Don't re-encrypt during replay if the sharding changed: range moves depend on stored bytes.
     if (samples.some(({ index }) => index > full.index)) return null;
     await readObject(archive, fullPath(directory, full), full);
     return await resealer(directory);
@@ -369,7 +369,7 @@ export class ArchivedState {
     );
   }
 
-  /** Applies log entries. @returns true on a hash mismatch, or if their term goes backwards */
+  /** Replays log entries. @returns true if the result has diverged from the original cluster */
   #apply(entries: readonly Entry[]): boolean {
     const [first] = entries;
     if (first !== undefined && first.term < this.built.machine.summary.appliedTerm) return true;
@@ -384,7 +384,7 @@ export class ArchivedState {
     } catch (error) {
       if (!(error instanceof TargetPassed)) throw error;
       if (hasDiverged) return true;
-      // The batch passed the restore target. Reopen the state, and apply only the earlier entries.
+      // These entries went past the restore target, so undo them and replay only those up to it.
       const machine = this.#open(this.built.engine);
       this.#built = { ...this.built, machine };
       const { appliedIndex } = machine.summary;

@@ -47,7 +47,7 @@ export interface BackupSummary {
   readonly createdAt: string;
   readonly revision: number;
   readonly keys: number;
-  /** The number of shards. This and the remaining fields are set only for a sharded store. */
+  /** The number of shards in the backup. Absent if the store is unsharded. */
   readonly shards?: number;
   readonly keysPerShard?: readonly number[];
   /** False for a salvaged backup, whose shards were captured at different times. */

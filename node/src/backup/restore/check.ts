@@ -48,7 +48,7 @@ async function probe({ store, warn }: Checker, directory: string): Promise<Store
   return { putMs, ...reads.value, deleteMs: null };
 }
 
-/** Returns a shard's archive directories whose listing is tested, including the newest log's. */
+/** Returns the directories of a shard's backups in which the bucket check tests listing. */
 async function directoriesOf(store: ObjectStore, shard: string): Promise<readonly string[]> {
   const hours = (await store.list(`${shard}/log`)).directories.toSorted().slice(-1);
   const names = ["full", "markers", "states", ...hours.map((hour) => `log/${hour}`)];
@@ -62,7 +62,7 @@ export async function checkStore(checker: Checker): Promise<StoreCheck> {
   const result = await probe(checker, CHECKS);
   // Stop if deletes are denied, because further test objects could never be removed.
   if (result.deleteMs === null) return result;
-  // Also test listing in the archive's directories, as some servers stop at deleted objects.
+  // Test listing in the real backup directories too: some servers stop listing at deleted objects.
   const { directories } = await checker.store.list("");
   const shards = directories.filter((name) => /^[\da-f]{8}$/.test(name));
   if (directories.includes(TIMELINES) && (await probe(checker, TIMELINES)).deleteMs === null)
@@ -74,7 +74,7 @@ export async function checkStore(checker: Checker): Promise<StoreCheck> {
   return result;
 }
 
-/** Checks the store at startup, but tolerates a full bucket: restores and deletes must work. */
+/** Checks the backup bucket at startup. A full bucket only warns, so that restores still work. */
 export async function checkUnlessFull(checker: Checker): Promise<StoreCheck | null> {
   try {
     return await checkStore(checker);

@@ -24,7 +24,7 @@ const derived = new WeakMap<KeyRing, { cipher: ValueCipher; names: readonly KeyN
 
 function derive(ring: KeyRing) {
   const found = derived.get(ring) ?? {
-    // Add a suffix that no key ring's ID has, so a client's value can't pass as an archive object.
+    // Encrypt backups under a distinct key ring ID, so a client's value can't pass as a backup.
     cipher: new ValueCipher({ ...ring, id: `${ring.id}/archive` }),
     names: [...ring.keys.keys()].map((keyId) => ({
       ringId: ring.id,

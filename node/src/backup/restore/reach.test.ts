@@ -19,7 +19,7 @@ function sourceOf(store: MemoryStore, target: RestoreTarget) {
   return { store, target, timeline: null, warn: () => undefined };
 }
 
-test("a cluster restores keys from its own backups or those of clusters it descends from, never from a test restore's", async () => {
+test("a cluster restores from its own backups or its ancestors', never from those of a copy that was made from it", async () => {
   const store = new MemoryStore();
   begin(store, "a");
   begin(store, "b", { index: 20, parent: "a" });

@@ -23,10 +23,10 @@ import {
 import { ArchivedState } from "./archived-state.ts";
 import { extendState, summaryOf } from "./salvaged-state.ts";
 
-/** The archive for a recovery. `unknown`: the user hasn't said whether the cluster has one. */
+/** The backups for a quorum recovery, or "skipped", or "unknown" if the user specified neither. */
 export type RecoveryArchive = (Archive & { readonly history: History }) | "skipped" | "unknown";
 
-/** Error codes for permanent archive damage, which a recovery tolerates. Others abort it. */
+/** Errors that mean the backups are damaged. A quorum recovery continues despite these. */
 const DAMAGE = ["ARCHIVE_DAMAGED", "ARCHIVE_GAP", "ARCHIVE_FORKED", "ARCHIVE_DIVERGED"];
 const SKIP = "--skip-archive continues without it, and loses the writes that only it has";
 const NOTHING = { appliedTerm: 0, appliedIndex: 0, revision: 0 } as const;
@@ -61,10 +61,10 @@ export class NewestData implements SalvageSource {
   #own: { readonly found: SalvagedState; readonly end: LogEnd } | null = null;
   #timeline: string | null = null;
   #damage = "";
-  /** Whether to add archived entries to the member's data. False after a state hash mismatch. */
+  /** Whether to replay backed-up log entries onto the member's data. False once they diverge. */
   #mayExtend = true;
 
-  /** @param survivor a member with the shard's data, or its cluster ID to use only the archive */
+  /** Prepares a shard's recovery. @param survivor a stopped member, or else the cluster ID */
   constructor(survivor: StoppedMember | string, archive: RecoveryArchive) {
     this.#clusterId = typeof survivor === "string" ? survivor : survivor.identity.clusterId;
     this.#member = typeof survivor === "string" ? null : survivor;
@@ -117,7 +117,7 @@ export class NewestData implements SalvageSource {
     const mayExtend = this.#mayExtend;
     const result = await this.#member.salvage(target, async (engine, found) => {
       const end = summaryOf(engine);
-      // Use the member's recorded backup history only if it's this cluster's, not a predecessor's.
+      // Ignore the member's stored backup history ID if it was inherited from an earlier cluster.
       const { archive } = end.settings;
       this.#timeline = archive?.clusterId === this.#clusterId ? archive.timeline.id : null;
       this.#own = { found, end };
@@ -146,7 +146,7 @@ export class NewestData implements SalvageSource {
     });
   }
 
-  /** Restores the newest full backup and its log. @returns null unless that gets past `reached` */
+  /** Restores the newest full backup and its log. Null if that is no newer than `reached`. */
   async #fromFullBackup<T>(
     target: string,
     reached: LogEnd,
@@ -161,7 +161,7 @@ export class NewestData implements SalvageSource {
         onDamage: (error) => this.#noteDamage(error),
       });
       try {
-        // If a segment is damaged, the state keeps the entries before that segment.
+        // Replay the archived log as far as possible, and stop at the first damaged file.
         await state
           .advance({ ...catalog, fulls }, { type: "latest" })
           .catch((error: unknown) => this.#noteDamage(error));
@@ -196,7 +196,7 @@ export class NewestData implements SalvageSource {
       ? `. The archive goes on to ${describeEnd(last)}, but that can't be restored: ${cause}`
       : "";
     const reason = `${this.#explain(reached, isCut)}${loss}`;
-    // Stay read-only if the lost log entries had made the store read-only for a standby.
+    // Recover as read-only if the unrecoverable end of the log had made the store read-only.
     const isReadOnly = isCut && (tail?.demotedAt ?? 0) > 0;
     return { ...found, source, reason, firstRevision, isReadOnly };
   }

@@ -29,7 +29,7 @@ import { chooseShard, restoreOnlyShard, type ShardChoice } from "./restore-shard
 /** The data to restore, and the addresses of the node that it's restored to. */
 export interface RestoreSource extends BootstrapAddresses {
   readonly from: StateSource;
-  /** Returns the new cluster's first revision, given the backup's and the lowest allowed. */
+  /** Picks the restored cluster's first revision from the backup's revision and a minimum. */
   readonly revisionAfter: (revision: number, revisionMin?: number) => number;
   /** Called with each key and its encrypted value. Throwing an error aborts the restore. */
   readonly onValue: (key: Uint8Array, sealed: Uint8Array) => void;
@@ -97,7 +97,7 @@ async function restoreState(
   const { engine, sharding: chosen, ...lineage } = await source.build(path);
   try {
     const { summary } = StateMachine.open(engine);
-    // Reset `shardedAt`, so that existing leases are assumed to have keys on any shard.
+    // Mark all restored leases as older than the sharding, so ending one checks every shard.
     const sharding = chosen
       ? { ...chosen, shardedAt: summary.appliedIndex }
       : restoreOnlyShard(summary.settings.sharding, request);
@@ -143,8 +143,8 @@ function recoveryOf({ firstRevision = 0, isReadOnly = false }: Salvaged): Lineag
 }
 
 /**
- * Returns the sharding state for a shard rebuilt from one member's data. It serves no keys until
- * the shard map has its new cluster ID. Its leases are assumed to have keys on any shard.
+ * Returns the sharding state for a shard that is rebuilt from one member's data. The shard serves
+ * no keys until the shard map lists its new cluster ID. Ending a restored lease checks every shard.
  */
 function salvageShard(
   { settings: { sharding }, appliedIndex }: StateSummary,
@@ -199,7 +199,7 @@ async function importState(
     return { state: found(engine, request, { ...summary, sharding, lineage }) };
   }
   const configuration = { members: [onlyMember(request, summary.appliedIndex)] };
-  // If shards were saved at different times, make ending an old lease check every shard.
+  // If shards were backed up at different times, assume each lease may have keys on any shard.
   const sharding = shards?.isPointInTime ? chosen : { ...chosen, shardedAt: summary.appliedIndex };
   return {
     state: forceNewCluster(engine, { configuration, revision, sharding, ...lineage }),
@@ -207,7 +207,7 @@ async function importState(
   };
 }
 
-/** Returns the new cluster's only member. Its ID is its configuration entry's index. */
+/** Returns the restored cluster's only member, whose ID is the log index that added it. */
 function onlyMember(request: BootstrapRequest, index: LogIndex): Member {
   if (index === 0) throw new BackupError("the backup was taken from a node without data");
   const { incarnation, name, peerAddress, clientAddress } = request;

@@ -23,7 +23,7 @@ import { buildShard, layoutOf, type Reader } from "./reader.ts";
 
 interface TestedShard {
   readonly directory: string;
-  /** The ID of the tested full backup, and the last entry that retention must keep with it. */
+  /** The ID of the full backup that the restore test used. */
   readonly id: string;
   readonly index: number;
   readonly revision: number;
@@ -44,7 +44,7 @@ export async function testRestore(reader: Reader): Promise<object> {
   const listed = await timelines.select(reader.timeline, reader.target);
   for (const catalog of listed.catalogs.values()) await unmarkRepaired(reader, catalog);
   const store = await timelines.read(listed);
-  // Record the test's result only if it restores the latest point, and so the newest backup.
+  // Record a restore test's result in the archive only if it tested the latest backup.
   const isRecorded = reader.target.type === "latest";
   const shards = await testShards(reader, store).catch(async (error: unknown) => {
     const failed = {

@@ -162,7 +162,7 @@ async function buildPlanned(
     { shard, firstMembers, timeMs: plan.plannedAtMs },
     plan.latest.revision,
   );
-  // Reject a plan that was already used: two clusters would get one ID and share an archive.
+  // Reject a restore plan that was already run: both clusters would get the same ID and backups.
   const [home = "", id = ""] = [0, shard].map((at) => chosen?.map.shards[at]?.clusterId);
   const directory = directoryOf(shard === 0 ? home : inheritedIdOf(home, id));
   if ((await reader.store.list(directory)).directories.length === 0) return chosen;

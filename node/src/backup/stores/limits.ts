@@ -16,7 +16,7 @@ export interface StoreLimits {
 export const STORE_LIMITS: StoreLimits = {
   idleMsMax: 10_000,
   requestMsMax: 300_000,
-  // A segment can't split an entry, and `limits.bodyBytesMax` allows 256 MiB.
+  // An archive object must fit the largest log entry, which can be configured up to 256 MiB.
   objectBytesMax: 320 * 2 ** 20,
   namesMax: 2_000_000,
   reservedBytes: 2 ** 30,

@@ -214,7 +214,7 @@ export function keysRead(command: Command): readonly Uint8Array[] {
   }
 }
 
-/** Whether the command reads rows that can't be prefetched: ranges or detached values. */
+/** Whether a command reads key ranges or large values, which can't be fetched in advance. */
 export function readsRange(command: Command): boolean {
   return (
     (command.type === "idempotent" && readsRange(command.command)) ||

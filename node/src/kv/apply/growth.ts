@@ -1,6 +1,6 @@
 /**
- * Checks at apply time that a write grows a quota's usage by no more than its `growthMax`. The keys
- * that it was expected to replace or delete may be gone since it was proposed. Pure.
+ * Rejects a write when it's applied if it would use more quota than was allowed when it was
+ * proposed. That can happen if keys that it was expected to replace were deleted meanwhile. Pure.
  */
 import { valueBytes } from "../codec/record.ts";
 import type { DeleteOperation, Growth, KeySpan, LimitedGrowth, PutOperation } from "../types.ts";

@@ -50,7 +50,7 @@ export function changesIn(step: ImportStep): readonly ImportedChange[] {
   return "changes" in step ? step.changes : [];
 }
 
-/** Applies an import step once. A retry of the latest step succeeds and changes nothing. */
+/** Applies one step of an import from etcd. Retrying the latest step succeeds with no effect. */
 export function applyImport(
   view: StateView,
   sink: EffectSink,
@@ -87,7 +87,7 @@ function stateBefore({ revision }: StateView): ImportState {
 
 function isAllowed(view: StateView, state: ImportState, step: ImportStep): boolean {
   if (step.type === "finish") return state.isActive;
-  // Reject the step if a write or a restore has used revisions that belong to the source etcd.
+  // Reject the import step if anything other than the import has changed the store's revision.
   if (view.revision !== state.revision) return false;
   if (step.type !== "begin") return state.isActive;
   return view.revision <= 1 || step.source === view.settings.import?.source;
@@ -161,7 +161,7 @@ function applyStep(
 ): Partial<ImportState> {
   switch (step.type) {
     case "begin":
-      // Advance the lease clock by the maximum TTL, so imported leases can start in its past.
+      // Advance the lease clock, so that partly elapsed leases don't get a negative start time.
       sink.advanceLeaseClock(TTL_MS_MAX);
       return { source: step.source, isActive: true };
     case "rebase": {
@@ -206,7 +206,7 @@ function replay(
 /** Adds the watch event of an imported change, since a watch may start at its revision. */
 function addBaseEvent(view: StateView, sink: EffectSink, change: ImportedChange): void {
   const { key, version, modRevision } = change;
-  // Add no event for an overwritten put, as a watch would report the current value for it.
+  // Skip the event if the key has changed since, or a watch would report the wrong value for it.
   if (version > 0 && view.get(key)?.modRevision !== modRevision) return;
   // The key's previous revision is unknown, so store 1 if the key existed before, and 0 if not.
   const previousRevision = toRevision(version === 1 ? 0 : 1);

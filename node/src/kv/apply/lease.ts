@@ -87,7 +87,7 @@ export function applyCheckpoint(
 type Grant = Extract<Command, { readonly type: "grantLease" }>;
 
 /**
- * A client may hold this many times as many leases as are still available. So one client can get
+ * Per-client lease limit, as a multiple of the store's unused lease capacity. So one client can get
  * 4/5 of all leases, and two get 4/9 each (dynamic thresholds, Choudhury and Hahne 1998).
  */
 const LEASES_PER_FREE_LEASE = 4;
@@ -178,9 +178,9 @@ function endLease(
 }
 
 /**
- * The placeholder row that holds a lease's keys on a shard other than shard 0, where leases live.
- * Whenever its short TTL runs out, the leader asks shard 0 whether the real lease still exists. Its
- * owner field matches no client's key prefix.
+ * Real leases live on shard 0, so other shards attach keys to this placeholder lease. Whenever its
+ * short TTL runs out, the leader asks shard 0 whether the real lease still exists. Its owner is a
+ * value that matches no client.
  */
 const GUEST: Lease = { ttlMs: 500, owner: LAST };
 

@@ -125,7 +125,7 @@ function advancePast(context: Context, revision: number): number {
   return view.revision;
 }
 
-/** Stores a new shard map. Shard 0 accepts only the next version, other shards any newer one. */
+/** Stores a new shard map if its version is newer. On shard 0, it must be exactly one higher. */
 function configure({ view, state }: Context, { shard, map }: Step<"configure">): Changed {
   const { version, shards } = state.map;
   const isNext = shard === 0 ? map.version === version + 1 : map.version > version;
@@ -136,7 +136,7 @@ function configure({ view, state }: Context, { shard, map }: Step<"configure">):
   return { map, shardedAt: isSharded(state) ? state.shardedAt : view.index };
 }
 
-/** Returns the key ranges that a shard owns and once owned, after a compaction at `floor`. */
+/** Returns a shard's current and past key ranges, without history compacted at revision `floor`. */
 export function tenuresFrom(
   state: ShardState,
   floor: number,
@@ -186,7 +186,7 @@ function begin({ state }: Context, { move }: Step<"begin">): Changed {
   return { begun: move.id, incoming: { move, steps: 0, cursor, keys: 0, bytes: 0 } };
 }
 
-/** Returns a record's size. Commands that call this must be listed in `readsValue`. */
+/** Returns a key's size with its value. `readsValue` must list every command that calls this. */
 function bytesOf(key: Uint8Array, record: StoredRecord | undefined): number {
   return record === undefined ? 0 : key.length + valueBytes(record);
 }
@@ -221,7 +221,7 @@ function copy(context: Context, { move, steps, batch }: Step<"copy">): Changed {
   for (const record of records) {
     if (view.recordOf(record) === null) sink.remember(record, record.result);
   }
-  // Keep the copied byte count at 0 or more: re-encryption may have resized counted values.
+  // Clamp the range move's byte count at 0, since re-encryption can resize values during the move.
   return { incoming: { ...incoming, steps: steps + 1, cursor, keys, bytes: Math.max(0, bytes) } };
 }
 
@@ -238,7 +238,7 @@ function release(context: Context, step: Step<"release">): Changed {
   const { frozen } = state;
   if (move.id <= state.decided.move || frozen === null || !encloses(frozen, move)) return null;
   if (copiedRevision < frozen.revision) return null;
-  // Give up the range at a new revision, because reads were served up to the current one.
+  // Hand the key range over at a new revision, as this shard has served reads at the current one.
   const until = advancePast(context, targetRevision);
   const ending = { move: move.id, until, target: move.to, purgedAt: null };
   return {
@@ -268,7 +268,7 @@ function discard({ state }: Context, { move }: Step<"discard">): Changed {
   return { incoming: null, garbage: [...state.garbage, copied] };
 }
 
-/** Deletes a move's leftover keys. Their history stays readable, but watches see no events. */
+/** Deletes keys left on this shard by a range move. Keeps their history; emits no watch events. */
 function purge({ view, sink, state }: Context, { move }: Step<"purge">): Changed {
   const [garbage, ...rest] = state.garbage;
   if (garbage?.move !== move) return null;

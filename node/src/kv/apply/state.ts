@@ -38,13 +38,13 @@ export interface StateView extends LeaseView, ReencryptionView {
   leasesOf(creator: string): number;
   /** Iterates over a lease's keys in order, as they were when the iteration began. */
   leased(id: bigint): Iterable<{ readonly key: Uint8Array; readonly record: StoredRecord }>;
-  /** Returns the number of the idempotency record for this request, or null. */
+  /** Returns the sequence number of a request's idempotency record, or null if it has none. */
   recordOf(mark: IdempotencyMark): number | null;
 }
 
 export type LeaseMarks = Partial<Pick<StoredLease, "idleSinceMs" | "span">>;
 
-/** The progress of a command that deletes all keys of a range and writes no key in that range. */
+/** A range delete in progress: its key range, and how many keys it has deleted so far. */
 export interface RangeDelete {
   readonly start: Uint8Array;
   /** The end of the range, exclusive. Empty means up to the last key. */

@@ -31,13 +31,13 @@ import { type EffectSink, failed, nextRevision, type StateView } from "./state.t
  * other writes wait. Unlike with a delete, a client can repeat this on the same keys.
  */
 export const COMPARED_KEYS_MAX = 50_000;
-/** A long key counts as one more compared key for every this many bytes. */
+/** For a transaction's limit on compared keys, each this many bytes of a key count as one more. */
 const BYTES_PER_COMPARED_KEY = 256;
 
 /**
- * Applies a committed transaction. It fails with RANGE_TOO_LARGE beyond its limits, CONFLICT if
- * compared values have changed, KEY_NOT_FOUND, DUPLICATE_KEY, REVISION_COMPACTED,
- * REVISION_IN_FUTURE, the code of a `reject` operation, or as a batch of its puts does.
+ * Applies a committed transaction. It can fail like a batch of puts, with the code of a `reject`
+ * operation, or with RANGE_TOO_LARGE, CONFLICT (compared values changed after it was proposed),
+ * KEY_NOT_FOUND, DUPLICATE_KEY, REVISION_COMPACTED or REVISION_IN_FUTURE.
  */
 export function applyTransaction(
   view: StateView,
@@ -114,7 +114,7 @@ class Plan {
       } else if (!holdsFor(comparison, record)) return false;
     }
     if (comparison.target !== "value") return keys > 0 || holdsFor(comparison, undefined);
-    // No remaining key has changed, so if their count differs, one was deleted: a conflict.
+    // Use the precomputed value comparison, unless one of the compared keys was deleted since.
     return keys === comparison.keys ? comparison.holds : "CONFLICT";
   }
 

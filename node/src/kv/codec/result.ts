@@ -121,7 +121,7 @@ function detailsOf(result: CommandResult): readonly [number, number] {
   }
 }
 
-/** Encodes a put's result. Its first number has the lease's high bits and the created flag. */
+/** Packs a put's result, which is its lease ID and whether it created the key, into two numbers. */
 function putDetails({
   created,
   lease = NO_LEASE,

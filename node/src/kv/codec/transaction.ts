@@ -21,7 +21,7 @@ import { failureFormat } from "./result.ts";
 
 const range = struct<KeySpan>({ start: bytes, end: or(bytes, null) });
 const operator = oneOf(["=", "!=", "<", ">"]);
-/** Revisions and versions are safe integers, so clamping the operand doesn't change the result. */
+/** The format of a number in a comparison. It's clamped, as no revision or version exceeds 2^53. */
 const clampedOperand = convert<number | bigint, bigint>(
   big64,
   (operand) => BigInt.asUintN(64, BigInt(Math.max(-1, Math.min(Number(operand), 2 ** 53)))),

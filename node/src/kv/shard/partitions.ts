@@ -1,6 +1,6 @@
 /**
- * Partitions are the units that a move never cuts. Each directory or key directly below a declared
- * prefix is one. All other keys together are the default partition, which stays on shard 0.
+ * A partition is a set of keys that always stays on one shard. Each directory or key directly below
+ * a prefix declared for sharding is one. All other keys form one partition on shard 0.
  */
 import {
   ALL_KEYS,

@@ -21,7 +21,7 @@ function after(shard: number, steps: readonly ShardStep[]): ShardMachine {
   return machine;
 }
 
-/** Expected results of restoring mid-move, by the source's (rows) and target's progress. */
+/** Which shard owns or deletes a range after a mid-move restore, for each stage of the move. */
 const OUTCOMES = [
   ["owns, -", "owns, purges", "purges, owns"],
   ["owns, -", "owns, purges", "purges, owns"],
@@ -83,6 +83,6 @@ test("while a shard is paused for a backup, neither a write nor a lease revocati
   assert.equal(shard.machine.summary.keys, 0);
 });
 
-test("a shard that is paused for a backup refuses to begin receiving a key range from another shard", () => {
+test("a shard that is paused for a backup rejects the start of a key range's move from another shard", () => {
   assert.equal(after(1, [{ type: "pause" }]).step({ type: "begin", move }).type, "failed");
 });

@@ -8,9 +8,9 @@ import { findCut } from "./partitions.ts";
 import type { Interval, ShardMap, ShardState, Tenure } from "./types.ts";
 
 export interface RestoredShards {
-  /** Each shard's sharding state after a restore: one owner per key, but the old addresses. */
+  /** Each shard's sharding state after a restore. Its member addresses aren't updated yet. */
   readonly states: readonly ShardState[];
-  /** Key ranges of which no shard has a complete copy. Possible only after a lost quorum. */
+  /** Key ranges that no restored shard has in full. Only a recovery from quorum loss has any. */
   readonly incomplete: readonly Interval[];
 }
 
@@ -30,7 +30,7 @@ export function restoreShards(
     unowned = subtract(unowned, range);
   };
   for (const shard of intact) for (const one of states[shard]?.owned ?? []) assign(shard, one);
-  // Give each unowned range to the shard with the newest complete copy, which has all writes.
+  // Give each unowned key range to the shard whose complete copy of it is the newest.
   const copies = states.flatMap(completeCopies).sort((one, other) => other.since - one.since);
   for (const copy of copies) assign(copy.shard, copy, copy.restsUntilMs);
   const incomplete = unowned;
@@ -90,7 +90,7 @@ function storedRanges({ owned, incoming, garbage }: ShardState): ShardState["gar
 function restoreMap(states: readonly ShardState[], tenures: readonly Tenure[]): ShardMap {
   const maps = states.map(({ map }) => map);
   const map = newestMap(maps);
-  // Keep removed partition prefixes if an outdated shard still has keys that belong on shard 0.
+  // If the newest shard map's prefixes don't fit the restored ranges, keep all maps' prefixes.
   const isCut = tenures.some((one) => one.source > 0 && findCut(map.prefixes, one) !== null);
   const prefixes = isCut ? [...new Set(maps.flatMap((one) => one.prefixes))].sort() : map.prefixes;
   return { ...map, prefixes, goal: null, move: null, cancelReason: "", last: null };

@@ -10,7 +10,7 @@ export interface Interval {
 export interface Tenure extends Interval {
   /** The revision from which this shard owns the range and can serve its history. */
   readonly since: number;
-  /** The previous owner, which has the range's history before `since`. */
+  /** The shard that owned this key range before. It has the range's history up to the move. */
   readonly source: number;
   /** The balancer doesn't move the range before this time, in ms since 1970. */
   readonly restsUntilMs: number;
@@ -48,16 +48,16 @@ export interface Move extends Interval {
 export interface CopyCursor {
   /** The next key to copy. Earlier keys were copied, but their later changes may be pending. */
   readonly key: string;
-  /** The revision of the next event to copy, or 0 before the first step. */
+  /** The revision of the next change to copy to a move's target shard, or 0 at the start. */
   readonly revision: number;
   readonly sub: number;
-  /** The number of the next idempotency record to copy. */
+  /** The sequence number of the next idempotency record to copy to a move's target shard. */
   readonly record: number;
-  /** Whether the last step found no more keys, events or idempotency records to copy. */
+  /** Whether a range move's last batch found nothing more to copy from the source shard. */
   readonly isCaughtUp: boolean;
 }
 
-/** The target's side of a move, with the size of its copy. */
+/** The state of a key range that is moving into this shard, with the size copied so far. */
 export interface Incoming extends Size {
   readonly move: Move;
   readonly steps: number;
@@ -92,15 +92,15 @@ export interface ShardMap {
   readonly shards: readonly ShardEntry[];
   /** The declared partition prefixes that are in effect, sorted. */
   readonly prefixes: readonly string[];
-  /** The partition prefixes requested. They apply once dropped prefixes' keys are on shard 0. */
+  /** Requested prefixes to shard by. They apply once removed prefixes' keys are on shard 0. */
   readonly wantedPrefixes: readonly string[];
   readonly balances: boolean;
-  /** How long a drained shard still serves its history. */
+  /** How long a shard whose keys have all moved away still serves their past revisions. */
   readonly retainMs: number;
-  /** An administrator's request to place a range. It takes one move for each current owner. */
+  /** A key range that an administrator wants on shard `to`. This may take several moves. */
   readonly goal: (Interval & { readonly to: number }) | null;
   readonly move: Move | null;
-  /** Why `move` should be canceled; empty if it shouldn't. */
+  /** Why the running move of a key range should be canceled, or empty if it should go on. */
   readonly cancelReason: string;
   /** The latest move that has ended, and why it was canceled; empty if it wasn't. */
   readonly last: { readonly move: Move; readonly cancelReason: string } | null;
@@ -113,18 +113,18 @@ export interface ShardState {
   readonly owned: readonly Tenure[];
   /** The ranges that the shard used to own, oldest first. */
   readonly past: readonly PastTenure[];
-  /** The oldest revision whose events can be read. Who owned keys before it may be forgotten. */
+  /** The oldest revision whose events can be read. Older range ownership may be forgotten. */
   readonly floor: number;
   /** The range whose writes are rejected during a move, and the revision at which that began. */
   readonly frozen: (Interval & { readonly revision: number }) | null;
-  /** The last ended move of keys out of this shard. Its `until` is null if it was canceled. */
+  /** The last finished or canceled move of a key range out of this shard. */
   readonly decided: { readonly move: number; readonly until: number | null; readonly atMs: number };
   readonly incoming: Incoming | null;
-  /** The IDs of the latest moves to this shard that it has started to copy and has completed. */
+  /** The IDs of the last range move into this shard that began, and the last that finished. */
   readonly begun: number;
   readonly adopted: number;
   readonly garbage: readonly Garbage[];
-  /** Old versions go to a new history segment after this revision, as range ownership changed. */
+  /** The revision of a change in key range ownership. A new history segment starts after it. */
   readonly splitAt: number;
   /** The log index at which sharding began. Leases from before may have keys on any shard. */
   readonly shardedAt: number;

@@ -33,9 +33,9 @@ function removableUpTo(stats: StateStats, keepFrom: number): Revision {
 }
 
 /**
- * Runs one step of deleting the events before the compact revision or `keepFrom`, and the history
- * segments that were entirely superseded by then. At the latest revision, that is the whole
- * history. Call it with no pending writes, until `isCompactionPending` is false.
+ * Deletes one batch of compacted history from disk: the watch events and old key versions that no
+ * read at or after the compact revision (or `keepFrom`, if lower) needs. Call it with no pending
+ * writes, until `isCompactionPending` is false.
  */
 export function removeCompacted(
   engine: Engine,

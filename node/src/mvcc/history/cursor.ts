@@ -30,7 +30,7 @@ export class HistoryCursor implements RowSource {
   #batch: readonly EngineRow[] = [];
   #at = 0;
   #isEnded = false;
-  /** The last key whose state at the read revision is known. Its older versions are skipped. */
+  /** The last key for which this historical scan found a version. Its other rows are skipped. */
   #doneKey: Uint8Array | null = null;
 
   /** Opens a cursor on a history segment. @param rows an unread iterator; the caller closes it */
@@ -100,7 +100,7 @@ export class HistoryCursor implements RowSource {
     return !this.#isEnded;
   }
 
-  /** Skips the remaining versions of the last row's key that this read doesn't need. */
+  /** Seeks past the versions of the last read key that don't matter at the read's revision. */
   #skipFrom(last: EngineRow): void {
     const location = decodeRow({ path: this.#path, key: last.key }, last.key, decodeHistoryKey);
     if (this.#isDone(location.key)) this.#rows.seek(historyEnd(location));

@@ -29,8 +29,8 @@ import type { StoredRow } from "../read/records.ts";
 import { historySegmentsAfter } from "./segments.ts";
 
 /**
- * How many versions to step back before seeking a closer starting point. Most historical reads come
- * from watches that are one or two changes behind, and for them stepping back is cheaper.
+ * How many versions a historical read walks back from a key's current one before it seeks in the
+ * history. Most such reads are only one or two changes behind, so walking back is cheaper.
  */
 const STEPS_BEFORE_SEARCH = 2;
 
@@ -56,7 +56,7 @@ export class PastVersions {
   readonly #rows: EngineIterator;
   readonly #revision: Revision;
   readonly #ceiling: number;
-  /** A reverse iterator over the history. It's opened on first use, so may miss compacted rows. */
+  /** A reverse iterator over old key versions. It opens late, so may miss compacted ones. */
   #reversed: EngineIterator | null = null;
   #listed: readonly Revision[] | null = null;
 
@@ -112,15 +112,15 @@ export class PastVersions {
     throw corrupt(this.#path, `the record that revision ${revision} superseded is missing`);
   }
 
-  /** Returns the revision of the key's next version that has its own history row, or null. */
+  /** Returns the next revision at which an old version of the key has its own row, or null. */
   firstAfter({ segment, key }: Pick<HistoryPosition, "segment" | "key">): Revision | null {
     return this.#rowAfter(segment, key)?.revision ?? null;
   }
 
-  /** Returns the past record of a key that has been deleted since, or null if it didn't exist. */
+  /** Returns a since-deleted key's record at the revision being read, or null if it had none. */
   #findDeleted(key: Uint8Array): StoredRecord | null {
     const nearest = this.#nearest(key);
-    // If the lookup found no version that old, search the key's own rows in the history.
+    // If no later version leads back to the read's revision, look for an earlier version.
     if (nearest == null || nearest.createRevision > this.#revision) {
       return this.#sorted(key, this.#revision);
     }
@@ -145,7 +145,7 @@ export class PastVersions {
     return this.#listed;
   }
 
-  /** Finds a key's first separately stored version after the read's revision. null: deleted. */
+  /** Finds a key's first version after the read's revision that has a history row to itself. */
   #nearest(key: Uint8Array): StoredRecord | null | undefined {
     for (const segment of this.#segments.toReversed()) {
       const row = this.#rowAfter(segment, key);
@@ -177,7 +177,7 @@ export class PastVersions {
     return before;
   }
 
-  /** Returns the record that the revision `supersededBy` replaced, if it's in a packed row. */
+  /** Finds the version of a key that a revision overwrote, in the rows shared by many keys. */
   #packed(key: Uint8Array, supersededBy: Revision): StoredRecord | undefined {
     this.#rows.seek(packedHistoryKey({ revision: supersededBy, sub: 0 }));
     for (;;) {
@@ -193,7 +193,7 @@ export class PastVersions {
     }
   }
 
-  /** Returns a key's newest separately stored version up to `revision`; null if deleted or none. */
+  /** Returns a key's newest version up to `revision` that has its own history row, or null. */
   #sorted(key: Uint8Array, revision: Revision): StoredRecord | null {
     for (const segment of this.#segments) {
       this.#rows.seek(historyKey({ segment, key, revision }));

@@ -121,7 +121,7 @@ function decodeSizes(row: Uint8Array): HistorySegmentSize[] {
   return [...decode(rowFormat, row)];
 }
 
-/** A new segment starts when the current one reaches either limit. */
+/** The limits of a segment of the MVCC history. Reaching either one starts a new segment. */
 export interface HistorySegmentLimits {
   /** The number of revisions at which a history segment is full. */
   readonly historySegmentRevisions: number;
@@ -157,11 +157,11 @@ export class CurrentSegment {
   #revisionsMax = 0;
   #bytesMax = 0;
 
-  /** Continues the newest segment after a restart. */
+  /** Loads the history segments' sizes, so that a restarted node appends to the newest one. */
   constructor(engine: Engine, limits: HistorySegmentLimits, kept: HistorySegmentWindow) {
     this.sizes = HistorySizes.load(engine);
     this.#limits = limits;
-    // Find the newest history segment by its size record: it may have no rows of its own to find.
+    // Take the newest history segment from the stored sizes, as it may not have rows yet.
     this.#first = this.sizes.newest ?? newestSegment(engine);
     this.#bytes = this.sizes.newestBytes;
     this.#size(kept);
@@ -213,7 +213,7 @@ export class CurrentSegment {
     return this.#first;
   }
 
-  /** Adds bytes to the size of the current segment. */
+  /** Adds bytes to the recorded size of the MVCC history segment that is being written. */
   add(bytes: number): void {
     this.#bytes += bytes;
     this.sizes.add(this.first, bytes);
@@ -268,8 +268,8 @@ function nextSegment(path: string, rows: EngineIterator): Revision | null {
 }
 
 /**
- * Yields the segments with records that were superseded after `revision`, newest first. Only the
- * last one can also have earlier records. Older segments aren't visible at `revision` or later.
+ * Yields the history segments that a read at `revision` needs, newest first: those with key
+ * versions that were overwritten or deleted after that revision.
  * @param rows positioned at the first row of the history
  */
 export function* historySegmentsAfter(

@@ -14,7 +14,7 @@ import {
 import type { Engine } from "../engine.ts";
 import { currentRecords } from "./records.ts";
 
-/** How many numbers each prefix has in `PrefixUsage.stats`: its keys and its bytes. */
+/** The usage array has two numbers for each quota prefix: its key count and its bytes. */
 export const USAGE_STATS = 2;
 
 interface Counted {
@@ -44,7 +44,7 @@ export class PrefixUsage {
   readonly #engine: Engine;
   readonly #counted: readonly Counted[];
 
-  /** Counts usage under `prefixes`. It takes over the counts of `before`, which is then invalid. */
+  /** Starts counting keys and bytes per prefix. @param before a counter to take over from */
   constructor(engine: Engine, prefixes: readonly Uint8Array[], before: PrefixUsage | null = null) {
     this.#engine = engine;
     const known = before === null ? [] : before.#counted;

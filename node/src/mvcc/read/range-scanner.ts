@@ -53,7 +53,7 @@ export const READER_DEFAULTS: ReaderOptions = {
 
 /** Minimum number of rows to read from a history segment at a time. */
 const HISTORY_ROWS_MIN = 4;
-/** Maximum iterator steps spent on finding the version of one key at a past revision. */
+/** The estimated iterator steps per key of a historical scan, used to size its time slices. */
 const STEPS_PER_PAST_ROW = 8;
 
 /** The number of rows that can be skipped for about the cost of reading one. */
@@ -78,7 +78,7 @@ export class RangeScanner {
   readonly #assertOpen: () => void;
   readonly #ceiling: number;
 
-  /** Creates a scanner that ignores rows after the revision `ceiling`, and stops once closed. */
+  /** Creates a reader of key ranges that ignores versions newer than the revision `ceiling`. */
   constructor(
     views: StateViews,
     options: ReaderOptions,
@@ -189,7 +189,7 @@ export class RangeScanner {
     return readRecentChanges(this.#views.engine.path, rows, { ...request, revision, bytesMax });
   }
 
-  /** Finds the keys deleted after `revision` through the events. null if there are too many. */
+  /** Finds keys deleted after `revision` in the watch events. Null if there are too many. */
   #openRecent(request: ScanRequest, revision: Revision, opened: Opened): Past | null {
     const changes = this.#changesSince(request, revision, this.#openEvents(revision, opened));
     if (changes === null) return null;
@@ -209,7 +209,7 @@ export class RangeScanner {
       const { rows, stats } = this.#openCurrent(request, opened);
       if (windowFailure(stats, revision) !== null) return null;
       const events = this.#openEvents(revision, opened);
-      // Give up if a write came between opening the rows and the events, as they'd disagree.
+      // Give up this count if a write came between opening the key and event iterators.
       if (events.stats.batches !== stats.batches) return null;
       const changes = this.#changesSince(request, revision, events);
       if (changes === null) return null;

@@ -44,7 +44,7 @@ export function readRecentChanges(
   return changes;
 }
 
-/** Returns the first change of each key that existed before this list and is deleted in it. */
+/** Finds the existing keys that these changes delete, and returns each one's first change. */
 export function findRecentDeletes(changes: readonly Change[]): readonly Change[] {
   const firstChanges = new Map<string, Change>();
   const deleted = new Set<Change>();
@@ -72,7 +72,7 @@ export class RecentDeletes implements RowSource {
   /** The remaining changes in descending key order, so that the next one is at the end. */
   readonly #changes: Change[];
 
-  /** Yields recently deleted keys as they were in the past. @param changes their first changes */
+  /** Prepares to list recently deleted keys. @param changes each key's first recent change */
   constructor(past: PastVersions, changes: readonly Change[]) {
     this.#past = past;
     this.#changes = changes.toSorted((one, other) => Buffer.compare(other.key, one.key));

@@ -7,7 +7,7 @@ import { StateMachine } from "../state-machine.ts";
 
 const ROW_MS = 2;
 const KEYS = 500;
-/** Time limit for one blocking engine call. Heartbeats are due every 100 ms. */
+/** The longest that one database call may block, well below the 100 ms heartbeat interval. */
 const ENGINE_CALL_MS_MAX = 50;
 
 class SlowEngine extends MemoryEngine {

@@ -60,7 +60,7 @@ import { type FencedRead, ReadFence } from "./read-fence.ts";
 import { attachValues, countWithin, READ_MS_MAX, type StoredRow } from "./records.ts";
 import { type Opened, StateViews, windowFailure } from "./state-views.ts";
 
-/** For throttling lease expiry, this many bytes of attached keys (about 16) count as a lease. */
+/** Limits on concurrent lease expiries count each 4 KiB of a lease's keys as one more lease. */
 const KEY_BYTES_PER_WEIGHT = 4096;
 
 /** Maximum size of the values that one `getMany` returns. */
@@ -266,7 +266,7 @@ export class EngineReader implements StateReader {
     });
   }
 
-  /** Rereads a key whose large value wasn't found. Throws if the key hasn't changed since. */
+  /** Rereads a key whose large value's row is missing. An unchanged key means corruption. */
   #readAgain(key: Uint8Array, { modRevision }: StoredRecord): KvRecord | undefined {
     const stored = currentKey(key);
     const record = this.#decode(stored, this.#engine.getMany([stored])[0]);

@@ -12,7 +12,7 @@ import { blankStats, decodeStats, STATS_KEY, type StateStats } from "../meta.ts"
 /** The iterators that a read has opened and must close. */
 export type Opened = Pick<EngineIterator, "close">[];
 
-/** A view of the history, with stats that are at least as new as any of its rows. */
+/** An open view of old key versions, with the store's revisions as of that view or later. */
 export interface OpenedPast {
   readonly versions: PastVersions;
   readonly stats: StateStats;

@@ -18,11 +18,11 @@ export const ROW_BYTES_MAX: number = 65 * 1024 * 1024;
 
 /** Splits a byte stream into rows, regardless of chunk boundaries. */
 class RowStream {
-  /** A buffer reused for all chunks. The `#held` bytes from `#start` on are an incomplete row. */
+  /** A buffer reused for all snapshot chunks. It holds a row that is split between chunks. */
   #buffer = new Uint8Array(0);
   #start = 0;
   #held = 0;
-  /** The bytes needed to decode the next row. Until its length fields arrive, only their size. */
+  /** How many bytes to buffer before decoding more: a row's length fields, or the whole row. */
   #needed = LENGTHS_BYTES;
   #rows = 0;
   #lastKey: Uint8Array | null = null;

@@ -44,7 +44,7 @@ const HISTORY_TAGS = [TAG_HISTORY, TAG_EVENT, TAG_SUPERSEDED_VALUE, TAG_PACKED_H
 
 /** The rows of the state in key order, as they were when the export was opened. */
 export interface ExportedRows {
-  /** Reads one batch. Returns null at the end, and no rows if the whole batch was omitted. */
+  /** Reads the next rows to export. Null at the end; empty if the backup omits all of them. */
   next(): readonly EngineRow[] | null;
   close(): void;
 }
@@ -73,7 +73,7 @@ export class RowsWithoutHistory implements ExportedRows {
   readonly #path: string;
   readonly #revision: Revision;
   readonly #rows: EngineIterator;
-  /** A second iterator. It sees the same state as `#rows`, since no write comes between them. */
+  /** An extra iterator over current key records, opened on the same state as the export. */
   readonly #records: EngineIterator;
 
   /** Opens iterators over the state to export. @param revision the state's current revision */
@@ -124,7 +124,7 @@ function isEqual(one: Uint8Array, other: Uint8Array): boolean {
   return Buffer.compare(one, other) === 0;
 }
 
-/** Returns an empty row of watch events. A state needs one at its revision to be opened. */
+/** Returns an empty row of watch events. A store can't open without one at its revision. */
 function emptyEventBlock(revision: Revision): EngineRow {
   return {
     key: eventKey({ revision, sub: 0 }),
@@ -140,13 +140,13 @@ const lengths = Buffer.alloc(LENGTHS_BYTES);
 /** Joins rows into a byte stream, and cuts it into chunk payloads. A row may span many chunks. */
 class Payloads {
   readonly #source: ExportedRows;
-  /** The payload buffer. It's reused to spare the garbage collector. */
+  /** The buffer for a snapshot chunk's payload. It's reused to reduce garbage collection. */
   readonly #payload: Buffer;
   #batch: readonly EngineRow[] = [];
   /** The index of the next row to export, and how many of its bytes earlier chunks contain. */
   #next = 0;
   #copied = 0;
-  /** The number of rows that have been written completely. */
+  /** The number of database rows that have been copied in full into snapshot chunks. */
   rows = 0;
 
   constructor(source: ExportedRows, bytesMax: number) {
@@ -176,7 +176,7 @@ class Payloads {
     this.#source.close();
   }
 
-  /** Copies as much of a row as fits. Returns the new end of the payload. */
+  /** Copies as much of a row as fits into a snapshot chunk, and returns the end offset. */
   #copy({ key, value }: EngineRow, at: number): number {
     const rowBytes = LENGTHS_BYTES + key.length + value.length;
     const end = Math.min(at + rowBytes - this.#copied, this.#payload.length);
@@ -195,7 +195,7 @@ class Payloads {
     return end;
   }
 
-  /** Copies bytes to `position`, skipping those before `from` or beyond the payload's end. */
+  /** Copies the part of `bytes` that belongs in the current snapshot chunk into its payload. */
   #place(bytes: Uint8Array, position: number, from: number): void {
     const first = Math.max(0, from - position);
     const last = Math.min(bytes.length, this.#payload.length - position);
@@ -205,7 +205,7 @@ class Payloads {
   }
 }
 
-/** An open snapshot or backup, in the format of format.ts. */
+/** A running export of the store's state as a stream of chunks, for a snapshot or backup. */
 export class SnapshotExport {
   readonly metadata: SnapshotMetadata;
   readonly revision: Revision;

@@ -21,7 +21,7 @@ const PAGE_MAX = { rows: 512, bytes: 1024 * 1024 };
 /** Reopen the iterator after this many bytes: it's costly to open, but pins overwritten rows. */
 const ITERATOR_BYTES_MAX = 32 * 1024 * 1024;
 const NO_KEY = new Uint8Array(0);
-/** Upper bound on the size of a record that has its value inline. */
+/** Upper bound on the bytes of a key's stored record, if it contains its (small) value. */
 const RECORD_BYTES_MAX = 4096;
 
 interface PageRow extends KeyValue {
@@ -81,7 +81,7 @@ function readRow(engine: Engine, row: EngineRow): PageRow {
 
 export interface Rekeying {
   reseal(key: Uint8Array, sealed: Uint8Array): Uint8Array;
-  /** The last key that an interrupted run has finished, or null to start from the beginning. */
+  /** The last data key that an interrupted re-encryption finished, or null to start afresh. */
   readonly after: Uint8Array | null;
   /** Called before each batch is written, to add rows to it. The batch ends at the key `last`. */
   onBatch(batch: EngineBatch, last: Uint8Array): void;

@@ -31,7 +31,7 @@ export interface Resealer {
 /** Thrown if a restore can't re-encrypt values as it writes them, and must do so afterwards. */
 export class ResealingFailed extends Error {}
 
-/** Upper bound on the size of a record that has its value inline. */
+/** Upper bound on the bytes of a key's stored record, if it contains its (small) value. */
 const RECORD_BYTES_MAX = 4096;
 
 /** An engine wrapper that re-encrypts values. Its batches and loader throw ResealingFailed. */
@@ -40,7 +40,7 @@ export class ResealingEngine implements Engine {
   readonly #engine: Engine;
   readonly #resealer: Resealer;
   readonly #bytes = new Uint8Array(RECORD_BYTES_MAX);
-  /** A buffer and DataView reused for all rows. One per row would cost as much as decrypting. */
+  /** One buffer for decoding all rows, as allocating one each costs as much as decrypting. */
   readonly #scratch = { bytes: this.#bytes, view: new DataView(this.#bytes.buffer) };
   /** The number of records seen whose separately stored value hasn't arrived yet. */
   #unmatched = 0;
@@ -77,18 +77,18 @@ export class ResealingEngine implements Engine {
       if (key[0] === TAG_KEY) return this.#convertRecord(key.subarray(1), row);
       return key[0] === TAG_VALUE ? this.#convertDetached(valueOwner(key), row) : row;
     } catch (cause) {
-      // Make the restore re-encrypt at its end instead. By then this value may be overwritten.
+      // Make the restore re-encrypt after the log replay, which may overwrite this bad value.
       throw new ResealingFailed("a value can't be re-encrypted", { cause });
     }
   }
 
-  /** Re-encrypts a record. Inline values stay inline, so that range deletes cost the same. */
+  /** Re-encrypts a key's record. A value stored inside it stays there, even if it grows. */
   #convertRecord(key: Uint8Array, row: Uint8Array): Uint8Array {
     this.#bytes.set(row);
     const record = decodeRecordIn(this.#scratch, row.length);
     if (record.value === null) {
       this.#unmatched += 1;
-      // The value is in a later row, so predict its re-encrypted length now and check it there.
+      // A large value has its own row, so record the length it will have once re-encrypted.
       return encodeRecord({ ...record, valueBytes: record.valueBytes + this.#resealer.addedBytes });
     }
     const value = this.#resealer.reseal(key, record.value);

@@ -72,7 +72,7 @@ export interface NewCluster {
   readonly revision: Revision;
   /** If set, replaces the stored sharding state. */
   readonly sharding?: ShardState | undefined;
-  /** How the new cluster arose (default "snapshot"). Only "recovery" inherits read-only mode. */
+  /** The kind of restore (default "snapshot"). "recovery" keeps a read-only store read-only. */
   readonly origin?: TimelineOrigin;
   /** Whether the new cluster starts read-only. */
   readonly isReadOnly?: boolean;

@@ -205,7 +205,7 @@ test("a snapshot other than the announced one is rejected at its header", () => 
   source.close();
 });
 
-test("the state machine refuses to open a database into which a snapshot was only partly imported", () => {
+test("the state machine can't open a database into which a snapshot was only partly imported", () => {
   const source = makeState(new MemoryEngine(), 50).exportSnapshot();
   const engine = new MemoryEngine();
   const target = new SnapshotImport(engine, source.metadata);

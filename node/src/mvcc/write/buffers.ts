@@ -70,7 +70,7 @@ export class BatchRow {
   }
 }
 
-/** A larger buffer is released after use, so that one huge value doesn't stay in memory. */
+/** An encoding buffer above this size is freed after use, so a huge value isn't retained. */
 const BYTES_KEPT_MAX = 4 * 1024 * 1024;
 
 /** A growing buffer for encoding. Views on it are valid only until the next `reserve`. */

@@ -11,7 +11,7 @@ function idOf(number: number): Uint8Array {
 test("the index of idempotency IDs finds exactly the IDs that it holds, while IDs are added and expire", () => {
   const draw = drawFrom(seededRandom(1));
   const index = new IdempotencyIndex(2 ** 40, 10_000);
-  /** The numbers of the oldest record and of the next one to add. */
+  /** The sequence numbers of the index's oldest idempotency record and of the next one. */
   let first = 0;
   let next = 0;
   for (let step = 0; step < 30_000; step += 1) {

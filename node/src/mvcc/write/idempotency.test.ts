@@ -127,7 +127,7 @@ test("the oldest idempotency records are evicted by count and by age", () => {
   });
   const isRepeated = (at: StateMachine, name: string, atMs: number): boolean =>
     JSON.stringify(applyAt(at, write(name, atMs))).includes("repeated");
-  // Two records share a block, and only the first of them is evicted.
+  // Records "a" and "b" share a storage block. The next two writes evict only "a".
   applyAt(state, write("a", 5000), write("b", 5000));
   applyAt(state, write("c", 5001), write("d", 5001));
   assert.deepEqual(

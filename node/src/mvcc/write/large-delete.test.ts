@@ -26,7 +26,7 @@ for (const isCompacted of [false, true]) {
     for (let kept = 0; kept < KEYS.length; kept += 1) {
       const before = new MemoryEngine();
       const options = { ...STATE_MACHINE_DEFAULTS, historyAheadBytes: 1 };
-      // Use tiny history segments, so the delete starts a new one. Its replay uses the default.
+      // Use tiny history segments, so that the range delete starts a new segment.
       const first = StateMachine.open(before, { ...options, historySegmentRevisions: 1 });
       applyAll(first, ...putAll(KEYS), ...putAll(VALUES));
       const { revision } = first.summary;

@@ -115,7 +115,7 @@ test("a range delete that needs more than its budget is rejected and changes not
   assert.ok(engine.largestWrite < 1.5 * DELETION_BYTES_MAX);
 });
 
-test("the batch of a range delete doesn't grow with the values", () => {
+test("a range delete of 6 MB of values writes less than 2 MiB to the database at a time", () => {
   const { engine, state, apply } = open();
   apply(...Array.from({ length: 6000 }, (_, n) => put(keyOf(n), "x".repeat(1000))));
   engine.forget();

@@ -152,7 +152,7 @@ export class PendingEffects implements StateView, EffectSink {
   readonly #pointTombstonesMax: number;
   readonly #leases: PendingLeases;
   readonly #idempotency: PendingIdempotency;
-  /** The position of the latest change within the latest revision. */
+  /** The index of the latest key change among the changes of its revision (etcd's `Sub`). */
   #sub = 0;
   #hasPendingTombstone = false;
   /** The number of scans since the first unflushed range tombstone, or null if there is none. */
@@ -470,7 +470,7 @@ export class PendingEffects implements StateView, EffectSink {
   load(key: Uint8Array, record: KvRecord | undefined, previous: StoredRecord | undefined): void {
     this.#hashMarked(HASH_MARKS.loaded, key);
     if (previous !== undefined) {
-      // Move the replaced record to the history, so that a compaction deletes its value's row.
+      // Move the overwritten record to the history, so that a compaction frees its large value.
       this.#reserve(key, previous, previous);
       this.#superseded.add(0, { key, record: previous }, this.#batch);
     }

@@ -91,7 +91,7 @@ test("crafted key bytes that overwrite an old entry in the cache's ring buffer a
   view.setUint32(location - 4, 134);
   forged.set(victim.key, location);
   forged.set([1, 1, 0, 0, 0, 0, 0, 0, 0, 9], location + victim.key.length);
-  // Fill the ring buffer, so that the forged key wraps around to its start.
+  // Fill the cache's ring buffer, so that the crafted key overwrites its oldest entries.
   for (let n = 0; n < 4; n += 1) cache.set(keyOf(`filler-${n}`), recordOf(3, 15_900));
   cache.set({ key: forged, hash: keyedHash(SECRET, forged) }, recordOf(4, 10));
   assert.equal(cache.get(victim), undefined);

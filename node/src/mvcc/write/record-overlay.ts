@@ -18,7 +18,7 @@ const WAYS = 4;
 const BYTES_PER_SLOT = 128;
 /** Maximum size of a cached entry. A larger one would evict hundreds of others. */
 export const CACHED_ENTRY_BYTES_MAX: number = 16 * 1024;
-/** Position 0 means "no entry", because the ring buffer's first byte is never used. */
+/** The cache position that means "no entry". No real entry starts at byte 0 of the buffer. */
 const NOWHERE = 0;
 
 /** A key with its hash, so that the hash is computed only once. */
@@ -41,7 +41,7 @@ export class RecordCache {
   readonly #ringBytes: number;
   /** The hash table. Each slot has an entry's position: the total bytes written before it. */
   readonly #slots: Float64Array;
-  /** Each position's offset in the ring, stored because computing it costs as much as a lookup. */
+  /** Each cached entry's offset in the ring buffer, stored to avoid a costly modulo per read. */
   readonly #offsets: Int32Array;
   /** The hash of each slot's key, which avoids most key comparisons. */
   readonly #hashes: Int32Array;
@@ -138,7 +138,7 @@ export class RecordCache {
     return this.#offsets[slot] ?? NOWHERE;
   }
 
-  /** Reports whether the entry at this position hasn't been overwritten yet. */
+  /** Whether the cache entry at this ring buffer position hasn't been overwritten yet. */
   #isHeld(position: number): boolean {
     return position !== NOWHERE && position >= this.#head - this.#ringBytes;
   }

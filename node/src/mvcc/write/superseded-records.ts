@@ -20,7 +20,7 @@ import { BatchRow } from "./buffers.ts";
 /** A dummy value for a marker row, whose key holds all the information. */
 const SUPERSEDED = Uint8Array.of(1);
 
-/** IDs of the scratch buffer's regions used here. `PendingEffects` uses different IDs. */
+/** IDs under which the shared encoding buffer caches this file's slices. They must be unique. */
 const SLICES = { historyKey: 4, history: 5, packed: 6 } as const;
 
 /**

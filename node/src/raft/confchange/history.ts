@@ -96,7 +96,7 @@ export class ConfigurationHistory {
     this.#generations = [first, ...rest.filter((one) => one.index < index)];
   }
 
-  /** Drops configurations that were superseded by `index`, since no rollback can reach them. */
+  /** Drops the memberships that were replaced at or before `index`. They can't be restored. */
   forgetBefore(index: LogIndex): void {
     const at = this.#generations.findLastIndex((one) => one.index <= index);
     const [first, ...rest] = this.#generations.slice(at);

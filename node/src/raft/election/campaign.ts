@@ -129,7 +129,7 @@ function countVote(
   node: NodeState,
   message: RequestVoteResponse | RequestPreVoteResponse,
 ): "won" | "lost" | "pending" {
-  // A server votes once per term, so any further response is a duplicate.
+  // Count only the first vote response from each server. Further ones are duplicates.
   if (!node.votes.has(message.from)) node.votes.set(message.from, message.voteGranted);
   return tallyVotes(electionViewOf(node).voters, node.votes);
 }

@@ -39,7 +39,7 @@ test("completing a write that isn't in flight marks nothing as durable", () => {
   assert.equal(writes.length, 1);
 });
 
-test("the cost of tracking writes depends only on those still in flight", () => {
+test("the list of pending log writes drops completed ones, so it doesn't grow over time", () => {
   const writes = new PendingWrites();
   for (let index = 1; index <= 10_000; index += 1) {
     writes.add(at(index), inTerm(1));
@@ -84,7 +84,7 @@ test("a restored log with a gap after its compacted prefix is rejected", () => {
   assert.throws(() => new RaftLog(restore), InvariantViolation);
 });
 
-test("compaction to the very end keeps the last term", () => {
+test("the log still knows its last index and term after all of its entries are compacted", () => {
   const log = logOf(1, 1, 2);
   log.compact(at(3), inTerm(2));
   assert.equal(log.lastTerm, 2);

@@ -42,7 +42,7 @@ export class TermRuns {
     return this.#runs[this.#runAt(index)]?.term ?? null;
   }
 
-  /** Forgets every entry from `index` on. */
+  /** Forgets the terms of the log entries from `index` on, when the log is truncated. */
   truncateFrom(index: LogIndex): void {
     for (let last = this.#runs.at(-1); last !== undefined; last = this.#runs.at(-1)) {
       if (last.index < index) return;

@@ -21,7 +21,7 @@ export function handleAppendEntries(node: NodeState, message: AppendEntries): vo
   followLeader(node, message.from);
   const { prevLogIndex, prevLogTerm, entries } = message;
   if (prevLogIndex < node.commitIndex) {
-    // The append starts below the commit index. Committed entries always match, so ack that index.
+    // If the append starts below our commit index, just acknowledge that index: it must match.
     acknowledgeAppend(node, message.from, node.commitIndex);
     return;
   }

@@ -21,7 +21,7 @@ export function handleInstallSnapshot(node: NodeState, message: InstallSnapshot)
   if (index <= node.commitIndex) acknowledgeAppend(node, message.from, node.commitIndex);
 }
 
-/** The storage has replaced its state with a snapshot. */
+/** Updates the Raft state after storage has installed a snapshot, and acknowledges it. */
 export function snapshotInstalled(node: NodeState, snapshot: SnapshotMetadata): void {
   if (snapshot.index > node.commitIndex) restore(node, snapshot);
   if (node.leader !== null && node.leader !== node.id) {
@@ -49,14 +49,14 @@ function restore(node: NodeState, snapshot: SnapshotMetadata): void {
   node.lastApplied = higherIndex(node.lastApplied, index);
 }
 
-/** The driver reports the outcome of a snapshot transfer. A stale report is ignored. */
+/** Updates a follower's progress after a snapshot transfer. Stale reports are ignored. */
 export function snapshotSent(
   node: NodeState,
   report: { readonly to: NodeId; readonly index: LogIndex; readonly delivered: boolean },
 ): void {
   const peer = node.leadership?.peers.get(report.to);
   if (peer?.state !== "snapshot") return;
-  // A delivered snapshot is durable. Raise the match index, so that late rejections are ignored.
+  // If the follower got the snapshot, raise its match index, so late rejections are ignored.
   if (report.delivered) {
     acknowledge(peer, report.index);
     forgetSnapshotFailures(peer);

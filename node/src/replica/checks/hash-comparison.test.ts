@@ -18,7 +18,7 @@ function members(voters: number, learners = 0): Configuration {
   };
 }
 
-/** Compares the hashes of members 1, 2, … `copies` lists those with an unverified snapshot. */
+/** Compares members' state hashes. @param copies members with an unverified snapshot */
 function compare(
   configuration: Configuration,
   hashes: readonly (number | null)[],

@@ -17,7 +17,7 @@ const FAST_MS = 50;
 const REST_FACTOR = 3;
 /** Minimum pause after a failed re-encryption step. */
 const RETRY_MS = 1000;
-/** Re-encryption pauses while this fraction of the log awaits backup, to avoid a backup gap. */
+/** Re-encryption pauses while this share of the log's size limit isn't backed up yet. */
 const UNARCHIVED_SHARE_MAX = 0.25;
 
 const NO_END = new Uint8Array(0);
@@ -26,7 +26,7 @@ type Limits = Pick<ReplicaOptions, "requestMaxMs" | "oldKeyRetentionMs" | "histo
 
 export interface ReencryptionFacts {
   readonly isLeader: boolean;
-  /** Whether the applied state is current. If not, it may lack newer encryption keys. */
+  /** Whether this node is caught up. A lagging node may not know the newest encryption key. */
   readonly isReady: boolean;
   readonly state: Pick<StateSummary, "settings" | "compactRevision">;
   /** All compacted history before this revision has been deleted from disk. */

@@ -17,7 +17,7 @@ import type { Command, LeaseRef } from "../../kv/index.ts";
 const MARKS_MAX = 4096;
 /** A leader first writes the lease clock to the log this long after its election. */
 const FIRST_INTERVAL_MS = 100;
-/** A leader periodically logs how much TTL idle leases have used. Each interval grows by this. */
+/** The factor by which the delay between a leader's lease checkpoints in the log grows. */
 const INTERVAL_GROWTH = 1.5;
 
 export interface CheckpointOptions {

@@ -18,7 +18,7 @@ export interface LessorOptions {
   readonly pauseMs: number;
   monotonicMs(): number;
   status(): Pick<RaftStatus, "role" | "term">;
-  /** Confirms that no other node has led since the call, and waits for committed entries. */
+  /** Runs a ReadIndex, which confirms that this node still leads and has current state. */
   confirm(): Promise<unknown>;
   propose(command: Command): Promise<unknown>;
   /** Reports whether the disk has space to delete keys. Leases don't expire without it. */
@@ -39,7 +39,7 @@ interface Tenure {
   readonly checkpoints: LeaseCheckpoints;
   /** The applied state at the moment when this node started managing leases as the leader. */
   readonly start: Pick<StateSummary, "appliedIndex" | "leaseClockMs" | "settings">;
-  /** The lease ID from which loading continues, or null once all leases are loaded. */
+  /** The next lease ID that a new leader reads to start its timer, or null when done. */
   loadFrom: bigint | null;
   ending: number;
 }
@@ -68,7 +68,7 @@ export class Lessor {
     if (role !== "leader" || summary.appliedTerm !== term) return;
     // Restart the lease timers after each step of an etcd import, which can change TTLs.
     const importStep = this.#tenure?.start.settings.import?.sequence;
-    // Also restart the lease timers when read-only mode changes, since it blocks expiries.
+    // Restart the lease timers when the store enters or leaves read-only mode (no expiries).
     const isSame =
       importStep === summary.settings.import?.sequence &&
       this.#tenure?.start.settings.demotedAt === summary.settings.demotedAt;
@@ -186,7 +186,7 @@ export class Lessor {
     const ended = (): void => {
       tenure.ending -= weight;
     };
-    // If the expiry fails, retry it and keep refusing renewals, because it may still commit.
+    // If the expiry fails, retry it and keep rejecting renewals, because it may still commit.
     const ending =
       row !== undefined && isGuest(row)
         ? this.#checkGuest(timers, { lease, grantedAt })
@@ -205,7 +205,7 @@ export class Lessor {
   async #checkGuest(timers: LeaseTimers, guest: LeaseRef): Promise<void> {
     const { lease, grantedAt } = guest;
     const { otherShards } = this.#options;
-    // If shard 0 can't be asked about a lease, retry later. If this is shard 0, it has ended.
+    // Ask shard 0, which grants leases, how long this one has left. Without a reply, retry.
     const isHome = this.#tenure?.start.settings.sharding?.shard === 0;
     const remainingMs = (await otherShards?.remainingMs(lease)) ?? (isHome ? 0 : GUEST_CHECK_MS);
     if (remainingMs === 0) {

@@ -18,7 +18,7 @@ interface Timer {
   endsAtMs: number;
   /** Whether the lease's expiry may be in the log, so that it can't be renewed any more. */
   hasExpired: boolean;
-  /** The timer group with which the lease is checked next. Null while it's being expired. */
+  /** The bucket of timers in which the lease waits for its next check. Null while expiring. */
   slot: Slot | null;
 }
 
@@ -26,9 +26,9 @@ export class LeaseTimers {
   readonly #pauseMs: number;
   readonly #timers = new Map<bigint, Timer>();
   readonly #slots = new Map<Slot, Set<bigint>>();
-  /** The clients that may have leases due to expire. The first one is served next. */
+  /** The clients whose leases may be due to expire, in the order in which they take turns. */
   readonly #due = new Set<string>();
-  /** The first time slot that may contain leases. */
+  /** The earliest time interval for which lease expiry checks may still be scheduled. */
   #first = 0;
   #elapsedMs = 0;
   #lastMs: number;
@@ -100,7 +100,7 @@ export class LeaseTimers {
     const timer = this.#timers.get(lease);
     if (timer === undefined || timer.hasExpired) return 0;
     const leftMs = Math.max(1, Math.floor(timer.endsAtMs - this.#elapsedMs));
-    // Cap at the TTL, because adding a huge TTL to the elapsed time may have rounded up.
+    // Never report more time left than the TTL, which rounding of a huge TTL could cause.
     return Math.min(timer.ttlMs, leftMs);
   }
 
@@ -120,7 +120,7 @@ export class LeaseTimers {
     }
     const expired: bigint[] = [];
     const share = Math.ceil(max / this.#due.size);
-    // Expire a share of each client's leases in turn. A client with more is queued again.
+    // Expire an equal share of each client's due leases, so that no client delays the others.
     for (const slot of this.#due) {
       if (expired.length >= max) break;
       const end = Math.min(max, expired.length + share);
@@ -142,7 +142,7 @@ export class LeaseTimers {
     if (timer?.slot === null) this.#schedule(lease, timer);
   }
 
-  /** Returns a lease's timer if it's due. If it was renewed, reschedules it and returns null. */
+  /** Removes and returns a lease's timer if it has run out. Reschedules a renewed lease's. */
   #takeIfDue(lease: bigint, slot: Slot): Timer | null {
     const timer = this.#timers.get(lease);
     if (timer === undefined) throw new Error(`lease ${lease} is in slot ${slot}, but has no timer`);

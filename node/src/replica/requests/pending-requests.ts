@@ -53,7 +53,7 @@ export interface PendingRequests {
    * requests to the leader as messages instead.
    */
   route(status: RaftStatus, nowMs: number): readonly Input[];
-  /** Called after a step with the accepted requests. IDs of other request kinds are ignored. */
+  /** Reports the requests that the Raft core has just accepted. Unknown IDs are ignored. */
   accepted(accepted: Accepted, appliedIndex: LogIndex): void;
   /** Handles the requests that the Raft core rejected in a step. Ignores IDs it doesn't track. */
   rejected(rejections: readonly Rejection[]): void;

@@ -121,7 +121,7 @@ test("the eventual outcome of a timed-out proposal is still reported, but only f
   }
   table.settle([0, 1].map((sequence) => ({ sequence, result })));
   table.dismiss(2, term);
-  // After a snapshot install, the last proposal stays pending, as the snapshot may contain it.
+  // Simulate a snapshot install: the last proposal may be in it, so its outcome is unknown.
   table.doubt();
   table.revive(toTerm(2));
   assert.deepEqual(await Promise.all(lates.map(endOf)), ["pending", result, null, "pending"]);

@@ -17,8 +17,8 @@ export interface Confirmation {
 }
 
 /**
- * A lagging node keeps past read indexes to tell how old its data is. It keeps them this fraction
- * of its lag apart: about a thousand in a month. The gaps can only make the data seem older.
+ * To tell how old its data is, a lagging node remembers when it requested past read indexes. To
+ * save memory, it keeps only those that are at least this fraction of its lag apart in time.
  */
 const RESOLUTION = 1 / 64;
 
@@ -115,7 +115,7 @@ export class ReadBarriers implements PendingRequests {
     });
   }
 
-  /** Requests one barrier for all reads that have arrived since the previous one. */
+  /** Requests one ReadIndex for all reads that have arrived since the previous request. */
   route(_status: RaftStatus, nowMs: number): readonly Input[] {
     if (this.#joining.length === 0 || this.#retryAtNextTick) return [];
     const count = this.#asked.push({ askedAtMs: nowMs, waiters: this.#joining });
@@ -176,7 +176,7 @@ export class ReadBarriers implements PendingRequests {
     this.#granted = [];
   }
 
-  /** Serves the reads whose index is applied. */
+  /** Releases the waiting linearizable reads whose read index has now been applied. */
   #serve(appliedIndex: LogIndex): void {
     this.#age.applied(appliedIndex);
     if (this.#granted.length === 0) return;

@@ -1,7 +1,7 @@
 /** Decides how far the log may be trimmed. Pure: everything it needs is an argument. */
 import { type LogIndex, type NodeId, type RaftStatus, toLogIndex } from "../../raft/index.ts";
 
-/** A follower counts as down after this long without a response. A restart takes less time. */
+/** Log trimming treats a follower as down after this long a silence, more than a restart. */
 export const SILENCE_MS_MAX = 60_000;
 
 /**
@@ -67,11 +67,11 @@ export interface TrimFacts {
   readonly snapshotInFlight: LogIndex | null;
   /** Followers that have installed a snapshot and are still catching up. */
   readonly catchingUp: ReadonlySet<NodeId>;
-  /** Whether to keep the log even for followers that are down, as a snapshot would cost more. */
+  /** Whether the state is so large that the log is kept even for followers that are down. */
   readonly isSnapshotCostly?: boolean;
   /** The index through which entries must be trimmed to bring the log within its size limit. */
   readonly excessIndex: number;
-  /** The log up to here exceeds the bytes to keep, and is trimmed once all followers have it. */
+  /** Trim up to this index, once followers have it, to keep only the configured log bytes. */
   readonly catchUpIndex?: number;
   /** The last log index in the continuous backup. Every member keeps the entries after it. */
   readonly archivedIndex?: number | undefined;

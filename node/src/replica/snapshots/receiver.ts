@@ -53,7 +53,7 @@ export class SnapshotReceiver {
     this.#options = options;
   }
 
-  /** Whether a snapshot is being installed. The loop must then pause and apply nothing. */
+  /** Whether a snapshot is being installed. Meanwhile, Raft and applying entries must pause. */
   get installing(): boolean {
     return this.#installing;
   }

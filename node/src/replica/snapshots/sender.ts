@@ -18,7 +18,7 @@ export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   /** Index of the snapshot on its way to each follower; null while it is being opened. */
   readonly #streams = new Map<NodeId, LogIndex | null>();
-  /** The term in which each follower's snapshot was asked for. */
+  /** The followers that are waiting for a snapshot, each with the term of the request. */
   readonly #waiting = new Map<NodeId, Term>();
   #sent = 0;
   #failed = 0;

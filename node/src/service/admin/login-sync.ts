@@ -85,7 +85,7 @@ export class LoginSync {
     options.shards?.serveLogins?.((cursor) => this.#logins.since(cursor));
   }
 
-  /** Whether a restarted node still lacks token renewals, so that it would reject valid tokens. */
+  /** Whether this restarted node is still fetching login token renewals from its peers. */
   get isCatchingUp(): boolean {
     return this.#isCatchingUp && !this.#hasWaitedEnough();
   }
@@ -102,7 +102,7 @@ export class LoginSync {
   #round(): void {
     const { intervalMs } = this.#logins;
     this.#isCatchingUp = this.isCatchingUp;
-    // Poll peers rapidly for token renewals only once this node is ready, which may be never.
+    // Until this node is ready, poll for login token renewals only at the normal, slow rate.
     const isWaiting = this.#isCatchingUp && !this.#isReady();
     if (!isWaiting || performance.now() - this.#askedAtMs >= intervalMs) this.#askAll();
     const waitMs = this.#isCatchingUp ? CATCH_UP_INTERVAL_MS : intervalMs;
@@ -151,7 +151,7 @@ export class LoginSync {
   async #copy(source: Source, ask: Ask): Promise<void> {
     source.isBusy = true;
     for (let pages = 0; pages < PAGES_MAX; pages += 1) {
-      // Ignore a failure: the next round retries, and connections report their own errors.
+      // Ignore a failed poll for login token renewals, because the next poll retries it.
       const page = await ask(source.cursor).catch(() => null);
       if (page === null) break;
       this.#logins.merge(page.renewals);

@@ -36,7 +36,7 @@ interface Options {
   readonly audit?: Audit | null;
 }
 
-/** Every method requires the `admin` verb, and otherwise throws ApiError FORBIDDEN. */
+/** A node's status, hashes and backups, for administrators. Other callers get FORBIDDEN. */
 export class Maintenance {
   readonly #gate: Gate;
   readonly #options: Options;
@@ -130,7 +130,7 @@ export class Maintenance {
       const { revision: latest, compactRevision } = await replica.summary();
       const revision = toRevision(asked ?? latest);
       if (revision < compactRevision) throw rejectionOf("REVISION_COMPACTED", latest);
-      // Catch up first if the revision isn't applied here. Another member may already have it.
+      // If this node hasn't applied the revision to hash yet, catch up with the leader first.
       if (revision > latest) await replica.readBarrier(caller.deadlineMs);
       const hash = await hashRevision(revision, { ...this.#options, replica, checkCanceled });
       return { hash, revision, compactRevision };

@@ -70,7 +70,7 @@ export function findMember(raft: RaftStatus, idOrName: string): Member {
 }
 
 function parsesAsBaseUrl(text: string): boolean {
-  // Reject backslashes too, because in a URL a backslash starts a path like a slash does.
+  // Accept only `http(s)://host[:port]`. URL parsers treat a backslash as a slash.
   if (!/^https?:\/\/[^/\\?#@\s]+$/.test(text)) return false;
   return URL.canParse(text);
 }

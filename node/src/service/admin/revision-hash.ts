@@ -28,7 +28,7 @@ interface HashPorts {
 }
 
 /**
- * Returns the first 32 bits of a SHA-256 hash.
+ * Hashes all keys and values at a revision, and returns the first 32 bits of the SHA-256.
  * @throws ApiError REVISION_COMPACTED, REVISION_IN_FUTURE, VALUE_UNREADABLE
  */
 export async function hashRevision(revision: Revision, ports: HashPorts): Promise<number> {

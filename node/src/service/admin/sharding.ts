@@ -119,7 +119,7 @@ export class Sharding {
     }
   }
 
-  /** Declares the shards and prefixes. Repeating a request changes nothing. */
+  /** Sets the store's shards and the key prefixes that are spread over them. It's idempotent. */
   configure(caller: Caller, request: ShardingRequest): Promise<ShardsResponse> {
     const { shards, prefixes, balance = true, retainMs = SHARD_RETAIN_MS_DEFAULT } = request;
     const bounds = prefixes.map((prefix) => toBound(Buffer.from(prefix)));
@@ -201,7 +201,7 @@ export class Sharding {
 export interface ShardingStats {
   /** Whether each shard is available as seen from this node, indexed by shard number. */
   readonly available: readonly boolean[];
-  /** Only the leader of shard 0 reports the move and the hotspots. */
+  /** The progress of the running move between shards. Only shard 0's leader reports it. */
   readonly move:
     | (Pick<MoveStatus, "copiedBytes" | "totalBytes"> & { readonly ageMs: number })
     | null;

@@ -37,7 +37,7 @@ export interface Proposed {
 const ID_BYTES = 16;
 /** Maximum attempts of a write while other writes keep changing the quota space that it needs. */
 const ATTEMPTS_MAX = 16;
-/** A client may fill 1/6 of the leader's write queue per node, or 5/6 through five nodes. */
+/** Through each node, one client may fill at most 1/6 of the leader's queue of writes. */
 const QUEUE_PARTS = 6;
 /** Bytes added to each proposal's size, so one client's byte limit also limits their number. */
 const PROPOSAL_OVERHEAD_BYTES = 2048;
@@ -53,9 +53,9 @@ function scansRange(command: Command): boolean {
   return [...allComparisons(command), ...deletes].some(({ range }) => range.end !== null);
 }
 
-/** Bytes charged per operation of a large batch, for the time that applying it takes. */
+/** Each operation of a large batch counts as at least this many bytes of in-flight writes. */
 const OPERATION_BYTES = 512;
-/** Up to this size, a command counts toward the in-flight write limit by its bytes alone. */
+/** Commands above this size also count toward a client's write limit by their operations. */
 const SHORT_COMMAND_BYTES = 16_384;
 
 /** Returns how much a command counts against its client's limit on writes in flight. */

@@ -66,12 +66,12 @@ export interface RangeRequest extends Consistency {
   readonly start: Uint8Array;
   /** The end of the range, exclusive. If it's empty, the range extends to the last key. */
   readonly end: Uint8Array;
-  /** Where the page begins, inside the range. */
+  /** The key at which this page of a list begins. It must be inside the requested range. */
   readonly from: Uint8Array;
   /** Maximum number of rows, capped at `limits.pageItemsMax`. null: `limits.pageItemsDefault`. */
   readonly limit: number | null;
   readonly keysOnly: boolean;
-  /** Whether to count the range's remaining keys: true up to `limits.countMax`, "all" fully. */
+  /** Whether to count the range's keys. True stops at `limits.countMax`, and "all" doesn't. */
   readonly counts: boolean | "all";
   /**
    * Groups keys by their prefix up to the first delimiter after `start`, like S3's common prefixes.
@@ -191,7 +191,7 @@ export class Keys {
     const discard = (): Promise<void> => this.#leases.discard(caller, replica, lease);
     const proposed = await this.#propose(caller, replica, { ...put, lease }).catch(
       async (error: unknown) => {
-        // Revoke the put's new lease only after an ApiError, which proves that the put failed.
+        // Revoke the lease created for this put only if the error proves that the put failed.
         if (error instanceof ApiError) await discard();
         throw error;
       },

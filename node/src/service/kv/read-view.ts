@@ -84,7 +84,7 @@ export interface ReadOptions {
 export interface Reader {
   readonly replica: ReplicaPort;
   readonly client: Identity | null;
-  /** How long each page may wait for other clients' pages, in ms. */
+  /** How long a range read may wait for its turn to read each page, in ms. */
   readonly waitMs: number;
   /** The API call. Scans stop when it's closed. If it's omitted, they always finish. */
   readonly call?: Caller["call"];

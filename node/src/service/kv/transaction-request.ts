@@ -61,7 +61,7 @@ export function permissionsForTransaction(transaction: ClientTransaction): reado
 
 /** Maximum comparisons and operations in total, unless `limits.batchOperationsMax` is higher. */
 const PARTS_MAX = 10_000;
-/** A nested operation counts once more toward a transaction's limit per this many levels. */
+/** Toward a transaction's size limit, an operation counts as ceil(nesting depth / this). */
 const LEVELS_PER_PART = 4;
 /** Maximum product of a transaction's write count and range operation count, to bound its work. */
 const RANGE_WRITE_PAIRS_MAX = 65_536;
@@ -83,7 +83,7 @@ export function checkTransaction(transaction: ClientTransaction, limits: LimitsC
   return parts;
 }
 
-/** Limits a transaction's writes times its range operations. @throws ApiError BATCH_TOO_LARGE */
+/** Caps a transaction's write count × range operation count. @throws ApiError BATCH_TOO_LARGE */
 function checkPairs(transaction: ClientTransaction): void {
   const operations = allOperations(transaction);
   const writes = operations.filter(({ type }) => type === "put" || type === "delete").length;

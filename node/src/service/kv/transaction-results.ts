@@ -64,13 +64,13 @@ export class Evaluation {
   readonly compared: Map<ValueComparison, ComparedValues> = new Map();
   readonly #endsAtMs: number;
 
-  /** Creates a transaction evaluator. @param endsAtMs scan deadline, as `performance.now()` */
+  /** Creates a transaction evaluator. @param endsAtMs the deadline for its range scans */
   constructor(view: ReadView, endsAtMs: number) {
     this.view = view;
     this.#endsAtMs = endsAtMs;
   }
 
-  /** Finds the operations that run. `succeeded` is the top-level comparison result, if known. */
+  /** Finds which of a transaction's operations run, by evaluating its comparisons. */
   async pathOf(transaction: ClientTransaction, succeeded?: boolean): Promise<Path> {
     const holds = succeeded ?? (await this.#allHold(transaction.comparisons));
     const results: Step[] = [];
@@ -130,7 +130,7 @@ export class Evaluation {
         return { type: step.type, previous };
       }
       const parts = written.delete(range) ?? [];
-      // Derive the last delete's key count from the total changes, which avoids a scan.
+      // Skip counting the last delete's keys: they're the commit's deletions that remain.
       const isKnown = changes !== null && (step === lastDelete || deletedLeft === 0);
       const deleted = isKnown ? deletedLeft : await this.#count(parts);
       deletedLeft -= deleted;

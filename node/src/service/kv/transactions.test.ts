@@ -511,7 +511,7 @@ test("a committed transaction isn't reported as rejected if its response lacks m
   assert.deepEqual({ code, outcome }, { code: "OUTCOME_UNKNOWN", outcome: "unknown" });
 });
 
-test("a transaction's ranges share one limit, and a rejected one changes nothing", async () => {
+test("a transaction whose range deletes together exceed the key limit is rejected and changes nothing", async () => {
   await using store = await open("--limits.rangeDeleteKeysMax=3");
   await store.run({ success: ["a/1", "a/2", "b/1", "b/2"].map((key) => put(key, "")) });
   const both = store.run({ success: [remove(under("a")), remove(under("b"))] });

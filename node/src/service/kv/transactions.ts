@@ -116,7 +116,7 @@ export interface TransactionsOptions extends ReadOptions {
 
 /** How the results of a transaction become a response. */
 interface Responder<T> {
-  /** Whether `respond` reads all results into memory, in which case their size is limited. */
+  /** Whether the response is built from all results in memory, which limits their size. */
   readonly collects: boolean;
   respond(result: TransactionResult<LazyResult>, collector: Collector): Promise<T>;
   /** Builds the response for results that contain no keys to read, such as plain puts. */
@@ -145,10 +145,10 @@ interface Write extends Call {
 /** The plan for executing a transaction, given this node's state. */
 type Plan =
   | { readonly type: "propose"; readonly command: Proposal }
-  /** The transaction writes nothing, judging by this node's state, which may be stale. */
+  /** A plan to write nothing, based on this node's copy of the keys, which may be stale. */
   | { readonly type: "readOnly"; readonly revision: Revision; readonly succeeded: boolean }
   | { readonly type: "tooLarge"; readonly error: ApiError }
-  /** The transaction affects a quota, so this node needs a read barrier before it plans it. */
+  /** A plan to wait for a read barrier and plan anew, as the transaction affects a quota. */
   | { readonly type: "catchUp" };
 
 const PUT = { type: "put", previous: null } as const;
@@ -161,7 +161,7 @@ const BACKOFF_MS_MAX = 50;
 const PART_BYTES = 1024;
 /** A transaction with up to this many comparisons and operations needs no memory reservation. */
 const UNRESERVED_PARTS_MAX = 8;
-/** Maximum number of deleted keys whose space a transaction can reuse under a quota. */
+/** Maximum keys deleted by a transaction whose freed quota its own puts may use. */
 const FREED_KEYS_MAX = 10_000;
 const KEY_OVERHEAD_BYTES = 160;
 
@@ -345,7 +345,7 @@ export class Transactions {
     }
   }
 
-  /** Proposes until an entry doesn't conflict. Returns the plan if there is nothing to propose. */
+  /** Proposes a transaction, retrying on conflicts. Returns its plan if that needs no entry. */
   async #attempt(call: Write, wasCurrent: boolean): Promise<Proposed | Plan> {
     for (let conflicts = 0; ; conflicts += 1) {
       // A retry after a conflict needs no read barrier: this node has just applied its own entry.
@@ -357,7 +357,7 @@ export class Transactions {
       const proposed = await this.#propose(call, plan.command);
       const { result } = proposed;
       if (result.type !== "failed" || !isRetriedByProposer(result.code)) return proposed;
-      // The first retry is immediate: it usually finds that the comparison no longer holds.
+      // Back off only after a second conflict: the first retry usually finds a failed compare.
       if (conflicts > 0) await sleep(Math.random() * Math.min(BACKOFF_MS_MAX, 2 ** conflicts));
       if (performance.now() < call.endsAtMs) continue;
       if (result.code !== "CONFLICT") return proposed;
@@ -410,7 +410,7 @@ export class Transactions {
       return { type: "readOnly", revision, succeeded: path.succeeded };
     }
     if (!isNearQuota) return { type: "propose", command };
-    // Near the quota, allow only the puts that were checked against it: the expected branches'.
+    // Near a quota, allow only the puts of the predicted branches, as only they were counted.
     const counted = new Set(leaves);
     const expectedDeletes = await deletesOf(path, evaluation.view);
     return {
@@ -457,7 +457,7 @@ export class Transactions {
     return await this.#options.writer.propose(call.replica, timed(call), command);
   }
 
-  /** Commits a RANGE_TOO_LARGE rejection for retries, or returns an earlier attempt's result. */
+  /** Stores RANGE_TOO_LARGE under the idempotency key, or returns the result stored there. */
   async #recordTooLarge(call: Call, error: ApiError): Promise<Proposed> {
     const result = await this.#options.writer.reject(call.replica, timed(call), "RANGE_TOO_LARGE");
     if (result === null) throw error;
@@ -486,12 +486,12 @@ export class Transactions {
         const mayWait = changes > 0 && performance.now() < call.endsAtMs;
         if (!(mayWait && isOverloaded(error))) throw error;
       }
-      // Back off: other responses hold the memory until their clients have read them.
+      // Sleep before retrying: unread responses to other requests still hold the needed memory.
       await sleep(Math.max(0, Math.min(Math.random() * waitMs, call.endsAtMs - performance.now())));
     }
   }
 
-  /** Runs `use` at a revision (null: the latest). If memory is short, it queues and runs again. */
+  /** Evaluates a transaction at a revision (null: latest). Retries in a queue if memory is low. */
   async #evaluate<T>(
     { caller, replica, endsAtMs }: Call,
     revision: Revision | null,
@@ -585,7 +585,7 @@ function bytesOfKeys(items: readonly { readonly key: Uint8Array }[]): number {
   return items.reduce((sum, { key }) => sum + KEY_OVERHEAD_BYTES + key.length, 0);
 }
 
-/** Converts an error from building a committed transaction's response, to show it took effect. */
+/** Converts an error in building a response to one that says the transaction did commit. */
 function responseError(
   cause: unknown,
   { revision, changes }: Decision,

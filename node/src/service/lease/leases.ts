@@ -75,10 +75,10 @@ export class Leases {
     name: "renewals",
     windowSize: QUERIES_PER_CLIENT_MAX,
     overheadSize: 0,
-    // Waiting renewals need no limit: each request or stream has one, and those are limited.
+    // Don't limit queued lease renewals: the limits on requests and streams already bound them.
     waitingSizeMax: Number.POSITIVE_INFINITY,
   });
-  /** Limits a client's revocations in flight to about 4,000 keys, since they block other writes. */
+  /** Limits the keys that one client's lease revocations delete at once, as they block writes. */
   readonly #largeRevocations = new ClientWindows({
     name: "revocations",
     windowSize: 256,
@@ -135,7 +135,7 @@ export class Leases {
   ): Promise<CommandResult> {
     const code = error instanceof ApiError ? error.code : null;
     if (code !== "TOO_MANY_LEASES" && code !== "LIMIT_REACHED") throw error;
-    // Look up the earlier attempt without storing LIMIT_REACHED, since a retry may succeed.
+    // Never store LIMIT_REACHED under the grant's idempotency key, since a retry may succeed.
     const remembered = code === "TOO_MANY_LEASES" ? code : "CONFLICT";
     const earlier = await this.#writer.reject(replica, caller, remembered);
     if (earlier === null) throw error;
@@ -368,7 +368,7 @@ export class Leases {
     return this.#gate.authorizeLeases(caller);
   }
 
-  /** Builds a lease revocation that rechecks write access on apply, as keys may be added first. */
+  /** Builds a lease revocation that rechecks access on apply, as the lease may gain keys. */
   #revocation(caller: Caller, lease: bigint): Command {
     const { hasAllKeys, prefixes } = this.#prefixes(caller, "write");
     return { type: "revokeLease", lease, ...(hasAllKeys ? {} : { prefixes }) };

@@ -68,7 +68,7 @@ interface Joined extends QueueEntry {
   readonly isRepeated: boolean;
 }
 
-/** A waiter's token is checked this often. */
+/** How often the token of a client that is waiting for a lock is checked again. */
 const RECHECK_MS = 5_000;
 /** How long a failed lock call waits for its key's removal, which continues in the background. */
 const REMOVAL_WAIT_MS = 1_000;
@@ -77,7 +77,7 @@ const REMOVAL_RETRY_MS = 250;
 const REMOVAL_MS_MAX = 30 * 60_000;
 /** Maximum pending removals of lock keys. Beyond it, keys stay until their leases end. */
 export const REMOVALS_MAX = 10_000;
-/** One client's pending lock key deletions are limited to four per free slot, or 4/5 of all. */
+/** A client may have this many lock key deletions pending per free slot, so 4/5 of all slots. */
 const REMOVALS_PER_FREE_SLOT = 4;
 const TEMPORARY: ReadonlySet<string> = new Set([
   "NO_LEADER",
@@ -161,7 +161,7 @@ export class Locks {
     const request = { range: queueOf(name), from: last.revision + 1, only: null };
     for await (const change of this.#changes(waiter, request)) {
       const { revision } = change;
-      // Skip changes that the last read of the holder already included.
+      // Skip watch events that the last read of the election's leader already reflected.
       if (revision <= last.revision) continue;
       const isHolder = last.key !== null && Buffer.compare(last.key, change.key) === 0;
       if (last.key !== null && !isHolder) continue;
@@ -187,7 +187,7 @@ export class Locks {
         await this.#persist(caller, () => this.#remove(caller, joined));
         throw error;
       }
-      // The lock key was deleted. Fail, unless it came from an earlier, failed attempt: then retry.
+      // The waiter's lock key was deleted. Retry if an earlier call had created it, or else fail.
       if (!joined.isRepeated) {
         throw new ApiError("LEASE_NOT_FOUND", "the contender's key was deleted while it waited");
       }
@@ -225,12 +225,12 @@ export class Locks {
     return { ...entry, name, isRepeated: true };
   }
 
-  /** Waits until the key is first in the queue. Returns that revision, or null if it's deleted. */
+  /** Waits until a waiter gets the lock, and returns the revision. Null if its key is deleted. */
   async #awaitHead(waiter: Waiter, { name, createRevision, key }: Joined): Promise<number | null> {
     for (;;) {
       waiter.signal.throwIfAborted();
       const seen: { exists: boolean; before: QueueEntry | null } = { exists: false, before: null };
-      // A stale read is enough: this node has applied the waiter's lock key and all older ones.
+      // Read the lock's queue without a barrier: this node has applied all keys up to the waiter's.
       const reading = { name, revision: null, stale: { maxAgeMs: null } };
       const revision = await this.#scan(waiter.caller(), reading, (row) => {
         const created = row.metadata.createRevision;
@@ -250,7 +250,7 @@ export class Locks {
     }
   }
 
-  /** Stops an earlier, failed lock call from deleting its key. Returns false if too late. */
+  /** Keeps a failed lock call from deleting the key that its retry uses. False if too late. */
   async #claim(caller: Caller, entry: QueueEntry): Promise<boolean> {
     const idempotentCaller = { ...caller, idempotency: removalOf(entry) };
     const replica = this.#ownerOf(caller, entry.key);
@@ -319,7 +319,7 @@ export class Locks {
     else this.#removalsByClient.set(client, own);
   }
 
-  /** Returns the replica that stores a lock waiter's key, and its writes' idempotency records. */
+  /** Checks write access to a lock waiter's key, and returns the replica that stores it. */
   #ownerOf(caller: Caller, key: Uint8Array): ReplicaPort {
     return this.#gate.authorize(caller, [{ verb: "write", ranges: [{ start: key, end: null }] }]);
   }

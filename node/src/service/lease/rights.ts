@@ -58,7 +58,7 @@ export async function findDenial(
   const { writable, attached } = use;
   if (writable.hasAllKeys) return null;
   const creator = decodeOwner(lease.owner).writable;
-  // Allow it if the caller may write the lease's whole key range. That needs no other shard.
+  // Skip reading the lease's keys if the caller may write the whole range that contains them.
   if (use.isSharded && isSpanInside(lease, writable) && writable.covers(creator)) return null;
   const keys = await locateKeys(replica, lease.id, writable);
   if (keys === "outside") return NEEDS_ALL_KEYS;

@@ -11,7 +11,7 @@ export const UNKNOWN_MS = 1000;
 /** A client may queue up to four times the free queue space, so at most 4/5 of the queue. */
 const WAITING_PER_FREE_UNIT = 4;
 
-/** The size limits of client windows. All sizes use the same unit. */
+/** The limits on each client's running and waiting tasks. All sizes use the same unit. */
 export interface WindowLimits {
   /** The name of this kind of task, for error messages. */
   readonly name: string;
@@ -23,7 +23,7 @@ export interface WindowLimits {
   readonly waitingSizeMax: number;
 }
 
-/** One task of a client. */
+/** Describes a task that needs room in a shared queue: its client, size and deadline. */
 export interface WindowUse {
   readonly identity: Identity | null;
   readonly size: number;
@@ -45,7 +45,7 @@ interface Window {
 
 export class ClientWindows {
   readonly #limits: WindowLimits;
-  /** The window of each client that has tasks. */
+  /** The running and waiting tasks of each client that has any. */
   readonly #windows = new Map<string, Window>();
   #waitingSize = 0;
   #last: { readonly identity: Identity | null; readonly key: string } = { identity: null, key: "" };
@@ -80,7 +80,7 @@ export class ClientWindows {
     return runningSize === 0 || runningSize + size <= this.#limits.windowSize;
   }
 
-  /** Waits until the client's running tasks leave room for this one. Returns the time left. */
+  /** Waits until a task fits its client's concurrency limit. Returns the ms to its deadline. */
   #wait(window: Window, { size, deadlineMs }: WindowUse): Promise<number> {
     const { name, overheadSize, waitingSizeMax } = this.#limits;
     if (window.waitingSize >= WAITING_PER_FREE_UNIT * (waitingSizeMax - this.#waitingSize)) {

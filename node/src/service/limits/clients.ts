@@ -41,7 +41,7 @@ export const DELAYED_REJECTIONS_MAX = 1024;
 const LEASES_CHECK_MS = 1000;
 /** How many of a client's leases are checked for expiry per event loop turn, in a few ms. */
 const LEASES_PER_TURN = 100;
-/** Once a client has this many tracked leases, or reaches its limit, expired ones are dropped. */
+/** Ended leases stop counting for a client once it has this many, or reaches its limit. */
 const LEASES_CHECKED_MIN = 1024;
 const LINES_MAX = 10;
 /** Maximum length of a client's name in a usage report, which must stay below 1 MiB. */
@@ -60,18 +60,18 @@ export interface ClientUsage {
   watches: number;
   /** The client's leases, tracked only if it has a lease limit. Some may have expired. */
   readonly leases: Set<bigint>;
-  /** The number of leases that are being created. */
+  /** The number of this client's lease grants that are in flight. */
   grants: number;
   /** When this client's tracked leases were last checked for expiry. */
   leasesCheckedMs: number;
-  /** When the client has this many tracked leases, those that have ended are forgotten. */
+  /** The lease count at which this client's leases are next checked, to drop the ended ones. */
   leasesCheckedFrom: number;
   readonly requestRate: Rate;
   readonly byteRate: Rate;
   readonly smallMessageRate: Rate;
   /** This client's own queue in the scheduler that shares the node's time between clients. */
   readonly lane: Lane;
-  /** Rate-limits this client's error responses: the time when the last queued one is due. */
+  /** When this client's last delayed rejection will be sent. Used to space rejections out. */
   rejectionsEndMs: number;
   /** Totals of requests, bytes and rejections since the client was first seen. */
   requestsServed: number;
@@ -114,7 +114,7 @@ export class Clients {
     return this.#rejected;
   }
 
-  /** Returns the clients that have limits, the most often rejected first. */
+  /** Returns the clients whose policies set usage limits, the most often rejected first. */
   limited(): readonly LimitedClient[] {
     return [...this.#known.values()]
       .filter(({ limits }) => Object.keys(limits).length > 0)
@@ -259,7 +259,7 @@ export class Clients {
     this.#requests += change;
   }
 
-  /** Rejects a client that has too many of the request slots. @throws ApiError OVERLOADED */
+  /** Limits a client's share of all requests in flight. @throws ApiError OVERLOADED */
   #checkShare({ requests }: ClientUsage): void {
     const { requestsInFlightMax } = this.#options;
     if (requests < REQUESTS_PER_FREE_SLOT * (requestsInFlightMax - this.#requests)) return;
@@ -325,7 +325,7 @@ export class Clients {
     return client;
   }
 
-  /** Evicts idle clients. Throttled ones and lease holders go last: eviction resets limits. */
+  /** Forgets idle clients: those with rate debt or leases last, as that resets their usage. */
   #forget(): void {
     for (const keepsLimited of [true, false]) {
       for (const [name, client] of this.#known) {

@@ -11,11 +11,11 @@ import type { Identity } from "../authorization.ts";
 import { clientKey } from "./clients.ts";
 import { Groups } from "./groups.ts";
 
-/** The connections reserved for anonymous clients: the limit divided by this, or a minimum. */
+/** The connection limit divided by this is reserved for unauthenticated connections. */
 const ANONYMOUS_DIVISOR = 16;
 const ANONYMOUS_MIN = 32;
 
-/** Returns the sockets that have a request or a stream, as they were passed to `identified`. */
+/** A function that returns the client sockets that have a request or stream in progress. */
 export type FindBusy = () => ReadonlySet<Socket>;
 
 interface Connection {
@@ -59,7 +59,7 @@ class Port {
     connection.identity = identity;
     if (owner === key) return;
     if (owner === null && this.#owned.size >= this.#max) {
-      // At the limit, try to evict another connection. Failing that, serve this one uncounted.
+      // At the connection limit, close another connection. If none qualifies, don't count this one.
       const displaced = isFirst ? this.#displacedBy(key) : undefined;
       if (displaced === undefined) return;
       this.#close(displaced);
@@ -122,7 +122,7 @@ export class Connections {
     server.on("connection", (socket: Socket) => this.#accept(port, socket));
   }
 
-  /** Records the identity of an authenticated request. May close a connection. Never throws. */
+  /** Attributes a connection to an authenticated client. At the limit, it may close another. */
   identified(socket: Socket, identity: Identity): void {
     const connection = this.#bySocket.get(socket) ?? this.#adopt(socket);
     if (connection === undefined || connection.isClosed) return;

@@ -185,7 +185,7 @@ test("a client's small messages don't each have to wait for a step of that clien
   assert.equal(sent, 500);
 });
 
-test("a busy client's scan isn't paused in favor of a quiet client whose request is blocked by that scan", async (t) => {
+test("a busy client's scan isn't paused for a low-traffic client whose request is itself waiting for that scan", async (t) => {
   const { queue, pass, createClient } = setUp(t);
   const [quiet, busy] = [createClient(), createClient()];
   quiet.send(1);

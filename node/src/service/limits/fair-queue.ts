@@ -16,22 +16,22 @@ import { addWait, Rate, type Waits } from "./rate.ts";
 
 /** A client counts as active for this long after its last message. */
 export const ACTIVE_MS = 250;
-/** For up to this long, a low-traffic client that awaits a response counts as active. */
+/** Busy clients stay throttled for up to this long while a low-traffic client's request runs. */
 const WAITING_MS_MAX = 2000;
 /** Work is measured in units: a message costs one, plus one per this many bytes. */
 const BYTES_PER_UNIT = 8192;
 /**
- * A larger request can have thousands of parts, and take many milliseconds to decode. So it always
- * waits here, and each turn of the event loop starts only one.
+ * A request above this size can take many milliseconds to decode. So it always waits in the fair
+ * queue, which starts only one such request per turn of the event loop.
  */
 export const LARGE_REQUEST_BYTES = 16_384;
-/** The work cost of one time slice of a scan, measured in small messages. */
+/** One time slice of a range scan counts as much client traffic as this many small messages. */
 const SLICE_UNITS = 8;
-/** The cost given to a large request or scan step. Only one client's start per event loop turn. */
+/** A cost that marks large requests and scan steps. One client per loop turn may start those. */
 const LONG = Number.POSITIVE_INFINITY;
-/** A client counts as quiet if it uses fewer than this many work units per second. */
+/** The traffic rate below which a client gets priority. One small message counts as one unit. */
 export const QUIET = { unitsPerSecond: 1000, burstMs: 24, memoryMs: 100 } as const;
-/** Minimum requests in progress allowed per busy client, and work units per event loop turn. */
+/** The lowest concurrency limit of a busy client, with and without a quiet client active. */
 export const WINDOW_MIN = { besideQuiet: 8, amongBusy: 128 } as const;
 /** A request stops counting against its client's concurrency limit after this long. */
 export const WINDOW_MS = 20;
@@ -41,7 +41,7 @@ export const PAUSE = { msMax: 10, msPerSecond: 500, burstMs: 50 } as const;
 
 /** The fair queue's state for one client. */
 export interface Lane {
-  /** Measures the rate of all of the client's work. */
+  /** Measures the client's traffic, to decide whether it gets priority as a quiet client. */
   readonly rate: Rate;
   /** The calls that count against the client's concurrency limit, with their start times. */
   running: Map<Waits, number> | null;
@@ -58,7 +58,7 @@ interface Waiter {
 /** One client's waiting work, by kind, so that new requests can't block those in progress. */
 type Queues = Readonly<Record<"requests" | "messages" | "slices", Set<Waiter>>>;
 
-/** The client to serve next, its queues, and those of its waiting calls that will start. */
+/** A scheduling decision: the client to serve, its queues, and the waiting calls to start. */
 type Choice = readonly [Lane, Queues, readonly Waiter[]];
 
 export interface FairQueueOptions {
@@ -79,21 +79,21 @@ export class FairQueue {
   readonly #options: FairQueueOptions;
   /** The clients with waiting work. The first one is served next. */
   readonly #waiting = new Map<Lane, Queues>();
-  /** Maps each low-traffic client that has a single running request to that request's start. */
+  /** The quiet clients that busy ones pause for, each with the start time of its only request. */
   readonly #urgent = new Map<Lane, number>();
   readonly #pauses: Rate;
   #pausedAtMs: number | null = null;
   #timer: NodeJS.Timeout | undefined;
   #isDue = false;
   #longTurns = 0;
-  /** The last active client, when it was active, and when a different client last was. */
+  /** The most recently active client. Used to detect whether a client has the node to itself. */
   #last: Lane | null = null;
   #lastAtMs = Number.NEGATIVE_INFINITY;
   #otherAtMs = Number.NEGATIVE_INFINITY;
   /** For each low-traffic client: its latest request, and until when it counts as active. */
   readonly #quiet = new Map<Lane, { readonly call: Waits; untilMs: number }>();
   #window: number = WINDOW_MIN.besideQuiet;
-  /** Measurements since the per-client concurrency limit was last adjusted. */
+  /** The event loop load since busy clients' concurrency limit was last adjusted. */
   #period = { startMs: 0, busyMs: 0, wasFull: false };
 
   constructor(options: FairQueueOptions) {
@@ -103,7 +103,7 @@ export class FairQueue {
     this.#pauses.perSecond = PAUSE.msPerSecond;
   }
 
-  /** Whether any client waits for its turn. */
+  /** Whether any client has work waiting in the fair queue. */
   get isContended(): boolean {
     return this.#waiting.size > 0;
   }
@@ -120,7 +120,7 @@ export class FairQueue {
     this.#lastAtMs = this.#options.nowMs();
   }
 
-  /** Waits until a request may start. It counts against its client's limit until it ends. */
+  /** Waits for a request's turn. It counts against its client's concurrency until it ends. */
   startRequest(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
     const isLarge = bytes > LARGE_REQUEST_BYTES;
     if (!isLarge && this.#isFree(lane)) return undefined;
@@ -146,19 +146,19 @@ export class FairQueue {
     if (lane.running?.delete(call)) this.#schedule();
   }
 
-  /** Drops a client's priority over busy clients, because it waits for a resource they may hold. */
+  /** Stops pausing busy clients for a quiet one, as it waits for a resource that they may hold. */
   noteBlocked(lane: Lane): void {
     if (this.#urgent.delete(lane)) this.#schedule();
   }
 
-  /** Waits until a message may be processed or sent. */
+  /** Waits for a client's turn in the fair queue to process or send one stream message. */
   nextMessage(lane: Lane, call: Waits, bytes: number): Promise<void> | undefined {
     const units = unitsOf(bytes);
     if (this.#isFree(lane) || this.#isQuiet(lane, units)) return undefined;
     return this.#wait(lane, "messages", { call, units });
   }
 
-  /** Waits until a scan may continue, and at least for the next turn of the event loop. */
+  /** Waits for a client's turn to run the next step of a range scan, at least one loop turn. */
   nextSlice(lane: Lane): Promise<void> {
     if (this.#isFree(lane) || this.#isQuiet(lane, SLICE_UNITS)) return nextTurn();
     return this.#wait(lane, "slices", { call: { ends: null }, units: LONG });
@@ -249,7 +249,7 @@ export class FairQueue {
     this.#adjustWindow(nowMs);
     const blocked: [Lane, Queues][] = [];
     let [units, hasServed] = [0, this.#serveLong(nowMs)];
-    // A client with more work is put back at the end of the map, for another turn in this loop.
+    // A served client with more work moves to the map's end, so this loop visits it again.
     for (const [lane, queues] of this.#waiting) {
       if (units >= this.#windowMinAt(nowMs)) break;
       this.#waiting.delete(lane);
@@ -280,7 +280,7 @@ export class FairQueue {
     return true;
   }
 
-  /** Returns the first waiter in each of a client's queues, within its concurrency limit. */
+  /** Returns a client's next waiting message and scan step, and request if its limit allows. */
   #nextOf(lane: Lane, { requests, messages, slices }: Queues, nowMs: number): readonly Waiter[] {
     const hasRoom =
       windowOf(lane, nowMs).size < this.#windowAt(nowMs) || this.#isAlone(lane, nowMs);

@@ -3,7 +3,7 @@
 export class Groups<Item> {
   size = 0;
   readonly #groups = new Map<string, Set<Item>>();
-  /** The groups by size, each set in the order in which its groups reached that size. */
+  /** An index of the groups by their number of items, for finding the largest group fast. */
   readonly #bySize: Set<Set<Item>>[] = [];
 
   get largest(): ReadonlySet<Item> | undefined {
@@ -14,7 +14,7 @@ export class Groups<Item> {
     return this.#groups.get(key) ?? new Set();
   }
 
-  /** The groups with more than `size` items, largest first. */
+  /** Yields the groups of items that have more than `size` items, the largest group first. */
   *largerThan(size: number): Generator<ReadonlySet<Item>> {
     for (let at = this.#bySize.length - 1; at >= size; at -= 1) yield* this.#bySize[at] ?? [];
   }

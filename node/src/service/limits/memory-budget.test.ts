@@ -119,7 +119,7 @@ class RandomRun {
     assert.ok(claims.reduce((a, b) => a + b) <= BUDGET_BYTES, `${kind} took guaranteed memory`);
   }
 
-  /** Returns the guarantee under which the budget must accept a reservation, or null. */
+  /** Returns the name of the rule that obliges the budget to grant a reservation, or null. */
   #promiseFor({ kind, client, bytes: heldBytes }: Request, bytes: number) {
     const { guaranteedBytes } = usageOf(this.budget, kind);
     const usedBytes = this.#bytesOf(kind);
@@ -131,7 +131,7 @@ class RandomRun {
       .reduce((sum, own) => sum + (own <= shareBytes ? own : 0), 0);
     const isLight = this.#bytesOf(kind, client) + bytes <= shareBytes;
     if (isLight && lightBytes + bytes <= guaranteedBytes / 2) return "clientGuarantee";
-    // Any client may reserve memory while this pool uses at most a third of its guarantee.
+    // The budget must grant memory while at most a third of this kind's guaranteed share is used.
     return usedBytes + bytes <= guaranteedBytes / 3 ? "kindGuarantee" : null;
   }
 }

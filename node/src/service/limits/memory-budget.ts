@@ -44,11 +44,11 @@ const SHARES = {
   anonymous_response: { guaranteed: 2, max: 2 },
   anonymous_stream: { guaranteed: 1, max: 4 },
 } as const;
-/** The fixed share for read pages. One thread builds them, so more wouldn't be faster. */
+/** The 64ths of the memory budget that are set aside for building pages of list results. */
 const PAGE_PARTS = 16;
-/** Maximum concurrent pages per client. More would lengthen garbage collection pauses. */
+/** Maximum pages of list results built at once per client. More would lengthen GC pauses. */
 const PAGES_PER_CLIENT_MAX = 4;
-/** Copies of a page briefly in memory: as rows, decrypted values, text and bytes. */
+/** How many copies of a list page can be in memory at once: rows, plaintext, text and bytes. */
 const PAGE_COPIES = 4;
 
 /** How many low-usage clients fit in the memory that each pool sets aside for such clients. */
@@ -57,7 +57,7 @@ export const LIGHT_CLIENTS = 4;
  * When memory runs low, requests above this size are rejected first, so that small ones still fit.
  */
 export const SMALL_REQUEST_BYTES = 65_536;
-/** A client may hold this multiple of the memory that is still free, by size of request. */
+/** A client may hold at most this multiple of the free memory, for small and large requests. */
 const HELD_PER_FREE_BYTE = { small: 4, large: 2 } as const;
 /** With this many accounts in a pool, the empty ones are deleted. */
 export const ACCOUNTS_MAX = 4096;
@@ -104,7 +104,7 @@ class Pool {
     return this.#accountCount;
   }
 
-  /** The bytes in use, plus the unused part of the reserve for clients that use little. */
+  /** This pool's bytes in use, plus the unused memory that it sets aside for low-usage clients. */
   get #committedBytes(): number {
     return this.bytes + Math.max(0, this.#setAsideBytes - this.#lightBytes);
   }
@@ -124,7 +124,7 @@ class Pool {
     const isAlone = this.bytes <= heldBytes;
     const ownBytes = account.bytes;
     this.add(account, bytes);
-    // Always grant memory to the pool's only request, or if light users' reserve covers it.
+    // Grant the memory if this is the pool's only request, or it fits what was set aside.
     if (isAlone || this.#committedBytes <= committedBytes) return true;
     const size = heldBytes + bytes <= SMALL_REQUEST_BYTES ? "small" : "large";
     const isExempt = this.#isAnonymous || this.#isLight(account);
@@ -133,7 +133,7 @@ class Pool {
     return false;
   }
 
-  /** Charges memory to an account. @param bytes negative to release memory */
+  /** Adds bytes to a client's recorded memory usage. @param bytes negative to release memory */
   add(account: Account, bytes: number): void {
     this.#spare.bytes += this.#borrowedBytes;
     if (this.#isLight(account)) this.#lightBytes -= account.bytes;
@@ -168,7 +168,7 @@ class Pool {
       if (subjects.size === 0) this.#accounts.delete(issuer);
       this.#accountCount += subjects.size;
     }
-    // The clients' accounts left are in use, so clean up again only once their number doubles.
+    // Delete empty client accounts again only once the number of accounts has doubled.
     this.#sweepAt = Math.max(ACCOUNTS_MAX, 2 * this.#accountCount);
   }
 }
@@ -245,11 +245,11 @@ export class MemoryBudget {
   readonly watches: MemoryKind;
   /** Memory for the rows that running transactions have read. */
   readonly transactions: MemoryKind;
-  /** Lists and range reads take a slot here while they build a page. */
+  /** Limits how many lists and range reads build a page of results at the same time. */
   readonly pages: Semaphore;
-  /** Limits concurrent key counts. They hold no rows, so page reads have a separate limit. */
+  /** Limits concurrent requests that only count keys, which need less memory than list pages. */
   readonly counts: Semaphore;
-  /** Lets only one sort that doesn't fit in memory rescan its range at a time. */
+  /** Lets only one sorted range read that is too large for memory run at a time. */
   readonly sorts: Semaphore = new Semaphore(1);
   readonly #pageBytes: number;
   readonly #pageShareBytes: number;

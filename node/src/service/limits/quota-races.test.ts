@@ -26,7 +26,7 @@ async function open(quota: { readonly keys?: number; readonly bytes?: number }) 
     set: (key: string, length = 1) =>
       service.keys.write(caller, { ...put(key, length), condition }),
     used: () => service.quotas.inForce[0]?.used,
-    /** Races writes: all pass the quota check before any is applied. Returns their outcomes. */
+    /** Runs writes so that all pass the quota check before any is applied. Returns outcomes. */
     async race(...writes: readonly (() => Promise<unknown>)[]): Promise<readonly string[]> {
       const admitted = Promise.withResolvers<void>();
       const propose = memory.propose.bind(memory);

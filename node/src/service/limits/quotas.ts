@@ -36,9 +36,9 @@ interface Rule {
   at: number;
   /** Total quota that writes have ever reserved, including reservations that were released. */
   reserved: Amount;
-  /** Total quota ever reserved by writes that have ended. The next usage count releases it. */
+  /** Running total of the quota reserved by finished writes. A usage refresh releases it. */
   ended: Amount;
-  /** Total bytes and keys once reserved for writes, and since included in the measured usage. */
+  /** Running total of the quota reservations released because measured usage includes them. */
   seen: Amount;
   /** How many writes ended with an unknown outcome, and how many of those can't commit anymore. */
   unknown: number;
@@ -52,7 +52,7 @@ interface Need extends Amount {
 
 /** A reservation of storage quota for one write in flight. */
 export interface Hold {
-  /** The most the write may add per quota. Set only if it fits just by replacing existing keys. */
+  /** A cap on the write's growth under each quota. Set if it fits only by overwriting keys. */
   readonly growthMax: readonly Growth[] | undefined;
   /** Releases the reservation. Call it once, when the proposal has ended. */
   release(outcome: "applied" | "rejected" | "unknown"): void;
@@ -70,7 +70,7 @@ type Operation = PutOperation | DeleteOperation;
 
 /** Cached quota usage is trusted only if the free quota is this many times the write's size. */
 const STALE_MARGIN = 64;
-/** How often quota usage is reread before a write is rejected, as a read may count too much. */
+/** How many times the measured usage is refreshed before a write is rejected as over quota. */
 const REFRESHES_MAX = 3;
 
 const none: Amount = { keys: 0, bytes: 0 };
@@ -162,7 +162,7 @@ export class Quotas {
     for (let refreshes = 0; ; refreshes += 1) {
       const isCurrent = refreshes > 0;
       if (!stored.every((need) => this.#fits(need))) {
-        // The write may fit after all if it replaces existing values, so compute its net growth.
+        // Compute the write's net growth, which may fit the quota if it replaces existing values.
         const needs = await growthOf(reader, command, stored);
         const short = needs.find((need) => !this.#fits(need));
         if (short === undefined && (isCurrent || needs.every(isFree))) {
@@ -244,7 +244,7 @@ export class Quotas {
         : [`${used[unit]} of ${max} ${unit}, and this write adds ${need[unit]}`];
     });
     const name = quota.prefix === "" ? "the store" : `the prefix ${JSON.stringify(quota.prefix)}`;
-    // If stored data alone fits the quota, name the writes in flight as the cause.
+    // If the stored data doesn't exceed the quota, the error blames the writes in flight.
     const usage = described.join("; ") || "no quota left because of writes in flight";
     return new ApiError("QUOTA_EXCEEDED", `${name} has ${usage}`);
   }

@@ -8,7 +8,7 @@ export const WAIT_MS_MIN = 1;
 /** Maximum timer delay, so that a waiter notices a changed rate within this time. */
 const TIMER_MS_MAX = 1000;
 
-/** The rate-limit and queue waits that a call has pending. */
+/** Tracks where a client call is waiting (rate limits, queues), so the waits can be canceled. */
 export interface Waits {
   /** Functions that each cancel one of a call's rate-limit waits. null until the first wait. */
   ends: Set<() => void> | null;

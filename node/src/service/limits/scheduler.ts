@@ -12,7 +12,7 @@ import { AsyncLocalStorage } from "node:async_hooks";
 /** An object that identifies one client, or null for work that serves many clients or none. */
 export type TaskOwner = object | null;
 
-/** The owner of the running work, so that deeply nested code can assign its tasks to it. */
+/** Tracks which client the running code works for, so its tasks are scheduled as that client's. */
 const owners = new AsyncLocalStorage<TaskOwner>();
 
 /** Runs `work`, and assigns all tasks that it queues, even asynchronously, to `owner`. */
@@ -25,7 +25,7 @@ export function currentOwner(): TaskOwner {
   return owners.getStore() ?? null;
 }
 
-/** The time slice of all queues together. A task can overrun it; heartbeats are 100 ms apart. */
+/** The time per event loop turn for all client work, well below the 100 ms between heartbeats. */
 export const TIME_SLICE_MS = 20;
 /** The maximum time that one queue gets in a time slice. */
 export const QUEUE_MS_MAX = 10;

@@ -6,7 +6,7 @@
 import { LRUCache } from "lru-cache";
 import { addWait, Rate, type Waits } from "./rate.ts";
 
-/** Verifying tokens may take 200 ms of each second, and 50 ms' worth of that (10 ms) at once. */
+/** Token verification may use 200 ms of CPU per second, in bursts of at most 10 ms. */
 const SHARE = { msPerSecond: 200, burstMs: 50 } as const;
 
 export class VerificationQueue {
@@ -33,7 +33,7 @@ export class VerificationQueue {
     else this.#failed.set(address, true);
   }
 
-  /** Resolves when it's the call's turn, or when the call has ended. */
+  /** Queues a call until its token may be verified. It also resolves if the call ends first. */
   wait(address: string, call: Waits): Promise<void> {
     const queue = this.#waiting.get(address) ?? new Set();
     this.#waiting.set(address, queue);

@@ -7,7 +7,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { MemoryBudget, MemoryClient } from "./memory-budget.ts";
 
-/** A client has at least this long to read an event. */
+/** A client gets this long to read a large watch event before it may be disconnected. */
 const READ_GRACE_MS = 5_000;
 /** How often a watch that waits for memory retries its reservation. */
 const RETRY_MS = 50;

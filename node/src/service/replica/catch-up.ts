@@ -17,8 +17,8 @@ export async function catchUp(
   deadlineMs: number,
 ): Promise<StateAge | null> {
   const age = stale === null ? null : await boundAge(replica, stale, deadlineMs);
-  // Wait for a read barrier unless this is a stale read of the latest state, or the requested
-  // revision is already applied here. An applied revision is the same on every node.
+  // Wait for a read barrier, except for a stale read of the latest data, or a read of a revision
+  // that this node has applied, since a revision's data is the same on every node.
   const isCurrent =
     revision === null ? stale !== null : revision <= replica.status().state.revision;
   if (!isCurrent) await replica.readBarrier(deadlineMs);
@@ -92,7 +92,7 @@ async function refresh(
   }
 }
 
-/** Reports whether an error is caused by the cluster, so another node may have newer data. */
+/** Reports whether a read failed because the cluster is leaderless, overloaded or slow. */
 function isTemporary({ code }: ReplicaError): boolean {
   return code === "NO_LEADER" || code === "OVERLOADED" || code === "DEADLINE_EXCEEDED";
 }

@@ -42,7 +42,7 @@ interface LocalReplicaOptions {
   readonly guard?: WriteGuard | undefined;
 }
 
-/** Methods that only pass on a promise aren't `async`, which would add a microtask. */
+/** The replica in this process. Pass-through methods aren't `async`, to save a microtask. */
 export class LocalReplica implements ReplicaPort {
   readonly driver: ReplicaService;
   readonly guard: WriteGuard | undefined;
@@ -121,7 +121,7 @@ export class LocalReplica implements ReplicaPort {
     if (request.renews && this.driver.isImporting()) {
       return Promise.reject(rejectionOf("IMPORT_IN_PROGRESS", 0));
     }
-    // Reject lease renewals on a read-only former primary, since the new one won't see them.
+    // Reject lease renewals on a read-only former primary, as its replacement won't see them.
     if (request.renews && this.driver.status().state.settings.demotedAt !== undefined) {
       return Promise.reject(rejectionOf("DEMOTED", 0));
     }

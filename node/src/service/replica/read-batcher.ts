@@ -14,13 +14,13 @@ interface Waiter {
   readonly reject: (error: unknown) => void;
 }
 
-/** Reads with deadlines in the same interval of this length can share a batch. */
+/** Gets are batched together only if their deadlines fall in the same interval of this length. */
 const DEADLINE_STEP_MS = 100;
 
 /** With fewer gets than this in flight, no get waits to be batched with others. */
 const GATHER_FROM = 24;
 const GATHER_MS_MAX = 2;
-/** The estimated peak of concurrent gets is multiplied by this each time a batch is sent. */
+/** The decay factor, per batch of gets, of the estimated peak number of concurrent gets. */
 const PEAK_DECAY = 0.9;
 
 function stepOf(deadlineMs: number): number {
@@ -49,7 +49,7 @@ export class ReadBatcher {
   readonly #tasks: TaskQueue;
   readonly #keysMax: number;
   #pending: Batch[] = [];
-  /** How many gets wait for the next ReadIndex round, and how many for a running one. */
+  /** The number of gets that are waiting for the next ReadIndex round to start. */
   #gathered = 0;
   #waiting = 0;
   /** The recent peak number of gets in flight. */
@@ -133,7 +133,7 @@ export class ReadBatcher {
       const { records, revision } = await this.#tasks.run(() => readCurrent(replica, keys));
       for (const [i, record] of records.entries()) part[i]?.resolve({ record, revision });
       from += records.length;
-      // If large values cut the read short, yield so that responses can free their memory first.
+      // If only some keys were read due to large values, yield so sent responses can free memory.
       if (records.length < part.length) await nextTurn();
     }
   }

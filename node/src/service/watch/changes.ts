@@ -47,7 +47,7 @@ export class Change {
   readonly sub: number;
   /** The revision of the key's previous version, or 0 if there was none. */
   readonly previousRevision: Revision;
-  /** Among consecutive deletes, the last key whose previous value one scan can prefetch. */
+  /** In a range delete, the key up to which one scan can prefetch the deleted values. */
   readAheadTo = "";
   readonly #options: ChangeOptions;
   #hasPrevious: boolean;
@@ -91,7 +91,7 @@ export class Change {
     return found === "compacted" ? null : found;
   }
 
-  /** Returns a copy without the previous value, for a watch opened after that was compacted. */
+  /** Copies the event without its previous value, which was compacted before the watch opened. */
   withoutPrevious(): Change {
     const change = new Change(this, this.#options);
     change.#hasPrevious = false;

@@ -7,7 +7,7 @@ import { Change, type ChangeOptions, compacted } from "./changes.ts";
 
 /** The size of stored events after which one read step of the history ends. */
 const STEP_BYTES = 64 * 1024;
-/** The number of recent changes that are kept in memory. */
+/** How many of the latest key changes are cached in memory for watches. */
 export const RECENT_MAX = 1024;
 /** Cached groups of recent changes are merged until they hold this many changes. */
 const JOINED_MAX = 64;
@@ -16,7 +16,7 @@ const OLDER_STEPS_MAX = 256;
 /** The heap size of a change, excluding its key. */
 export const CHANGE_BYTES = 128;
 
-/** Consecutive changes: either whole revisions, or a part of one long revision. */
+/** The key changes from one read of the history: whole revisions, or part of a huge one. */
 export interface Step {
   readonly from: EventPosition;
   /** Where the next read of the history begins, which may be in the middle of a revision. */
@@ -75,7 +75,7 @@ export class History {
     return cached ?? (await this.#reads.run(null, Number.POSITIVE_INFINITY, loadNow));
   }
 
-  /** Whether a revision is among the latest ones, which are in memory. */
+  /** Whether a revision's events are in the in-memory cache of the latest changes. */
   isRecent(revision: number): boolean {
     const first = this.#recent[0]?.from.revision ?? 0;
     return revision >= first && revision < (this.#recent.at(-1)?.next.revision ?? 0);

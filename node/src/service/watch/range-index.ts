@@ -21,7 +21,7 @@ export class WatchedRange<Member> {
   readonly end: string | null;
   readonly only: Change["type"] | null;
   members: Member[] = [];
-  // The remaining fields make this range a node of the interval tree.
+  // The fields below link this key range into the interval tree of watched ranges.
   left: Tree<Member> = null;
   right: Tree<Member> = null;
   height = 1;

@@ -15,7 +15,7 @@ const RESULT_BYTES = 512;
 
 export class ValueReadAhead {
   readonly #reads: Shards["reads"];
-  /** Maps each change to the page of watch events that most recently included it. */
+  /** Maps a watch event to its page of events, so the whole page's values are fetched at once. */
   readonly #pages = new WeakMap<Change, WeakRef<readonly Change[]>>();
   readonly #loading = new Map<string, Promise<GetResult>>();
   readonly #results = new LRUCache<string, GetResult>({

@@ -27,7 +27,7 @@ interface FeedOptions {
   readonly shards: Shards;
   readonly tasks: TaskQueue;
   readonly sealer: Sealer;
-  /** The size in bytes of the cache of recent changes that each shard event feed keeps. */
+  /** The size in bytes of the cache of recent events, for each set of watched shards. */
   readonly cacheBytes: number;
   readonly fail: (error: unknown) => void;
 }
@@ -37,7 +37,7 @@ export class ShardFeeds {
   readonly #options: FeedOptions;
   readonly #deleted: DeletedRecords;
   readonly #open = new Map<ShardSet, { readonly dispatcher: Dispatcher; readonly feed: Feed }>();
-  /** Watches that still follow a shard which no longer owns any of their keys. */
+  /** Watches that still read events from a shard that no longer owns any of their keys. */
   readonly #tooWide = new Set<Watch>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -57,7 +57,7 @@ export class ShardFeeds {
     return Array.from(this.#open.values(), ({ dispatcher }) => dispatcher);
   }
 
-  /** Adds a watch to the feed that it needs, or moves it there. */
+  /** Attaches a watch to the event feed of the shards that hold its keys, leaving any other. */
   place(watch: Watch): void {
     const { topology } = this.#options.shards;
     const interval = intervalOf(watch.range);
@@ -98,7 +98,7 @@ export class ShardFeeds {
     if (!this.isSharded || holders.every(({ position }) => position.revision >= revision)) return;
     if (!(await reads.exists(revision).catch(tolerate))) return;
     await Promise.all(holders.map((shard) => shard.advanceTo(revision).catch(tolerate)));
-    // Start over if the shards' responses showed that the key range has moved to other shards.
+    // Repeat the watch's preparation if its keys turn out to have moved to other shards.
     if (topology.holders(intervalOf(range)) !== set) await this.prepare(range, revision);
   }
 
@@ -110,7 +110,7 @@ export class ShardFeeds {
     return reads.snapshot(shards, topology.deadline(deadlineMs)).catch(tolerate);
   }
 
-  /** Whether these watches' events were dispatched up to a revision. Advances lagging shards. */
+  /** Whether the watches have reached a revision. Asks any shards below it to advance to it. */
   reach(watches: Iterable<Watch>, revision: number): boolean {
     const late = this.#feedsOf(watches).filter(([, one]) => one.dispatcher.dispatched < revision);
     const set = late.reduce((all, [one]) => all | one, 0);

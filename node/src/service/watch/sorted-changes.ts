@@ -50,7 +50,7 @@ export class SortedChanges<T extends Event> {
     this.keys = this.#sorted.map(({ change }) => change.order);
   }
 
-  /** Returns the first and the last change that a range matches, or null if there's none. */
+  /** Returns the earliest and the latest change within a watched key range, or null if none. */
   matching({ start, end, only }: WatchedRange<unknown>): readonly [T, T] | null {
     const low = lowerBound(this.keys, start, 0);
     const high = lowerBound(this.keys, end ?? `${start}\0`, low);

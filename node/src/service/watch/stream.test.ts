@@ -5,7 +5,7 @@ import { makeApi, type TestApi, until } from "../../../testing/api/http/api.ts";
 import { ApiError } from "../api-error.ts";
 import type { WatchClient, WatchEncoder } from "./stream.ts";
 
-/** A stream whose encoder logs its messages. Each event has one byte, and a batch has two. */
+/** Creates a watch stream that logs what it sends. Events are one byte, and batches two. */
 function makeStream(api: TestApi, overrides: Partial<WatchClient> = {}) {
   const { gate, watches } = api.setup.service;
   const caller = { identity: gate.authenticate(api.bearer()), deadlineMs: 2_000 };

@@ -8,7 +8,7 @@ interface Member {
   readonly identity: Identity;
 }
 
-/** The watches of one range. */
+/** A watched key range, and all watches on exactly that range. */
 interface Watched<M> {
   readonly keys: KeyRange;
   readonly members: readonly M[];

@@ -28,7 +28,7 @@ import { loadIn, type Survey, sizeIn } from "./survey.ts";
 const MIB = 1024 * 1024;
 const SETTLED = { since: 0, source: 0, restsUntilMs: 0 };
 
-/** A model store with steady partitions, all on shard 0 at first, and no cooldown after moves. */
+/** A model of a sharded store with constant load, whose partitions all start on shard 0. */
 class World {
   readonly owned: (readonly Tenure[])[];
   readonly partitions: readonly { key: string; bytes: number; perSecond: number }[];
@@ -124,7 +124,7 @@ test("balancing brings every shard's request load within the tolerance", () => {
   for (const one of world.facts.surveys) assert.ok(loadIn(one, ALL_KEYS) <= 1.3 * 3000);
 });
 
-test("the balancer skips small stores, ranges in cooldown, and targets with a full disk", () => {
+test("the balancer moves nothing if the store is small, the range has just moved, or the target's disk is full", () => {
   assert.equal(rebalance(new World(2, uniform(10, 1, 10)).facts), null);
   const resting = new World(2, uniform(10, 100, 0));
   resting.owned[0] = [{ ...ALL_KEYS, ...SETTLED, restsUntilMs: 2 }];
@@ -173,7 +173,7 @@ test("a shard reports the sizes of many small partitions in a few groups, but re
   assert.equal(chunks.find(({ onlyIn }) => onlyIn === "109000/")?.bytes, 50 * MIB);
 });
 
-test("doubling the shards of an empty store leaves none without a range", () => {
+test("when an empty store grows from two to four shards, every shard gets a key range", () => {
   const world = new World(2, []);
   world.fillAll();
   world.owned.push([], []);

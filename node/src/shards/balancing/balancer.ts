@@ -21,16 +21,16 @@ import {
 } from "../../kv/index.ts";
 import { loadIn, type Survey, sizeIn } from "./survey.ts";
 
-/** A shard is out of balance above this multiple of the mean. */
+/** A shard counts as overloaded if its size or request rate exceeds this multiple of the mean. */
 const TOLERANCE = 1.3;
 /** The size and request rate below which a shard is never considered overloaded. */
 const SIGNIFICANT = { bytes: 64 * 1024 * 1024, requests: 200 };
 export const MOVE_BYTES_MAX: number = 256 * 1024 * 1024;
-/** Balancing moves no further ranges to a shard that already has this many. */
+/** The balancer moves no more key ranges to a shard that already owns this many. */
 export const RANGES_MAX = 256;
-/** A new shard is filled up to this fraction of the mean shard size. */
+/** Keys are moved to a new shard until its size is this fraction of the mean shard size. */
 const FILLED = 0.8;
-/** A move needs this multiple of its size in free space, for the log and RocksDB compactions. */
+/** A shard needs free disk space of this multiple of a key range's size to receive that range. */
 const DISK_FACTOR = 3;
 
 export type Proposal = Omit<Move, "id" | "startedAtMs">;
@@ -97,7 +97,7 @@ export function gather(
   return null;
 }
 
-/** Returns the next move off a draining shard, or null if it's empty or no shard has space. */
+/** Picks the next key range to move off a shard that is being removed. Null if none can move. */
 export function drain(facts: BalanceFacts): Proposal | null {
   const { map, surveys } = facts;
   const source = surveys.findLast(
@@ -138,7 +138,7 @@ export function fill(facts: BalanceFacts, target: Survey): Proposal | null {
   return empty === undefined ? null : presplit(facts, empty);
 }
 
-/** Gives a new shard of an empty store an equal part of the key names from "a" to "z". */
+/** In an empty store, gives a new shard an equal slice of the key space from "a" to "z". */
 function presplit({ map, surveys }: BalanceFacts, target: Survey): Proposal | null {
   const [prefix] = map.prefixes;
   const letter = (shard: number): string =>
@@ -174,7 +174,7 @@ interface Run extends Interval {
   readonly weight: number;
 }
 
-/** The partitions that a source shard could move to any target. */
+/** The partitions that the balancer could move off one shard, before it picks a target. */
 interface Offer {
   readonly metric: Metric;
   readonly source: Survey;
@@ -218,7 +218,7 @@ function chooseRange(facts: BalanceFacts, offer: Offer, target: Survey): Interva
     if (!hasSpaceFor(target, bytes)) return false;
     return isFill || (bytes <= MOVE_BYTES_MAX && measure(other, source, run) <= headroom);
   };
-  // Among equally good ranges, move the last, which tends to leave the source unfragmented.
+  // Among equally good key ranges, prefer the last, so the source's keys stay contiguous.
   const error = ({ weight }: Run): number => Math.round((20 * Math.abs(weight - wanted)) / wanted);
   const runs = [wanted, wanted / 4].flatMap((weight) =>
     groups.flatMap((one) => runsOf(one, weight)),
@@ -232,7 +232,7 @@ function chooseRange(facts: BalanceFacts, offer: Offer, target: Survey): Interva
   );
 }
 
-/** For each partition, finds the longest adjacent series that ends at it and fits `weightMax`. */
+/** Lists candidate ranges to move: the longest run within `weightMax` ending at each partition. */
 function runsOf(items: readonly Run[], weightMax: number): readonly Run[] {
   const runs: Run[] = [];
   const window: Run[] = [];
@@ -252,7 +252,7 @@ function runsOf(items: readonly Run[], weightMax: number): readonly Run[] {
   return runs;
 }
 
-/** A partition that overloads its shard in a way that moving key ranges can't fix. */
+/** A partition so large or busy that it would overload any shard, since it can't be split. */
 export interface Hotspot {
   readonly shard: number;
   readonly partition: Partition;
@@ -280,7 +280,7 @@ export function findHotspots(facts: BalanceFacts): readonly Hotspot[] {
   });
 }
 
-/** Returns the next move that brings a removed prefix's partitions back to shard 0. */
+/** Picks the next move that returns keys to shard 0 after their partition prefix is removed. */
 export function gatherRemoved({ map, surveys }: BalanceFacts): Proposal | null {
   const { prefixes, wantedPrefixes } = map;
   for (const removed of prefixes.filter((one) => !wantedPrefixes.includes(one))) {

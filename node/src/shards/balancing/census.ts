@@ -1,4 +1,4 @@
-/** Measures how a shard's bytes are spread over its ranges, by scanning its keys slowly. */
+/** Measures how much data each part of a shard's key space holds, with a slow background scan. */
 import {
   byStart,
   clip,
@@ -15,13 +15,13 @@ import { sleep } from "../../replica/index.ts";
 import type { ShardsOptions } from "../ports.ts";
 import type { Census, Chunk } from "../rpc/calls.ts";
 
-/** Maximum length of a range's bound. It's limited because every shard state stores bounds. */
+/** Maximum length of a key that bounds a shard's range, since shard states store such keys. */
 export const BOUND_LENGTH_MAX = 512;
 
 const KEYS_PER_STEP = 512;
-/** Target number of key ranges that a size scan measures. At twice that, small ones merge. */
+/** How many key ranges a shard's size scan aims to report. At twice that, small ones merge. */
 const CHUNKS = 512;
-/** Pause lengths as multiples of work time: between scan steps, and between complete scans. */
+/** The size scan rests for these multiples of its work time: after a step, and after a scan. */
 const REST_FACTOR = { step: 3, walk: 50 };
 /** How long a caller waits for a key scan before it gets the previous result instead. */
 const WAIT_MS = 500;
@@ -132,7 +132,7 @@ export class Chunks {
     last.bytes += bytes;
   }
 
-  /** Merges adjacent key ranges, except the last, while their total size fits the limit. */
+  /** Shortens the list of measured key ranges by merging small adjacent ones. */
   #join(): void {
     const bytesMax = (2 * this.#bytes) / CHUNKS;
     const all = this.list;

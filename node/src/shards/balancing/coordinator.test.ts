@@ -11,7 +11,7 @@ const GOAL = { ...prefixInterval("m/"), to: 1 };
 const size = { keys: 0, bytes: 0 };
 const move: Move = { ...GOAL, id: 2, from: 0, reason: "manual", size, startedAtMs: 0 };
 
-/** Returns the requested move that remains in the shard map after a canceled move ends. */
+/** Ends a canceled range move, and returns the move request left in the shard map, if any. */
 async function goalAfter(cancelReason: string, goal: ShardMap["goal"]): Promise<ShardMap["goal"]> {
   const shard = new ShardMachine(0);
   const map = { ...shard.state.map, version: 2, move, goal, cancelReason };

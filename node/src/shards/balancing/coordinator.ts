@@ -36,12 +36,12 @@ import { survey } from "./survey.ts";
 const SURVEY_MS = { busy: 500, idle: 10_000 };
 /** The wait after a load-balancing move, so that the load meters can show its effect. */
 const SETTLE_MS = 30_000;
-/** After a canceled move, no automatic move starts for this long. */
+/** After a key range move is canceled, the balancer starts no move for this long. */
 const BACKOFF_MS = 30_000;
 
 type Change = Partial<ShardMap> | null;
 
-/** Reports whether the shard map calls for no further move. */
+/** Reports whether no key range move or change of shards or prefixes is running or pending. */
 export function isSettled(map: ShardMap): boolean {
   const isActive = map.shards.every(({ phase }) => phase === "active");
   return isActive && map.move === null && map.goal === null && !hasNewPrefixes(map);
@@ -61,7 +61,7 @@ function areSameMembers(one: readonly ShardMember[], other: readonly ShardMember
   return one.length === other.length && one.every(isSame);
 }
 
-/** Returns the requested range move that stays pending after `move` is canceled, or null. */
+/** Returns the move request to keep in the shard map after `move` is canceled, or null. */
 function laterGoal({ goal, cancelReason }: ShardMap, move: Move): ShardMap["goal"] {
   const isSame = goal?.to === move.to && encloses(goal, move);
   return isSame && cancelReason !== CANCELED_BY_ADMIN ? null : goal;
@@ -126,7 +126,7 @@ export class Coordinator {
     const source = this.#topology.shards[move.from];
     if (source === undefined) throw new Error(`move ${move.id} has no source`);
     const { decided, garbage } = stateOf(source);
-    // The move isn't finished until the source shard has decided it and deleted its copy.
+    // Wait until the source shard has committed or canceled the move, and deleted any leftovers.
     if (decided.move !== move.id || garbage.some((one) => one.move === move.id)) return null;
     const ended = { move: null, cancelReason: "" };
     this.#movedAtMs = this.#options.runtime.monotonicMs();
@@ -207,7 +207,7 @@ export class Coordinator {
     return move && { move: { ...move, id: version + 1, startedAtMs } };
   }
 
-  /** Removes an emptied shard. That loses its old revisions, so all shards compact first. */
+  /** Removes a shard whose keys have all moved away. Its history is lost, so compact first. */
   async #removeDrained(map: ShardMap): Promise<Change> {
     const { shards } = this.#topology;
     const states = shards.map(stateOf);
@@ -218,7 +218,7 @@ export class Coordinator {
     if (this.#options.runtime.wallMs() < last.decided.atMs + map.retainMs) return null;
     const revision = Math.max(last.floor, ...last.past.map(({ until }) => until));
     await Promise.all(shards.map((shard) => shard.step({ type: "forget", revision })));
-    // Raise shard 0's revision to the highest one, so clients never see the revision go back.
+    // Before removing a shard, raise shard 0's revision, so the store's revision never drops.
     await this.#topology.home.advanceTo(this.#topology.revision);
     return { shards: map.shards.slice(0, -1) };
   }

@@ -20,13 +20,13 @@ export interface PartitionLoad extends Interval {
   readonly perSecond: number;
 }
 
-/** A shard's measured size and load. If the shard is down, it has no chunks and isn't current. */
+/** A shard's data size and request load, as input for the balancer. Sizes are absent if down. */
 export interface Survey extends Census {
   readonly shard: number;
   readonly owned: readonly Tenure[];
   /** The request load of each partition, in key order. */
   readonly load: readonly PartitionLoad[];
-  /** The free disk space of the member that has the least. */
+  /** The lowest free disk space among the shard's members. */
   readonly freeBytes: number;
 }
 
@@ -65,7 +65,7 @@ export async function survey(topology: Topology, shard: ShardClient): Promise<Su
   };
 }
 
-/** Cached totals: the balancer measures thousands of ranges per shard pair on the event loop. */
+/** Caches running totals of key range sizes, since the balancer sums thousands of ranges. */
 const runningTotals = new WeakMap<Survey["chunks"], readonly (Interval & Size)[]>();
 
 /** Returns the key interval of each chunk of a shard's data, with running totals of their sizes. */

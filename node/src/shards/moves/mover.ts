@@ -1,4 +1,4 @@
-/** Executes the steps that plan.ts chooses, on a shard's leader. */
+/** Runs on a shard's leader, and executes that shard's steps in moving keys between shards. */
 import { type CommandResult, type Incoming, toRevision } from "../../kv/index.ts";
 import { sleep } from "../../replica/index.ts";
 import { updateMap } from "../admin.ts";
@@ -7,15 +7,15 @@ import { stateOf, type Topology } from "../routing/topology.ts";
 import { BACKGROUND_MS, TICK_MS } from "../tasks.ts";
 import { type Facts, nextOwnStep, nextTargetAction } from "./plan.ts";
 
-/** How long a move may block writes at first. Half an election timeout applies if it's longer. */
+/** The first time limit for blocking writes in a range move, at least half an election timeout. */
 const FREEZE_MS_MAX = 500;
-/** How often a move's write freeze limit may double, so that slow shards can finish the move. */
+/** How many times a range move may double its time limit for blocking writes, after timeouts. */
 const FREEZE_DOUBLINGS_MAX = 3;
-/** After blocking writes, a range move waits this multiple of the blocking limit to try again. */
+/** If a range move blocked writes too long, it waits this multiple of that limit to retry. */
 const THAWED_FACTOR = 4;
 /** How often an idle shard advances its revision to match the other shards. */
 const CLOCK_MS = 1000;
-/** How long after a compaction a shard remembers the ranges it once owned, for running reads. */
+/** How long a shard remembers a range that it gave away after that history was compacted. */
 const FORGET_MS = 120_000;
 
 /** Returns how long a move of keys between shards, or a backup, may block writes, in ms. */
@@ -28,7 +28,7 @@ export class Mover {
   readonly #options: ShardsOptions;
   readonly #topology: Topology;
   readonly #freezeMs: number;
-  /** On a move's source: the current write freeze, and when this node first saw it. */
+  /** The revision at which a range move blocked this shard's writes, and when that was seen. */
   #frozen = { revision: 0, seenMs: 0 };
   /** On the shard that receives a range: when this node last asked the source to pause writes. */
   #lastFreeze = { move: 0, atMs: 0 };
@@ -71,7 +71,7 @@ export class Mover {
       ...facts,
       isFreezeOverdue: nowMs - this.#frozen.seenMs > this.#freezeLimitMs(facts),
       forgottenRevision: this.#compaction.forgotten,
-      // Plan a minute behind, so that a time limit found expired here has expired on apply too.
+      // Use a time a minute ago, so whatever looks expired here is also expired when applied.
       nowMs: runtime.wallMs() - 60_000,
     });
     if (step === null) return false;
@@ -148,7 +148,7 @@ export class Mover {
     return false;
   }
 
-  /** Throttles bulk work to half of the time, so that it slows down on a busy shard. */
+  /** Sleeps as long as the last bulk step took, so a range move uses at most half the time. */
   #restAfter(startedMs: number): Promise<void> {
     const { runtime } = this.#options;
     return sleep(runtime, Math.min(this.#freezeMs, runtime.monotonicMs() - startedMs));

@@ -12,7 +12,7 @@ import {
   tenuresFrom,
 } from "../../kv/index.ts";
 
-/** If a shard remembers more key ranges that it used to own, it forgets the older half. */
+/** Maximum formerly owned key ranges that a shard remembers, before it drops the older half. */
 const PAST_TENURES_MAX = 256;
 
 export interface Facts {
@@ -23,9 +23,9 @@ export interface Facts {
 }
 
 export interface TargetFacts extends Facts {
-  /** The target shard's revision at the time when its sharding state was read. */
+  /** The revision of the shard that receives the key range, when its state was read. */
   readonly revision: number;
-  /** Whether the move of a key range may block writes now. False for a while after it did. */
+  /** Whether a range move may block writes now. False for a while after its last attempt. */
   readonly mayFreeze: boolean;
 }
 
@@ -55,7 +55,7 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
   }
   const { move, cursor, keys, bytes } = incoming;
   const source = states[move.from];
-  // Once the source has decided the move, adopt the range if it was released, or discard it.
+  // Once the source shard has ended the move, take over the copied keys, or discard if canceled.
   if (source === undefined || source.decided.move >= move.id) {
     const until = source?.decided.move === move.id ? source.decided.until : null;
     return at(
@@ -81,7 +81,7 @@ export function nextTargetAction(facts: TargetFacts): TargetAction | null {
 }
 
 export interface OwnFacts extends Facts {
-  /** Whether the current write freeze has lasted too long. */
+  /** Whether a key range move has blocked writes for longer than its time limit. */
   readonly isFreezeOverdue: boolean;
   /** A revision that was compacted so long ago that no read still uses the history before it. */
   readonly forgottenRevision: number;

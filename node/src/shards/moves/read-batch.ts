@@ -41,7 +41,7 @@ const DELETED = {
   value: new Uint8Array(0),
 };
 
-/** Reads a move's next batch. Call it after a read barrier, so that records never get older. */
+/** Reads the next keys to copy to another shard. The caller must pass a read barrier first. */
 export async function readBatch(
   port: ReplicaPort,
   reader: StateReader,
@@ -116,7 +116,7 @@ async function readPage(port: ReplicaPort, { start, end }: Interval): Promise<Pa
   };
 }
 
-/** Whether to copy an idempotency record. Extras are harmless; a missing one can repeat a write. */
+/** Whether an idempotency record must be copied with a key range. If in doubt, it's copied. */
 function belongsTo(range: Interval, { key }: IdempotencyRecord): boolean {
   if (key === undefined) return true;
   return key.length < RECORD_KEY_LENGTH_MAX

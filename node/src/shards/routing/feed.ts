@@ -11,13 +11,13 @@ import { highestRevision, type ShardSet, type Topology } from "./topology.ts";
 export class Feed {
   readonly #topology: Topology;
   readonly #shards: readonly ShardClient[];
-  /** Events before this revision may be on a shard that was removed before the feed opened. */
+  /** The oldest revision that this feed can serve. Older events may be on a removed shard. */
   readonly #floor: number;
   readonly #stops: readonly (() => void)[];
   readonly #advancing = new Set<ShardClient>();
   #isClosed = false;
 
-  /** Merges the events of a set of shards. Calls `onRevision` as they advance, until closed. */
+  /** Opens a merged event feed of some shards. It calls `onRevision` whenever they advance. */
   constructor(topology: Topology, set: ShardSet, onRevision: (revision: number) => void) {
     this.#topology = topology;
     this.#shards = topology.membersOf(set);
@@ -30,12 +30,12 @@ export class Feed {
     this.#align();
   }
 
-  /** The revision up to which all events can be read. */
+  /** The lowest revision among the feed's shards. All events up to it can be read. */
   get revision(): number {
     return Math.min(...this.#shards.map(({ position }) => position.revision));
   }
 
-  /** Whether a shard that affects this feed's watches has been removed since it was opened. */
+  /** Whether this event feed must be replaced, because a shard was removed since it opened. */
   get isOutdated(): boolean {
     const { floor, shards } = this.#topology;
     return floor > this.#floor || this.#shards.some((shard) => !shards.includes(shard));

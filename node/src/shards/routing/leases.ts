@@ -45,7 +45,7 @@ export class ShardedLeases {
     this.#reads = reads;
   }
 
-  /** Reads leases from shard 0, skipping rows that only track leftover keys of an ended lease. */
+  /** Reads leases from shard 0. Ended leases whose keys still await deletion count as missing. */
   async get(ids: readonly bigint[]): Promise<readonly (LeaseRow | undefined)[]> {
     const rows = await this.#topology.home.call("getLeases", ids, this.#topology.deadline(READ_MS));
     return rows.map((row) =>
@@ -66,7 +66,7 @@ export class ShardedLeases {
     return alive.concat(await this.list(last.id + 1n, max - alive.length));
   }
 
-  /** Returns a lease's remaining time. See `OtherShards.remainingMs`. */
+  /** Asks shard 0, which stores all leases, for a lease's remaining time in ms. */
   async remainingMs(lease: bigint): Promise<number> {
     const { home } = this.#topology;
     const deadline = this.#topology.deadline(BACKGROUND_MS);

@@ -88,7 +88,7 @@ export class Reads {
     });
     await Promise.race([found.promise, Promise.allSettled(barriers)]);
     if (revision > topology.revision) await Promise.all(barriers);
-    // If the responses revealed shards that this node didn't know of, ask those too.
+    // If shards were added while the revision was being checked, repeat the check with them.
     if (topology.shards.some((shard) => !asked.includes(shard))) return await this.exists(revision);
     return revision <= topology.revision;
   }
@@ -101,7 +101,7 @@ export class Reads {
     });
   }
 
-  /** Reads keys at past revisions from one shard in one call. The result may omit any key. */
+  /** Reads those of the wanted keys and past revisions that one shard can return in one call. */
   async getSome(wanted: readonly PastKey[]): Promise<ReadonlyMap<PastKey, GetResult>> {
     const shards = wanted.map(({ key, revision }) => {
       const pieces = this.#topology.route(keyInterval(toBound(key)), revision);
@@ -168,7 +168,7 @@ export class Reads {
 function continuation(request: ScanRequest, page: Page, piece: Piece): ScanRequest | null {
   const { rows, groups, more, revision } = page;
   const countMax = request.countMax - page.count;
-  // Continue after the last common prefix that was listed, as its keys may span several shards.
+  // In a listing with a delimiter, skip the rest of the last group, which may span shards.
   const group = groups.at(-1);
   const afterGroup = group === undefined ? "" : prefixInterval(toBound(group)).end;
   const [rest] = clip([piece], { start: afterGroup, end: LAST });

@@ -10,7 +10,7 @@ function shardAt(revision: number) {
   return { position: { revision, compactRevision: 0 }, readBarrier: done, advanceTo: done };
 }
 
-/** Creates a request for a key whose shard is at revision 500. It can move to a shard at 401. */
+/** Creates a routed request over two fake shards, which are at revisions 500 and 401. */
 function makeRequest() {
   const shards = [shardAt(500), shardAt(401)] as const;
   const topology = {

@@ -69,7 +69,7 @@ export interface RoutedRequest {
   readonly ranges: readonly KeySpan[];
   /** The request's kind. Only "read" and "splitWrite" may cover keys in several partitions. */
   readonly access: "read" | "atomicRead" | "write" | "splitWrite";
-  /** The client whose disk allowance the request's proposals count against. */
+  /** The client whose limit on disk usage this request's writes count against. */
   readonly writer: ClientIdentity | null;
   /** The client that sent the request, for the sharding dry run. */
   readonly client?: Pick<ClientIdentity, "subject" | "issuer"> | null;
@@ -86,11 +86,11 @@ export class RoutedReplica implements ReplicaPort {
   readonly #topology: Topology;
   readonly #request: RoutedRequest;
   readonly #intervals: readonly Interval[];
-  /** The keys whose owning shards serve the request, or null if shard 0 serves it. */
+  /** The key interval that decides which shards serve the request. Null means shard 0. */
   #scope: Interval | null = null;
   /** The shard map that was used to decide which shards serve this request. */
   #map: ShardMap | null = null;
-  /** A revision that includes all writes that this request has waited for. */
+  /** The lowest revision that this request may read at, as set by its read barriers. */
   #floor = 0;
   /** Whether the request's reads all use one revision, which each of its shards has reached. */
   #isPinned = false;
@@ -109,7 +109,7 @@ export class RoutedReplica implements ReplicaPort {
 
   async propose(command: Command, deadlineMs: number): Promise<CommandResult> {
     const { access, writer } = this.#request;
-    // A proposal during a read would bypass both the authorizer and the audit log.
+    // Throw if a read-only request proposes a write, which would bypass authorization and audit.
     if (access !== "write" && access !== "splitWrite") {
       throw new Error(`a read proposed a ${command.type}`);
     }
@@ -192,7 +192,7 @@ export class RoutedReplica implements ReplicaPort {
     revision: Revision | null,
     window: HistoryWindow,
   ): Promise<GetResult> {
-    // A read of the empty key only validates a revision, so use a shard that the request needs.
+    // A read of the empty key only validates a revision, so send it to the request's own shard.
     const start = this.#scope?.start ?? "";
     if (key.length === 0 && start !== "") {
       const result = await this.getAt(fromBound(start), revision, window);
@@ -263,7 +263,7 @@ export class RoutedReplica implements ReplicaPort {
     return (await reading.catch(tolerate)) ?? undefined;
   }
 
-  /** Checks that the request's keys fit the partitions, again whenever the shard map changes. */
+  /** Checks that the request doesn't span partitions illegally. Reruns if the shard map changes. */
   #checkScope(): void {
     const { map, isSharded } = this.#topology;
     const [head] = this.#intervals;
@@ -280,7 +280,7 @@ export class RoutedReplica implements ReplicaPort {
       if (client != null) this.#router.dryRun.note(map.prefixes, client, names);
     }
     const [one = keyInterval(head.start)] = intervals;
-    // Route an atomic request on keys outside all partition prefixes by its first key range.
+    // Keys outside all partitioned prefixes share a shard, so route by the request's first range.
     const isScattered = isSharded && isAtomic && partitionOf(map.prefixes, one.start).isDefault;
     this.#scope = isKey || isScattered ? one : intervals.reduce(hull, one);
     this.#map = map;
@@ -294,7 +294,7 @@ export class RoutedReplica implements ReplicaPort {
     return this.#router.reads.atOwners(this.#scope, deadline, (pieces) => read(shardsOf(pieces)));
   }
 
-  /** Reads the latest data: from one shard at its own revision, or several at a common one. */
+  /** Reads current data. If it spans several shards, all are read at one common revision. */
   async #readLatest<T extends GetResult | ScanResult>(
     fromOne: (shard: ShardClient, deadline: Deadline) => Promise<T>,
     atRevision: (revision: Revision) => Promise<T>,
@@ -325,7 +325,7 @@ export class RoutedReplica implements ReplicaPort {
     return new SplitWrite(whole, { topology: this.#topology, deadline, propose }).run();
   }
 
-  /** Reads the leading keys of the list that are on the same shard as its first key. */
+  /** Reads keys from the start of the list, stopping at the first one on a different shard. */
   #getLeading(keys: readonly Uint8Array[], deadline: Deadline): Promise<CurrentRecords> {
     const intervalOf = (key: Uint8Array): Interval => keyInterval(toBound(key));
     return this.#router.reads.atOwners(intervalOf(first(keys)), deadline, (pieces) => {
@@ -344,14 +344,14 @@ export class RoutedReplica implements ReplicaPort {
     return acceptsWrites(stateOf(shard), this.#scope) ? shard : null;
   }
 
-  /** Whether to retry a write that went to the wrong shard or used another encryption key. */
+  /** Whether a write's error is retryable: a wrong shard, or an encryption key now replaced. */
   #isRetried(code: string, before: ShardClient["report"]): boolean {
     if (code !== "SEALING_KEY_REPLACED") return code === "WRONG_SHARD";
     const { sealingKey } = this.#router.options.driver().status().state.settings;
     return !isSameKey(sealingKey, before?.sealingKey ?? null);
   }
 
-  /** Compacts all shards. One success is enough, because the others catch up by themselves. */
+  /** Compacts all shards' history. It succeeds if one does, as the others follow by themselves. */
   async #compact(revision: Revision, deadline: Deadline): Promise<CommandResult> {
     const { reads } = this.#router;
     if (!(await reads.exists(revision))) {
@@ -373,7 +373,7 @@ export class RoutedReplica implements ReplicaPort {
   }
 }
 
-/** Ties the idempotency record of a command to a key, so that it moves with that key. */
+/** Tags a command's idempotency record with a data key, so both move between shards together. */
 function anchored(command: Command, key: string): Command {
   return command.type === "idempotent" ? { ...command, mark: { ...command.mark, key } } : command;
 }

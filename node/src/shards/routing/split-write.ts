@@ -31,7 +31,7 @@ interface Item extends Interval {
 export interface SplitOptions {
   readonly topology: Topology;
   readonly deadline: Deadline;
-  /** Proposes one shard's part. Returns null if it had no effect and must be routed again. */
+  /** Proposes one shard's part of a write. Null means it had no effect and must be rerouted. */
   readonly propose: (shard: ShardClient, command: Command) => Promise<CommandResult | null>;
 }
 
@@ -83,7 +83,7 @@ export class SplitWrite {
     }
   }
 
-  /** Writes one shard's part, and records any error. Returns the items for other shards. */
+  /** Writes one shard's part of a non-atomic write. Returns the operations to route again. */
   async #apply(shard: ShardClient, part: readonly Item[]): Promise<readonly Item[]> {
     try {
       const result = await this.#options.propose(shard, commandFor(this.#command, part));
@@ -105,7 +105,7 @@ export class SplitWrite {
     total.deletes += result.deletes;
   }
 
-  /** Reports the write's failure. Any error but OUTCOME_UNKNOWN promises that nothing changed. */
+  /** Picks the error of a multi-shard write. It must be OUTCOME_UNKNOWN if any data changed. */
   #failure(): Failed {
     const isUncertain = (error: unknown): boolean =>
       !(error instanceof ReplicaError) || error.code === "OUTCOME_UNKNOWN";
@@ -118,7 +118,7 @@ export class SplitWrite {
       const done = `the request was partly applied (changed keys: at least ${changes})`;
       throw new ReplicaError("OUTCOME_UNKNOWN", `${done}; another part failed with ${why}`);
     }
-    // Don't report one shard's late outcome, which would be mistaken for the whole write's.
+    // Drop the promise of one shard's eventual outcome, which isn't that of the whole write.
     if (error instanceof ReplicaError) error.late = null;
     if (error !== undefined || this.#failed === null) throw error;
     return this.#failed;
@@ -131,7 +131,7 @@ function itemsOf(command: Splittable): readonly Item[] {
     : [toInterval(command)];
 }
 
-/** Splits the items by shard, or returns a key that can't be written now, so no part starts. */
+/** Groups a write's operations by shard, or returns a key that no shard can write right now. */
 function byOwner(
   topology: Topology,
   items: readonly Item[],

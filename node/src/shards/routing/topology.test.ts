@@ -15,7 +15,7 @@ test("a replica that missed a shard's removal serves watch events only from the 
   assert.equal(removalFloor([stateWith(1, "abc", 0), stateWith(2, "ab", 80)]), 80);
 });
 
-test("a replica that missed a shard's removal is detected, even if a new shard has reused that shard's number", () => {
+test("a router detects a replica that missed a shard's removal, even if a new shard has reused the shard's number", () => {
   const states = [stateWith(1, "abc", 0), stateWith(3, "abd", 80), stateWith(4, "abd", 0)];
   assert.equal(removalFloor(states), 80);
 });

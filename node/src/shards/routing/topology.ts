@@ -44,7 +44,7 @@ export const NO_MAP: ShardMap = {
   last: null,
 };
 const FIRST_STATES = { home: firstShardState(0, NO_MAP), other: firstShardState(1, NO_MAP) };
-/** How long until a shard counts as cut off. It's longer than a reconnect takes. */
+/** How long a shard must be unreachable from only this node before it counts as cut off. */
 const CUT_OFF_MS = 6000;
 const LATEST = Number.POSITIVE_INFINITY;
 
@@ -86,7 +86,7 @@ export class Topology {
     return this.shards.length > 1;
   }
 
-  /** Whether this node's cluster is missing from the shard map: it's new, removed or salvaged. */
+  /** Whether this node's cluster isn't in the shard map, as it's new, removed or just rebuilt. */
   get isDetached(): boolean {
     return !this.shards.includes(this.own);
   }
@@ -168,7 +168,7 @@ export class Topology {
     return pieces;
   }
 
-  /** For a revision at which no shard is known to own a key: whether that history was discarded. */
+  /** Whether the shard that held a key at a past revision has discarded that history. */
   isForgotten(key: string, revision: number): boolean {
     const later = this.#tenuresOf(key).find(({ since }) => since > revision);
     if (later === undefined) return false;
@@ -192,7 +192,7 @@ export class Topology {
     await this.changed.wait();
   }
 
-  /** Waits for news of which shard has a key's history at a past revision. Throws if it's down. */
+  /** Waits to learn which shard held a key at a past revision. Throws if that shard is down. */
   async awaitHistory(key: string, revision: number, deadline: Deadline): Promise<void> {
     const later = this.#tenuresOf(key).find(({ since }) => since > revision);
     const source = later && this.shards[later.source];
@@ -246,7 +246,7 @@ export class Topology {
     return found;
   }
 
-  /** Lists the periods in which shards owned a key. For a past one, `holder` is the next owner. */
+  /** Lists the revision ranges in which each shard has owned a key, now or in the past. */
   #tenuresOf(key: string): readonly (Tenure & { readonly holder: number })[] {
     const tenures = this.shards.flatMap((shard) => {
       const { owned, past } = stateOf(shard);
@@ -294,7 +294,7 @@ export class Topology {
   }
 }
 
-/** If a shard doesn't know of another's removal, returns the oldest watchable revision, or 0. */
+/** Returns the oldest safe revision for watches if a shard missed another's removal, or 0. */
 export function removalFloor(states: readonly ShardState[]): number {
   const { shards } = states.reduce((a, b) => (b.map.version > a.map.version ? b : a)).map;
   const isLagging = ({ map }: ShardState): boolean =>

@@ -66,7 +66,7 @@ import type {
 } from "../../replica/index.ts";
 import type { QuotaUsage, Renewal, RenewalPage } from "../ports.ts";
 
-/** The status that a member regularly reports to every router. */
+/** The status that a shard's member regularly sends to all nodes that route requests to it. */
 export interface Report {
   /** The member's `sharding.shard` setting. */
   readonly shard: number;
@@ -94,14 +94,14 @@ export interface Trailer {
   readonly clockMs: number;
 }
 
-/** A run of adjacent partitions on one shard, with their total size. */
+/** A key interval within one shard, and the measured size of its data. */
 export interface Chunk extends Interval, Size {
-  /** If all keys of this chunk of data are in one partition, its first key. Otherwise null. */
+  /** The interval's first key if all of its keys are in one partition, or else null. */
   readonly onlyIn: string | null;
 }
 
 export interface Census {
-  /** The chunks in key order. They cover the shard's ranges without gaps or overlaps. */
+  /** The measured key intervals, in order. Together they cover exactly the shard's ranges. */
   readonly chunks: readonly Chunk[];
   /** False if the shard's key ranges or partition prefixes changed after it was measured. */
   readonly isCurrent: boolean;
@@ -147,7 +147,7 @@ interface Methods {
   ];
   timeToLive: [LeaseQuery, number];
   idempotencyRecord: [number, IdempotencyRecord | undefined];
-  /** Reads the next batch of a moving key range. Null if compacted or no longer owned. */
+  /** Reads the next keys of a range being moved. Null if the range is gone or was compacted. */
   readBatch: [{ readonly range: Interval; readonly cursor: CopyCursor }, CopiedBatch | null];
   census: [null, Census];
   load: [null, Load];
@@ -301,7 +301,7 @@ export const methodFormat: Format<Method> = oneOf(
   Object.keys(FORMATS).filter((name): name is Method => name in FORMATS),
 );
 
-/** The methods that need the leader. The others read a member's current state. */
+/** The shard RPCs that only the shard's leader can serve. Any member can serve the others. */
 export const NEED_LEADER: ReadonlySet<Method> = new Set<Method>([
   "propose",
   "readBarrier",

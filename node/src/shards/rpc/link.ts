@@ -43,7 +43,7 @@ const NOT_APPLIED: ReadonlySet<string> = new Set([
 export class CallError extends Error {
   override readonly name = "CallError";
   readonly code: string;
-  /** For a proposal whose outcome is unknown: a way to learn that outcome later, or null. */
+  /** If a write's outcome is unknown, a promise of the outcome once the shard learns it. */
   late: LateOutcome | null = null;
 
   constructor({ code, message }: Failure) {
@@ -91,7 +91,7 @@ export class Link {
   #lastId = 0;
   /** A lower bound, in ms, on how far the remote member's clock is ahead of this node's. */
   #aheadMs = 0;
-  /** How long the member has been silent. Counted in ticks, to exclude pauses of this process. */
+  /** Time since the remote member last sent anything, excluding pauses of this process. */
   #silentMs = 0;
   #reconnectMs = RECONNECT_MS;
   #isDialing = false;

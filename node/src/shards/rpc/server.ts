@@ -1,4 +1,4 @@
-/** Serves the calls of routers, and keeps each of them informed about this shard (calls.ts). */
+/** Serves the RPCs that other nodes route to this shard, and sends them its status regularly. */
 import { ByteReader, ByteWriter } from "../../codec/index.ts";
 import {
   codeOf,
@@ -25,7 +25,7 @@ import {
   trailerFormat,
 } from "./calls.ts";
 
-/** Maximum unsent bytes for one router and for all routers. Beyond it, reads are rejected. */
+/** Maximum unsent response bytes, per calling node and in total. Above it, reads are rejected. */
 const BACKLOG_BYTES_MAX = { session: 4 * 1024 * 1024, server: 16 * 1024 * 1024 };
 
 const EXPIRED = { code: RETRY, message: "the request reached it after its deadline" };
@@ -41,7 +41,7 @@ interface Call<M extends Method> {
   readonly id: number;
   readonly method: M;
   readonly deadlineMs: number;
-  /** The highest log index that the router has seen. The call must not read an older state. */
+  /** The log index that this member must have applied first, as the caller has seen it. */
   readonly minIndex: number;
   readonly request: RequestOf<M>;
 }
@@ -105,7 +105,7 @@ export class ShardServer {
       const expiresAtMs = reader.u64();
       const minIndex = reader.u64();
       const request = FORMATS[method][0].read(reader);
-      // A write can wait in a buffer for any time, and must not begin after its deadline.
+      // Reject a write that arrives after its deadline, as its client may have moved on.
       if (isChange(method) && expiresAtMs < nowMs)
         failureFormat.write(this.#begin(session, { id, method }).u8(0), EXPIRED);
       else void this.#serve(session, { id, method, deadlineMs, minIndex, request });
@@ -138,7 +138,7 @@ export class ShardServer {
     }
   }
 
-  /** Responds a second time when an unknown outcome becomes known, for the router's audit log. */
+  /** After responding OUTCOME_UNKNOWN to a write, sends its real outcome for the audit log. */
   #respondLate(session: Session, id: number, late: LateOutcome | null): void {
     void late?.then((result) => {
       if (!this.#sessions.has(session)) return;

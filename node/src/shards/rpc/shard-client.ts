@@ -150,7 +150,7 @@ export class ShardClient {
     this.#choose();
   }
 
-  /** Reads the position of the local replica. */
+  /** Updates the cached revision and log index of this node's own shard from its replica. */
   refresh(): void {
     this.#observe(this.#setup.driver().reader.position());
   }
@@ -264,12 +264,12 @@ export class ShardClient {
     } catch (error) {
       throw codeOf(error) === "NO_LEADER" ? this.unavailable() : error;
     }
-    // Reread the shard's log position after the call. Calls that end together share one read.
+    // Refresh the shard's cached revision before returning. Concurrent calls share one read.
     this.#observing ??= Promise.resolve().then(() => {
       this.#observing = null;
       this.refresh();
     });
-    // After a write, ignore errors of this wait: they would suggest that the write had failed.
+    // For a write, ignore a failure to read the new revision, since the write itself succeeded.
     const isWrite = handler === this.#options.local?.propose;
     await (isWrite ? this.#observing.catch(tolerate) : this.#observing);
     return response;

@@ -15,7 +15,7 @@ import { RemoteSnapshot } from "./remote-snapshot.ts";
 
 /** How many times the time limit for pausing writes during a backup may double after timeouts. */
 const PAUSE_DOUBLINGS_MAX = 3;
-/** Timeouts raise how long a backup may pause writes. That resets after this long without one. */
+/** A backup's time limit for pausing writes is reset after this long without a timeout. */
 const DOUBLED_MS = 60_000;
 
 /** A snapshot of the whole store, with one open part per shard. The caller must close each. */
@@ -26,7 +26,7 @@ export interface StoreSnapshot {
   readonly term: number;
   /** The highest revision of any shard. */
   readonly revision: number;
-  /** The shards' states and snapshot parts, both indexed by shard number. */
+  /** Each shard's sharding state at the moment of the backup, indexed by shard number. */
   readonly states: readonly ShardState[];
   readonly parts: readonly Pick<RemoteSnapshot, "next" | "close">[];
 }
@@ -41,7 +41,7 @@ interface Attempt {
 export class Backups {
   readonly #options: ShardsOptions;
   readonly #topology: Topology;
-  /** This shard's current backup pause, and when this node first saw it. */
+  /** The revision at which a backup paused this shard's writes, and when that was first seen. */
   #paused = { revision: 0, seenMs: 0 };
   /** How often this node recently timed out a backup's pause of writes, and when it last did. */
   #overdue = { count: 0, atMs: 0 };
@@ -77,7 +77,7 @@ export class Backups {
         return await this.#attempt(deadline);
       } catch (error) {
         tolerate(error);
-        // Rest as long as the failed attempt took, so writes are paused at most half the time.
+        // Wait as long as the failed backup attempt took, so writes pause at most half the time.
         const restMs = Math.max(TICK_MS, runtime.monotonicMs() - startedMs);
         if (deadline.leftMs < 2 * restMs) throw error;
         await sleep(runtime, restMs);
@@ -86,7 +86,7 @@ export class Backups {
     return null;
   }
 
-  /** Ends this leader's overdue backup pause. Returns whether it changed anything. */
+  /** Resumes writes if a backup has paused them for too long. Returns whether it did so. */
   async endOverduePause(): Promise<boolean> {
     const { own } = this.#topology;
     const nowMs = this.#options.runtime.monotonicMs();

@@ -124,7 +124,7 @@ describe("creating and reopening a node's data directory", () => {
   });
 });
 
-describe("data directories that a node refuses to open", () => {
+describe("kinds of data directories that a node rejects at startup", () => {
   it("a directory with unrelated files is rejected, with their names, and left unchanged", async () => {
     await withPath((path) => {
       mkdirSync(path);

@@ -44,7 +44,7 @@ export function lockDirectory(directory: string): DirectoryLock {
  */
 export function lockForReading(directory: string): DirectoryLock {
   const path = `${directory}/${LOCK_FILE}`;
-  // A node creates the lock file before anything else, so without it no node is running.
+  // If the lock file doesn't exist, no node is running here, so there is nothing to lock.
   if (!existsSync(path)) return { release: () => undefined };
   let database: DatabaseSync | undefined;
   try {

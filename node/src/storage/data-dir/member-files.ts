@@ -153,7 +153,7 @@ export function readDivergence(files: Files, member: string): Divergence | null 
   }));
 }
 
-/** Records a divergence outside the state, so that installing a snapshot doesn't clear it. */
+/** Records a state hash mismatch in its own file, which survives installing a snapshot. */
 export function writeDivergence(files: Files, member: string, divergence: Divergence): void {
   writeJson(files, `${member}/DIVERGED`, { format: FORMAT, ...divergence });
 }

@@ -26,7 +26,7 @@ function temporary(t: TestContext): string {
   return join(parent, "data");
 }
 
-/** Creates a stopped member that has appended each group of entries and applied up to 20. */
+/** Creates a member's data directory with these log entries, applied up to index 20. */
 async function makeMember(t: TestContext, ...groups: (readonly Entry[])[]): Promise<string> {
   const path = temporary(t);
   const directory = openDataDir(path, { name: "node-1" });

@@ -36,7 +36,7 @@ const COPY_BYTES = 1024 * 1024;
 const REPLAY_BYTES_MAX = 1024 * 1024;
 const ADVICE = "salvage another member, or restore a backup";
 
-/** A stopped member's position. The best survivor has the highest term, then highest index. */
+/** A stopped member's identity and last log entry, for picking the best one to recover from. */
 export interface MemberSummary {
   readonly clusterId: string;
   readonly name: string;

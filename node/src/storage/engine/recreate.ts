@@ -1,4 +1,4 @@
-/** Manages the engines of restores: temporary ones, and a standby's persistent one. */
+/** Creates and reopens the RocksDB databases into which backups are restored. */
 import { copyFileSync, linkSync } from "node:fs";
 import { type Engine, ioError } from "../../mvcc/index.ts";
 import { directoryOf, realFiles } from "../files.ts";

@@ -40,7 +40,7 @@ function logsIn(member: string): readonly { readonly path: string; readonly byte
     .filter(({ bytes }, at, { length }) => bytes > 0 || at === length - 1);
 }
 
-/** Applies entries that create no events, so only the batches can reveal what is missing. */
+/** Applies log entries that change no keys, so a lost batch leaves no gap in the revisions. */
 class Writer {
   readonly #member: string;
   readonly #engine: Engine;

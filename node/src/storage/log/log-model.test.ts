@@ -29,7 +29,7 @@ interface Model {
 
 interface Step {
   readonly act: (log: SegmentedLog) => void;
-  /** The allowed log contents after the step. The first is the acknowledged outcome. */
+  /** The log contents allowed after a crash in this operation. The first means it succeeded. */
   readonly after: readonly Model[];
 }
 

@@ -67,7 +67,7 @@ export type WriterRequest =
   | { readonly type: "releaseReplaced" }
   | { readonly type: "close" };
 
-/** Requests that each get their own response, in order. */
+/** The writer thread requests that are never batched: all except appends and applies. */
 export type SingleRequest = Exclude<WriterRequest, { readonly type: "append" | "apply" }>;
 
 /** The information that the main thread needs to read the writer thread's state. */
@@ -82,7 +82,7 @@ export interface StorageGauges {
   readonly logShare?: number;
   readonly stateBytes: number;
   readonly excess: StorageExcess;
-  /** The usage by prefix (see mvcc/read/prefix-usage.ts), or null if none is counted. */
+  /** The keys and bytes stored under each quota prefix, or null if no prefix is tracked. */
   readonly usage: Float64Array | null;
 }
 

@@ -89,7 +89,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
     this.#deliver();
   }
 
-  /** Handles a lost connection. Notifies the driver unless it has all chunks or has responded. */
+  /** Fails an incoming snapshot whose connection closed, unless the transfer had already ended. */
   onClosed(reason: string): void {
     if (this.#phase !== "open") return;
     this.#phase = "over";
@@ -104,7 +104,7 @@ export class ReceivedSnapshot implements IncomingSnapshot {
   beat(nowMs: number): void {
     const { connection, limits } = this.#options;
     connection.beat(nowMs);
-    // While the driver is busy with a chunk or the install, a stall isn't the sender's fault.
+    // Don't time the sender out while this node is itself busy storing or installing the snapshot.
     if (this.#phase !== "open" || this.#delivering) return;
     if (nowMs - this.#progressMs > limits.snapshotStallMsMax) {
       connection.close("the sender of a snapshot made no progress for too long");

@@ -1,6 +1,6 @@
 /**
- * Remembers when this process first saw that a pod is missing. The StatefulSet controller drops
- * Events when it has written many, so a rejected pod may have none.
+ * Remembers when the operator first saw that a pod is missing. Events can't provide that time,
+ * because Kubernetes drops them when the StatefulSet controller writes many.
  */
 
 import type { ObjectKey } from "../client/objects.ts";

@@ -53,7 +53,7 @@ function replyList(exchange: Exchange, version: string, ...items: readonly objec
   exchange.reply(200, { metadata: { resourceVersion: version }, items });
 }
 
-/** Starts a reflector that has listed the object `one` at version 5 and is now watching. */
+/** Starts a reflector, serves it a list with one object, and leaves its watch open. */
 async function startWatching(t: TestContext): Promise<Bench & { readonly watch: Exchange }> {
   const bench = await start(t);
   replyList(await bench.server.next(), "5", wireObject("one", "5"));

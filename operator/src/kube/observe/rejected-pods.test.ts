@@ -10,7 +10,7 @@ import { readRejections } from "./rejected-pods.ts";
 const set = live(resources.statefulSet, "store", { spec: { replicas: 2 } });
 const cluster = { namespace: "shop", name: "store" };
 const pods = [live(resources.pod, "store-0")];
-/** The start time of a new `ManualClock`. */
+/** When the tests first see a pod missing: the start time of a new fake clock, in ms. */
 const SEEN_MS = 1_000_000;
 const START = "2026-01-01T00:00:00Z";
 

@@ -28,7 +28,7 @@ export function decodeCluster(live: LiveObject | null): KVCluster | null {
   throw new KubeError("malformed", `KVCluster ${namespace}/${name}: ${decoded.why}`);
 }
 
-/** Observes a cluster's shards or parent. Their child objects always come from the cache. */
+/** Reads a KVCluster's shards, or a shard's parent. Objects that they own come from the cache. */
 export async function observeRelatives(
   { connection, caches }: { readonly connection: KubeConnection; readonly caches: Caches },
   cluster: KVCluster,

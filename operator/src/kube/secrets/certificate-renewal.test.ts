@@ -23,7 +23,7 @@ interface Secret {
   data: Record<string, string>;
 }
 
-/** The Secrets of an API server, and a connection to it. */
+/** A fake API server that stores Secrets in memory, and a client connection to it. */
 class Secrets {
   readonly all: Map<string, Secret>;
   readonly connection: KubeConnection;

@@ -21,9 +21,9 @@ export interface TokenIssuerOptions {
 const REFRESH_MS = 300_000;
 /** How often to retry until the service account token issuer has been read once. */
 const RETRY_MS = 15_000;
-/** How long a vanished token issuer stays trusted, as each change restarts every node. */
+/** How long a token issuer that is no longer seen stays trusted. Dropping it restarts all nodes. */
 const ISSUER_KEPT_MS = 86_400_000;
-/** Maximum number of issuers. The most recently seen ones are kept. */
+/** Maximum number of token issuers to remember. The most recently seen ones are kept. */
 const ISSUERS_MAX = 4;
 
 interface Seen {
@@ -43,7 +43,7 @@ interface Reading {
 /** Polls the API server's OIDC discovery document and signing keys. */
 export class TokenIssuer {
   readonly #options: TokenIssuerOptions;
-  /** The keys of each issuer, with the most recently seen issuer last. */
+  /** The signing keys of each token issuer, with the most recently seen issuer last. */
   readonly #seen = new Map<string, Seen>();
   #firstAt: number | null = null;
   #view: IssuerView = { type: "unknown", why: "the API server has not been asked yet" };

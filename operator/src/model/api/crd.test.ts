@@ -52,7 +52,7 @@ function withoutWords(schema: Json): string {
   );
 }
 
-test("a changed schema has a new version", () => {
+test("a change to the CRD's schema fails this test until its hash and schema version are recorded here", () => {
   const digest = createHash("sha256")
     .update(withoutWords(rootStructure))
     .digest("hex")

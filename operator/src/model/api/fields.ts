@@ -135,7 +135,7 @@ export function opaque(description: string): TUnsafe<Readonly<Record<string, unk
 /** A named Kubernetes value that the CRD embeds: an `EnvVar`, `Volume` or `Container`. */
 type NamedPiece = { readonly name: string } & Readonly<Record<string, unknown>>;
 
-/** Returns the schema of an embedded Kubernetes type with a name. Rules see only the name. */
+/** Returns the schema of a named Kubernetes type, of which CEL rules can see only `name`. */
 export function namedPiece(description: string, rules?: readonly Rule[]): TUnsafe<NamedPiece> {
   return Type.Unsafe<NamedPiece>(
     Type.Object(

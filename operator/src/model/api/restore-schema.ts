@@ -119,7 +119,7 @@ export const kvRestoreSchema = Type.Object({
   status: Type.Optional(status),
 });
 
-/** Structural schema of the whole object except `apiVersion`, `kind` and `metadata`. */
+/** The KVRestore CRD's OpenAPI schema, without `apiVersion`, `kind` and `metadata`. */
 export const restoreStructure: JsonObject = structuralSchema(
   Type.Object(
     { spec, status: Type.Optional(status) },

@@ -67,7 +67,7 @@ export function isNeededByPods(cluster: string, child: KubeObject): boolean {
   ].includes(childKey(child));
 }
 
-/** The key of an object in `Observed.children`. */
+/** Returns `KIND/NAME`, by which the operator looks up a KVCluster's Kubernetes objects. */
 export function childKey({ kind, metadata }: KubeObject): string {
   return `${kind}/${metadata.name}`;
 }

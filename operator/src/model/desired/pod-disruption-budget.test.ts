@@ -29,7 +29,7 @@ test("any pod may be evicted before the store is bootstrapped", () => {
   assert.equal(evictionsMax(0, 3), "100%");
 });
 
-test("unready pods are protected from eviction too while the budget is exhausted", () => {
+test("the PodDisruptionBudget applies to unready pods as well as ready ones", () => {
   const { spec } = childOf(inputsWith({ replicas: 5 }, { voters: 5 }), "PodDisruptionBudget/store");
   assert.deepEqual(spec, {
     selector: {

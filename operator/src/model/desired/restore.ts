@@ -251,7 +251,7 @@ export interface ToolPod {
   readonly labels?: Readonly<Record<string, string>>;
   readonly command: "restore" | "restore-snapshot" | "salvage" | "plan" | "test";
   readonly args: readonly string[];
-  /** The volume that is mounted read-only at `paths.backup`. */
+  /** The volume that the restore pod reads from, which it mounts read-only. */
   readonly source: JsonObject | null;
   /** The volume that the restore pod writes the data to, or null if the pod only reads. */
   readonly target: JsonObject | null;

@@ -1,6 +1,6 @@
 /**
- * Builds the KVCluster of a shard other than 0. An annotation holds the spec that the parent gave
- * it, which may be older than the parent's own, so that manual edits can be ignored and reverted.
+ * Builds the KVCluster of a shard other than 0. The spec that the parent KVCluster last assigned to
+ * the shard is copied to an annotation, so that manual edits can be ignored and reverted.
  */
 import { decodeKVCluster } from "../api/decode.ts";
 import type { KVCluster, KVClusterSpec } from "../api/types.ts";
@@ -55,7 +55,7 @@ export function waitingSpec(given: KVClusterSpec, wanted: KVClusterSpec): KVClus
 /** The spec that the parent has last given a shard. Null if the annotation is gone or invalid. */
 export function givenSpec(shard: KVCluster): KVClusterSpec | null {
   const text = shard.metadata.annotations?.[SPEC_ANNOTATION] ?? "";
-  // Skip decoding if possible: it's slow, and a reconcile calls this often for each shard.
+  // Skip the slow parsing of the spec in the annotation if it equals the shard's live spec.
   if (text === canonicalJson(shard.spec)) return shard.spec;
   try {
     return complete(shard, JSON.parse(text));

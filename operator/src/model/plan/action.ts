@@ -1,4 +1,4 @@
-/** The actions of a plan. Each is idempotent, so the next pass can finish an interrupted one. */
+/** The actions that the operator can plan. Each is idempotent, so it's safe to repeat. */
 import type { ShardAddress, ShardingRequest } from "@kvcluster/protocol";
 import type { KVClusterStatus, KVRestoreStatus } from "../api/types.ts";
 import type { KubeObject } from "../kube-object.ts";
@@ -54,9 +54,9 @@ export type KubeAction =
     }
   | { readonly type: "deleteChild"; readonly object: KubeObject; readonly why: string }
   /**
-   * Deletes the StatefulSet with `propagationPolicy: Orphan`. The next pass applies `object`, which
-   * adopts the pods. Executed only if the API server would accept `object`, because without a
-   * StatefulSet, a drained pod never comes back.
+   * Deletes the StatefulSet but keeps its pods. The next reconcile creates the replacement in
+   * `object`, which adopts them. Executed only if the API server would accept the replacement,
+   * because without a StatefulSet, a drained pod never comes back.
    */
   | {
       readonly type: "orphanStatefulSet";
@@ -125,8 +125,8 @@ export type KubeAction =
 export type StoreAction =
   | { readonly type: "bootstrap"; readonly pod: string }
   /**
-   * Adds a learner through the leader, then gives the blank node that identity. An interruption
-   * leaves a learner without a node. The next pass removes it and adds the node under a new ID,
+   * Adds a learner through the leader, then tells the empty node to join with that learner's ID. If
+   * this is interrupted, the next reconcile removes the learner and adds the node under a new ID,
    * because an ID is never given to a second data directory.
    */
   | { readonly type: "addMember"; readonly pod: string; readonly why: string }
@@ -169,7 +169,7 @@ export interface EventIntent {
 export interface Plan {
   /** Executed in order until one fails. KubeActions come first, then at most one StoreAction. */
   readonly actions: readonly Action[];
-  /** Events that explain the actions. */
+  /** Kubernetes Events that tell the user why the planned actions are taken. */
   readonly events: readonly EventIntent[];
   /** Kubernetes Events about the changes to the status, recorded before the status is written. */
   readonly statusEvents: readonly EventIntent[];

@@ -116,7 +116,7 @@ test("in random simulations, the cluster converges after bad edits and broken po
       runFor(life, random.pick([0, 8, 50, 50]));
       for (let edit = 0; edit < 3; edit++) {
         const pods = kubernetes.pods.filter(() => random.chance(0.6));
-        // Never mix unreachable and unready pods in one run, as that would stall the update.
+        // Use either unreachable or unready pods in a simulation. Both would stall the rollout.
         const isInWorld = (bad: string): boolean => (bad === "hidden") === (one % 7 === 0);
         if (random.chance(0.4)) breakPods(world, pods, random.pick(defects.filter(isInWorld)));
         else world.editSpec({ image: `${random.pick(badImages.filter(isInWorld))}:${edit}` });

@@ -39,7 +39,7 @@ test("a cluster that matches its spec gets no action, no status write and no Eve
   assert.deepEqual(takeEvents(life), []);
 });
 
-test("a scale-up is reported step by step, with ids and numbers", () => {
+test("a scale-up emits an Event for each of its steps, with details such as the new member's ID", () => {
   const life = begin();
   takeEvents(life);
   life.world.store.commitIndex += 3000;
@@ -178,7 +178,7 @@ test("a lost quorum is reported with voter counts and a kubectl command, and the
   assert.equal(takeEvents(life).filter((text) => text.startsWith("QuorumRegained")).length, 1);
 });
 
-test("a node that never returns is replaced, and the status remembers when", () => {
+test("a member whose machine never returns is replaced, and the status records the time of the replacement", () => {
   const life = begin();
   const { kubernetes, store } = life.world;
   const ids = store.members.map(({ id }) => id);

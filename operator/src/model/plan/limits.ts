@@ -25,7 +25,7 @@ export const ROLL_READY_WITHIN_MS = 300_000;
 export const OUT_OF_SERVICE_AFTER_MS = 5_000;
 /** Time limit for Kubernetes to provide a load balancer or a volume, or to grow a volume. */
 export const PROVISIONED_WITHIN_MS = 300_000;
-/** How long a cause has to last before the cluster is Stalled. */
+/** How long each kind of problem may last before the Stalled condition becomes True. */
 export const stallsAfterMs = {
   /** How long a rejected object or a missing Secret is tolerated before reporting Stalled. */
   rejected: 60_000,
@@ -37,8 +37,8 @@ export const stallsAfterMs = {
   repeated: 600_000,
 } as const;
 /**
- * A KVRestore waits this long for pods that are ready but don't respond to the operator. Kubernetes
- * notices a lost machine well within that time, so pods that are still ready have a quorum.
+ * How long a KVRestore waits for pods that are ready but don't respond to the operator. Pods on a
+ * lost machine turn unready sooner, so any that stay ready show that the store has a quorum.
  */
 export const READY_PODS_WAIT_MS = 300_000;
 /**
@@ -51,7 +51,7 @@ export const DRY_RUN_WINDOW_MS: number = 7 * 86_400_000;
 /** The period over which member replacements count toward the daily limit. */
 export const REPLACEMENTS_WINDOW_MS = 86_400_000;
 
-/** Delay until the next pass, by the outcome of this one. */
+/** Delay until the next reconcile in ms, for each outcome of the current one. */
 export const requeueMs = {
   acted: 1_000,
   waiting: 2_000,

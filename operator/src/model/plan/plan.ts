@@ -50,7 +50,7 @@ export function createPlanner(
     const facts = factsOf(observed);
     const image = imageOf(observed, facts, defaults);
     const { replicas, quorum, restore, recovery } = facts;
-    // If old volumes hold a cluster, count at least one voter, so the disruption budget applies.
+    // If retained volumes hold a cluster, assume a voter, so that evictions are still limited.
     const voters = Math.max(quorum.voters, facts.inheritedId === null ? 0 : 1);
     const wants = { replicas, image, voters, restore, recovery };
     const children = planChildren(observed, defaults, wants);

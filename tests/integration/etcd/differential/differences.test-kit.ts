@@ -57,7 +57,7 @@ function leavesOf({ request }: RequestOp): readonly RequestOp[] {
   return [...request.value.success, ...request.value.failure].flatMap(leavesOf);
 }
 
-/** Whether a delete in `deleting` covers a put in `putting`, and etcd's check can miss that. */
+/** Whether one operation deletes a key that the other puts, in a way etcd fails to reject. */
 function isMissed(putting: RequestOp, deleting: RequestOp): boolean {
   const keys = leavesOf(putting).flatMap(({ request }) =>
     request?.$case === "requestPut" ? [request.value.key] : [],

@@ -70,7 +70,7 @@ class Watcher {
     return this.byWatch;
   }
 
-  /** Cancels a watch. etcd sends no progress until the client has canceled a compacted one. */
+  /** Cancels a watch. An uncanceled compacted watch blocks etcd's progress notifications. */
   #cancel(watchId: bigint): void {
     this.#canceled.add(watchId);
     this.#call.send({ requestUnion: { $case: "cancelRequest", value: { watchId } } });
@@ -133,7 +133,7 @@ class Comparison {
     if (compacted !== null) this.#requests.compactRevision = revision;
   }
 
-  /** Switches to another node. A linearizable read makes its serializable reads current, too. */
+  /** Switches to another node, and makes it catch up so that serializable reads are current. */
   async #moveTo(node: GrpcClient): Promise<void> {
     this.#node = node;
     await this.#both("Range", rangeOf("\0", { rangeEnd: bytes("\0") }));

@@ -111,7 +111,7 @@ export class Requests {
     const start = random.chance(0.5) ? this.someRevision() : 0n;
     const value = {
       ...this.#span(0.8),
-      // Start at most one revision ahead, or etcd stops sending progress on the whole stream.
+      // Start watches at most one revision ahead, or etcd sends no progress notifications.
       startRevision: start > this.revision ? this.revision + 1n : start,
       progressNotify: false,
       filters: random.pick([[], [], [], [0], [1], [0, 1]] as const),

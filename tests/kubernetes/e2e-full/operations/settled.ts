@@ -6,7 +6,7 @@ import { pause } from "../../../integration/harness/polling.test-kit.ts";
 import { becomes, NotYet, timed } from "../../harness/waiting.test-kit.ts";
 import { stage, store } from "./fixture.ts";
 
-/** The operator checks the cluster every ten seconds. */
+/** How long the test watches an idle store: six of the operator's ten-second checks. */
 const QUIET_SECONDS = 60;
 const WRITES = /^(POST|PUT|PATCH|APPLY|DELETE|DELETECOLLECTION)$/i;
 
@@ -72,7 +72,7 @@ test(`a settled cluster causes no API writes for ${QUIET_SECONDS} seconds`, {
   stage().measure(t, { "objects changed": changed.length, "writes asked": writes.length });
   assert.deepEqual(changed, []);
   assert.deepEqual(writes, []);
-  // Provokes one API write, to show that the zero count above came from a working metric.
+  // Provoke one operator write, to prove that the metric which showed no writes works.
   const budgets = `/apis/policy/v1/namespaces/${store().namespace}/poddisruptionbudgets`;
   await stage().kube.text(budgets, { method: "DELETE" });
   await becomes(

@@ -56,7 +56,7 @@ export async function checkRestored(setup: BackupSetup, original: Original): Pro
   assert.equal(pod, null, "the pod would keep its volume claims from going");
 }
 
-/** Runs the sample backup job for this store. `cut.kvsnap` is `whole.kvsnap`, truncated. */
+/** Runs the sample backup job, which leaves `whole.kvsnap` and a truncated `cut.kvsnap`. */
 export async function runBackupJob(stage: Stage, store: Store): Promise<void> {
   const { namespace, name, url } = store;
   const more = [

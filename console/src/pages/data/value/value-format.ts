@@ -49,7 +49,7 @@ function spaced(tokens: readonly string[]): string {
   return tokens.map((token) => (token === "," || token === ":" ? `${token} ` : token)).join("");
 }
 
-/** Returns the end of a flat array that fits on one line, or -1 if there is none here. */
+/** Returns the index of a JSON array's "]" token if it's flat and fits one line, or else -1. */
 function shortEnd(tokens: readonly string[], from: number): number {
   if (tokens[from] !== "[") return -1;
   let length = 0;
@@ -131,7 +131,7 @@ function unquoted(token: string): string {
 export function flattenJson(text: string): ReadonlyMap<string, string> {
   const tokens = text.match(JSON_TOKENS) ?? [];
   const values = new Map<string, string>();
-  /** The names of the enclosing objects, each followed by a dot. */
+  /** The field names of the JSON objects around the current token, each followed by a dot. */
   const path: string[] = [];
   let name = "";
   for (let at = 0; at < tokens.length; at += 1) {

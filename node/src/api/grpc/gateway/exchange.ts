@@ -1,7 +1,7 @@
 /** One request to the gateway and its response, on either version of HTTP. */
 import { encodeHeaders, type ServerStream } from "../http2/index.ts";
 
-/** A gateway request and its response. Like `ServerStream`, it ignores output after its end. */
+/** A JSON gateway request and its response. Writes after the response has ended are ignored. */
 export interface Exchange extends Omit<ServerStream, "respond" | "end"> {
   respond(status: number, headers: Readonly<Record<string, string>>): void;
   /** Sends the next writes, `bytes` in total, as a single HTTP chunk. */

@@ -80,7 +80,7 @@ class Http1Exchange implements Exchange {
     this.#response.shouldKeepAlive = false;
   }
 
-  /** Lets the call's handler start. HTTP/1.1 needs no limit, as a cancel ends the connection. */
+  /** Always admits the call: HTTP/1.1 clients can't pile up canceled calls on one connection. */
   claim(): boolean {
     return true;
   }
@@ -96,7 +96,7 @@ class Http1Exchange implements Exchange {
   respond(status: number, headers: Readonly<Record<string, string>>): void {
     if (!this.#isOpen) return;
     this.#response.writeHead(status, headers);
-    // node:http would make a chunk of each write, so a message would have to be in memory at once.
+    // Frame HTTP chunks ourselves, so that one message can span many writes but be one chunk.
     this.#isChunked = this.#response.chunkedEncoding;
     this.#response.chunkedEncoding = false;
   }

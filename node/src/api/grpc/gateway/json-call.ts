@@ -45,7 +45,7 @@ export class JsonCall extends CallStream {
   readonly #isStream: boolean;
   #hasRead = false;
   #hasResponded = false;
-  /** True while a message is partly written, so that no other output may follow. */
+  /** True while a JSON message is partly written. Other output would corrupt that message. */
   #isInMessage = false;
   #outgoing: Outgoing | null = null;
   /** The last conversion that is queued or running. It never rejects. */

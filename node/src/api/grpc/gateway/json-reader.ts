@@ -27,7 +27,7 @@ export class JsonReader extends DelimitedReader {
   #parts = 0;
   #isInString = false;
 
-  /** @param partsMax maximum number of objects, arrays, fields and items in one message */
+  /** Creates a reader of JSON messages. @param partsMax limit on the JSON elements in each */
   constructor(bytesMax: number, partsMax: number) {
     super(0);
     this.#bytesMax = bytesMax;

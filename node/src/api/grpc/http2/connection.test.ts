@@ -147,7 +147,7 @@ test("long-lived streams raise a connection's stream limit", async () => {
   assert.equal(client.goAway, null);
 });
 
-test("a connection may exceed its stream limit if its streams wait for the client, but not if they wait for the node", async () => {
+test("streams that wait for a slow client don't count toward the stream limit, but those that wait for the server do", async () => {
   for (const waitsFor of ["request", "reader", "node"]) {
     const client = await RawClient.connect();
     if (waitsFor === "reader") await client.send(frames.setting(settingIds.initialWindowSize, 0));
@@ -238,7 +238,7 @@ test("long header blocks use up a scheduler time slice sooner than short ones", 
   assert.ok(client.isPaused);
 });
 
-test("new calls move to another connection if the flow control window stays exhausted", async () => {
+test("a connection whose flow control window stays exhausted gets a GOAWAY, so that the client opens a new one", async () => {
   const client = await RawClient.connect({ stalledMs: 10_000 });
   await client.send(frames.request(1), frames.request(3), frames.request(5));
   for (const stream of client.streams) stream.idleMsMax = Number.POSITIVE_INFINITY;

@@ -18,12 +18,12 @@ export class Handlers {
   /** The number of handlers that are still running for closed streams, by client. */
   readonly #abandoned = new Map<string, number>();
 
-  /** Whether the hard limit on running request handlers is reached. `extra` raises the limit. */
+  /** Whether a connection runs too many request handlers to start one. `extra` raises the limit. */
   isFull(extra: number): boolean {
     return this.#count >= 2 * (HANDLERS_MAX + extra);
   }
 
-  /** False if too many handlers are running, and many are for this client's closed streams. */
+  /** Whether a client may start a call: not on a busy connection where it has canceled many. */
   allows(client: MemoryClient, extra: number): boolean {
     if (this.#count <= HANDLERS_MAX + extra) return true;
     return (this.#abandoned.get(keyOf(client)) ?? 0) < ABANDONED_MAX;

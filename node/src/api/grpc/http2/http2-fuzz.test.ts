@@ -16,9 +16,7 @@ const block = encodeHeaders({ ":status": "200" });
 
 type Below = (limit: number) => number;
 
-/**
- * What the client has allowed and expects on one stream. Byte n of its response is n modulo 251.
- */
+/** The test's model of one HTTP/2 stream: its flow control window, and the response so far. */
 interface Expected {
   window: number;
   written: number;

@@ -84,7 +84,7 @@ export class ConnectionDrain {
     this.#timer = setInterval(() => this.#check(), CHECK_INTERVAL_MS).unref();
   }
 
-  /** Starts draining all connections whatever the node's phase, because the process is exiting. */
+  /** Starts asking all clients to close their connections, because the process is exiting. */
   hurry(): void {
     this.stop();
     this.#isEnding = true;

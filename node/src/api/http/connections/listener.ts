@@ -73,8 +73,8 @@ function createTlsServer(
     ...first,
     handshakeTimeout: setup.timeouts.headersMs,
     requestCert: first.ca !== undefined,
-    // Node would close the connection silently, and the client wouldn't know the outcome of its
-    // request. `rejectCertificate` sends the reason instead.
+    // Let the handshake succeed even with an invalid client certificate, so that we can send an
+    // HTTP error that explains the problem. Node would close the connection silently.
     rejectUnauthorized: false,
   };
   const server = createSecureServer(options, handler);

@@ -82,7 +82,7 @@ export class PlainConnections {
   }
 }
 
-/** A connection on which only requests for the fast path have arrived so far. */
+/** A connection that bypasses node:http, because all its requests so far were simple ones. */
 class PlainConnection {
   readonly socket: Socket;
   readonly #all: PlainConnections;
@@ -124,7 +124,7 @@ class PlainConnection {
     }
     this.#limitSilence(this.#all.idleMs);
     if (this.#held.length === 0) this.#isBusy = false;
-    // Pass the connection to node:http in the next tick, once this response is recorded as done.
+    // The client has pipelined more requests, so let node:http take over the connection.
     else process.nextTick(() => this.#handOver(Buffer.concat(this.#held), this.#heldSinceMs));
   }
 

@@ -178,7 +178,7 @@ async function compare(listenFast: typeof listen): Promise<void> {
     const what = `seed ${seed}, round ${round}: ${JSON.stringify(pieces)}`;
     const lines = await Promise.all([Connection.open(fast), Connection.open(slow)]);
     const [one, other] = lines;
-    // This probe moves the reference connection to node:http.
+    // Send a health probe, which makes node:http take this connection over from the fast parser.
     await other.send(`GET /livez HTTP/1.1\r\n${HOST}\r\n\r\n`);
     other.wire.received = "";
     slow.api.finished.length = 0;

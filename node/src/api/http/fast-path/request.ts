@@ -52,7 +52,7 @@ function readHeaders(fields: string): Headers | null {
     const colon = fields.indexOf(":", at);
     const end = fields.indexOf("\r", colon);
     const name = fields.slice(at, colon).toLowerCase();
-    // Leave duplicate and special headers to node:http. `constructor` looks like a duplicate.
+    // Let node:http parse a request that has a repeated header, or one with special handling.
     if (headers[name] !== undefined || specialHeaders.has(name)) return null;
     headers[name] = fields.slice(colon + 2, end);
     at = end + 2;

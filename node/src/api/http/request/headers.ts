@@ -4,6 +4,7 @@ import { lacksLength } from "@kvcluster/protocol";
 import { ApiError } from "../../../service/index.ts";
 
 /**
+ * Rejects a request that lacks a needed length, or has headers that its route does not support.
  * @param honored the lower-case names of the headers that the route declares
  * @throws ApiError BAD_REQUEST, UNSUPPORTED_ENCODING, UNSUPPORTED_HEADER
  */

@@ -152,7 +152,7 @@ function toFastify<T>(validate: (data: T) => unknown): ReturnType<typeof validat
   };
 }
 
-/** fastify's validator compiler. It expects `request.query` to be the raw query string. */
+/** Builds fastify's validator for one part of a request, such as its query string or headers. */
 export const validatorCompiler: FastifySchemaCompiler<FieldsSchema> = ({ schema, httpPart }) => {
   switch (httpPart) {
     case "querystring":

@@ -62,7 +62,7 @@ test("without a leader, a backup fails unless a stale one is requested", async (
   assert.equal(stale.headers["x-kv-staleness"], "0");
 });
 
-test("a node without a leader refuses even a stale backup if it has unapplied entries, and suggests an offline one", async () => {
+test("a node without a leader rejects even a stale backup if it has unapplied entries, and suggests an offline one", async () => {
   await using api = await makeApi("--limits.snapshotStreamsMax=1");
   await fill(api, 1);
   const stale = { url: `${URL}?consistency=stale` };

@@ -223,7 +223,7 @@ export const transactionRoutes: readonly Route[] = [
     url: "/v1/txn",
     access: "readOrWrite",
     partsLimit: ({ batchOperationsMax }) => ({
-      // Limit the JSON elements to four times a batch's operations, including nested ones.
+      // Cap the JSON size at that of four full batches, to leave room for comparisons and branches.
       partsMax: 8 + 4 * batchOperationsMax * PARTS_OF_OPERATION,
       tooMany: () => batchTooLarge(batchOperationsMax),
     }),

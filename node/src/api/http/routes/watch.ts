@@ -116,7 +116,7 @@ class TextCache {
   static readonly #encodings = new Semaphore(ENCODINGS_MAX);
   readonly #withPrevious: boolean;
   readonly #texts = new WeakMap<Change, Promise<string>>();
-  /** The memory that each watch event with a cached encoding takes, oldest first. */
+  /** The memory used by each change whose JSON text is cached for watches, oldest first. */
   readonly #sizes = new Map<Change, number>();
   #bytes = 0;
 

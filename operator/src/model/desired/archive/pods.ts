@@ -96,7 +96,7 @@ function keyArguments({ spec }: KVCluster): readonly string[] {
 /** Hashes the spec's restore settings. A restore is planned again when this hash changes. */
 export function requestOf({ spec }: KVCluster, restore: ArchiveRestore): string {
   const { timeline, toTime, toRevision, asOf, ifEmpty, follow } = restore;
-  // For a standby, include the shard count, so raising it rescans the archive for new shards.
+  // Hash a standby's shard count too, so that raising it rescans the archive for new shards.
   const shards = follow ? spec.sharding?.shards : undefined;
   const archive = archiveIdentity(restore);
   return stableHash({ archive, timeline, toTime, toRevision, asOf, ifEmpty, follow, shards });

@@ -57,7 +57,7 @@ test("the service account token issuer stays unknown if neither the API server n
   assert.deepEqual(knownIssuer(settled(inputs, { children: new Map() })), silent);
 });
 
-test("an error is reported exactly when service account tokens can't be verified", () => {
+test("an error is reported only if service account tokens are enabled and their signing keys are unknown", () => {
   const inputs = inputsWith({}, { issuer: silent });
   assert.deepEqual(issuerErrors(settled(inputs)), [
     "service-account tokens are rejected because the API server's keys are unknown: no response",

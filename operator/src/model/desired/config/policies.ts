@@ -44,7 +44,7 @@ export function policyError({ grants, claims }: PolicySpec): string | null {
   return claims?.issuer?.endsWith("*") === true ? "an issuer ends in *: name it exactly" : null;
 }
 
-/** The policies and quotas that are left out, and why. */
+/** Returns a message for each invalid access policy or quota that the operator ignores. */
 export function policyErrors({ spec }: KVCluster): readonly string[] {
   return [
     ...spec.auth.policies.flatMap((policy) => {

@@ -41,7 +41,7 @@ export function withUniformShard(cluster: KVCluster, series: string): string {
   return `label_replace(${series}, "shard", "${to}", "shard", "${from}")`;
 }
 
-/** Returns `NAMESPACE/NAME`, for use in alerts and titles. */
+/** Returns a KVCluster's `NAMESPACE/NAME`, for use in alerts and titles. */
 export function titleOf({ metadata }: KVCluster): string {
   return `${metadata.namespace}/${metadata.name}`;
 }

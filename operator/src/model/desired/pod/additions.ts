@@ -58,7 +58,7 @@ function removalOf(intent: unknown, live: unknown): unknown {
   if (!isJsonObject(intent) || !isJsonObject(live)) return undefined;
   const added = Object.keys(live).filter((name) => intent[name] === undefined);
   if (added.length === 0) return undefined;
-  // Set our labels while removing foreign ones, or the selector could match other clusters' pods.
+  // Set the operator's labels in the same patch, or the selector could match other clusters' pods.
   return { ...intent, ...Object.fromEntries(added.map((name) => [name, null])) };
 }
 

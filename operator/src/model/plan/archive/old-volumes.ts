@@ -45,7 +45,7 @@ export function whyVolumesBlock(observed: Observed, restore: ArchiveRestore): st
     ? "a standby never starts on the volumes of an earlier store, which may be outdated"
     : "the volumes of an earlier store exist, so the archive can't be restored";
   const discard = `To ${restore.follow ? "follow" : "restore"} the archive, delete them`;
-  // To keep its data, a standby must be recreated, as `follow` can't be removed from its spec.
+  // Advise how to keep the old data. A standby must be recreated, as it can't unset `follow`.
   const keep = restore.follow
     ? "delete the KVCluster with --cascade=orphan, and create it without spec.bootstrap"
     : "remove spec.bootstrap";

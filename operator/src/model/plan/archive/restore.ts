@@ -27,7 +27,7 @@ import { timelineAdvice } from "./timeline.ts";
 const LASTING_ERROR =
   /^(TIMELINE_\w+|FENCE_FAILED|ARCHIVE_KEY_MISSING|RECOVERY_KEY_INVALID|NEWER_VERSION): /;
 
-/** Returns the restore plan saved in the status, or null if the spec's restore has changed. */
+/** Returns the restore plan in the status, or null if the requested restore has changed. */
 function currentPlan(cluster: KVCluster, restore: ArchiveRestore): RestoreStatus | null {
   const recorded = cluster.status?.restore;
   if (recorded?.request !== requestOf(cluster, restore)) return null;

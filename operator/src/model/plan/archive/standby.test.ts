@@ -15,7 +15,7 @@ function recreate(archive: Record<string, string | number | boolean | object>, s
   return factsOf({ ...scene, cluster: clusterWith(JSON.parse(JSON.stringify(spec))) });
 }
 
-test("a standby or a point-in-time restore never takes over the volumes of an earlier store", () => {
+test("a standby or a point-in-time restore never starts from volumes that an earlier KVCluster left behind", () => {
   for (const archive of [
     { follow: true },
     { follow: true, promote: "Planned" },

@@ -1,6 +1,6 @@
 /**
- * `status.backup`, the conditions Archiving and Restorable, and their Events. They never affect
- * another condition, and they don't change with each upload.
+ * Computes `status.backup`, the conditions Archiving and Restorable, and their Events. None of them
+ * affects another condition, or changes with each backup upload.
  */
 
 import type { BackupProblem, BackupStatus, RestorablePeriod } from "@kvcluster/protocol";
@@ -141,7 +141,7 @@ function quote(
   if (problem === undefined) return null;
   const where = shards.length > 1 ? `shard ${problem.shard}: ` : "";
   const cause = `${where}${TASKS[problem.task]} fails with ${problem.code}: `;
-  // Keep the earlier message: the server's text may include a request ID that keeps changing.
+  // For the same error, reuse the condition's message, as a request ID in it may keep changing.
   const shown = conditionOf(cluster.status, type);
   const isShown = shown?.observedGeneration === cluster.metadata.generation;
   if (isShown && shown.message.startsWith(cause)) return shown.message;

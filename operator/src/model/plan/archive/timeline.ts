@@ -4,7 +4,7 @@ import type { ArchiveStatus, RestoreStatus } from "../../api/types.ts";
 import type { ArchiveRestore } from "../../desired/archive/location.ts";
 import { formatTime } from "../../time.ts";
 
-/** How long a condition reports a timeline branch. `status.backup.parent` keeps it afterwards. */
+/** How long a status condition keeps reporting that the backup history has forked. */
 const BRANCH_SHOWN_MS = 86_400_000;
 const FIELD = "spec.bootstrap.restore.archive";
 

@@ -223,7 +223,7 @@ test('generated Secrets and volume claims have the KVCluster as their owner exac
   assert.ok(reported(plan(dropping, fresh)).includes("createSecret store-peer peerSecret true"));
 });
 
-test("claims get their labels and annotations, unless a webhook has rejected them", () => {
+test("missing labels and annotations are patched into a volume claim, unless a webhook is known to remove them", () => {
   const lacks = [{ message: "metadata.labels.team is absent", live: undefined }];
   const lacking = settled(plain, { claims: [claim({ lacks })] });
   assert.deepEqual(reported(plan(plain, lacking)), [
@@ -291,7 +291,7 @@ test("a lost peer secret that nodes may still use is reported and never regenera
   const lost = settled(plain, { secrets, cluster: known });
   assert.deepEqual(reported(plan(plain, lost)), []);
   assert.match(secretErrors(lost)[0] ?? "", /^Secret store-peer, .* is missing: restore it/);
-  // Nodes can have data before the status, or its cached copy, has the cluster ID.
+  // Don't regenerate the lost Secret once a claim is bound: its node may already have data.
   const started = settled(plain, { secrets, claims: [claim()] });
   assert.deepEqual(reported(plan(plain, started)), []);
   const fresh = settled(plain, { secrets, claims: [claim({ phase: "Pending" })] });

@@ -59,7 +59,7 @@ export interface ChildrenPlan {
   readonly mutated: readonly string[];
   /** Why the client Service can't reach the pods. Null or omitted if it can. */
   readonly whyUnroutable?: string | null;
-  /** Objects that don't work, as Kubernetes reports them. */
+  /** Problems that Kubernetes reports about the KVCluster's objects, such as a Service. */
   readonly problems?: readonly Problem[];
 }
 
@@ -131,7 +131,7 @@ export function planChildren(
     ...desired.flatMap((object) => planChild(observed, object)),
     ...planRemovals(observed, desired),
     ...planOwnership(observed),
-    // Resize last, because a storage class may reject it, and that must block nothing else.
+    // Resize volume claims last, so that a rejected resize blocks no other action.
     ...planResizes(observed),
   ];
 }
@@ -190,7 +190,7 @@ function isDeleting({ metadata }: KubeObject): boolean {
 function planChild(observed: Observed, object: KubeObject): readonly KubeAction[] {
   const live = observed.children.get(childKey(object));
   if (live === undefined) return [{ type: "apply", object, isNew: true, why: "created" }];
-  // Skip another owner's object. Skip one that is being deleted too, and recreate it later.
+  // Don't update an object that has another owner, or that is being deleted.
   if (isForeign(observed, live) || isDeleting(live)) return [];
   const differences = differencesFrom(object, live);
   const [first] = differences;
@@ -217,7 +217,7 @@ function planReplacement(
     if ((observed.statefulSet?.volumeGeneration ?? 1) < currentGeneration(observed)) {
       return [{ type: "deleteChild", object: live, why: "a recovery replaced its volumes" }];
     }
-    // Update the mutable fields before recreating the StatefulSet, since that may stay blocked.
+    // Apply mutable fields first, because recreating the StatefulSet may stay blocked for long.
     const changes = planChild(observed, withIdentityOf(live, object));
     return changes.length > 0 ? changes : [{ type: "orphanStatefulSet", uid, object, why }];
   }

@@ -90,7 +90,7 @@ function generatedSecrets({
   ];
 }
 
-/** Whether a claim is deleted with the KVCluster. An unfinished restore's claim always is. */
+/** Whether a volume claim is deleted with the KVCluster, as it always is in mid-restore. */
 function isClaimOwned(cluster: KVCluster, { isForRestore }: ObservedClaim): boolean {
   // Treat a shard as restored once its spec requests no restore, even without a cluster ID.
   const isRestored = isShard(cluster) && cluster.spec.bootstrap.restore === undefined;

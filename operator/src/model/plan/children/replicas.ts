@@ -14,7 +14,7 @@ import type { StoreViews } from "../facts/store-views.ts";
 export function wantedReplicas(observed: Observed, store: StoreViews): number {
   const { cluster, claims, pods } = observed;
   if (cluster.spec.replicas > 0) return cluster.spec.replicas;
-  // Count members that are being replaced, so each one is back before the next pod stops.
+  // Keep pods for members that are being replaced, so each rejoins before the next pod stops.
   const replaced = cluster.status?.replacing ?? [];
   const names = [...namesIn(store), ...rememberedIn(observed), ...replaced];
   const isHeld = claims.some(({ isDeleting, ordinal }) => {

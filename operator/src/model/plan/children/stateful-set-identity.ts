@@ -35,7 +35,7 @@ function withoutMetadata(object: KubeObject): KubeObject {
   return { ...identity, spec: { ...spec, volumeClaimTemplates } };
 }
 
-/** Returns the object to apply. A StatefulSet keeps its live immutable fields if they match. */
+/** Returns the object to apply, reusing a live StatefulSet's immutable fields if equivalent. */
 export function keepIdentity({ children }: Observed, object: KubeObject): KubeObject {
   const live = children.get(childKey(object));
   if (live === undefined || object.kind !== "StatefulSet") return object;

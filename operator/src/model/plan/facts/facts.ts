@@ -88,12 +88,12 @@ export interface Facts {
   readonly restore: RestoreState | null;
   readonly restorePod: ObservedRestorePod | null;
   readonly restoreStatus: RestoreStatus | undefined;
-  /** What the store reports about its archive. Null: unknown. */
+  /** The continuous backup status that the store reports. Null if it's unknown. */
   readonly backup: BackupStatus | null;
   /** Why the backup settings in `spec.backup` aren't applied to the nodes, or null. */
   readonly backupError: string | null;
   readonly recovery: Recovery | null;
-  /** Why `spec.paused` is in effect. Null: it isn't. */
+  /** Why the operator has paused all changes to this KVCluster. Null if it hasn't. */
   readonly whyPaused: string | null;
   /** The facts about the shards. Null unless the cluster is the parent of a sharded store. */
   readonly sharding: ShardingFacts | null;
@@ -181,7 +181,7 @@ export function memberAt({ members }: Facts, instance: Instance): MemberFact | n
   return members.find(({ name }) => name === instance.name) ?? null;
 }
 
-/** Whether the pod needs a restart to get the current revision or certificate key. */
+/** Whether the pod must restart to get the current pod template or TLS private key. */
 export function isOutdated(facts: Facts, { pod }: Instance): boolean {
   return (
     facts.updateRevision !== null &&

@@ -17,7 +17,7 @@ function whyDataIsGone(facts: Facts, { name, nodeId }: Member): string | null {
   const state = instance?.state;
   if (state === "blank" || state === "corrupt") return `${name} is ${state}`;
   if (state === "foreign") return `${name} has the data of another cluster`;
-  // A removed node isn't a lost member. It only shows that the member list is out of date.
+  // Don't count a node that reports its own removal as lost: the member list is just outdated.
   if (state === "removed") return null;
   if (instance?.nodeId != null)
     return instance.nodeId === nodeId ? null : `${name} has another node ID`;
@@ -36,7 +36,7 @@ function hasNoVolume({ cluster, now, rejectedPods, instances }: Facts, name: str
     return rejectedPods.some((pod) => pod.name === name && pod.why !== null && isOld(pod.since));
   }
   if (claim.isUnprovisioned !== true) return claim.phase === "Lost";
-  // The status doesn't record since when a terminating claim is unbound, so use the claim's age.
+  // An unbound claim that is being deleted counts as a lost volume once it's old enough.
   if (claim.isDeleting) return isOld(claim.createdAt);
   const grace = { symptom: claimUnbound(claim.name), ms: DEGRADED_AFTER_MS };
   return hasLasted({ live: cluster.status, now }, grace);

@@ -6,7 +6,7 @@ import type { Observed } from "../../observed.ts";
 export function whyPaused({ cluster, parent }: Observed): string | null {
   const { shardOf, paused } = cluster.spec;
   if (shardOf === undefined) return paused ? "spec.paused is true" : null;
-  // Pause a shard whose parent is gone: Kubernetes would delete objects that name it as owner.
+  // Pause a shard whose parent KVCluster is gone, as new objects would be garbage-collected.
   if (parent?.metadata.uid !== shardOf.uid || parent.metadata.deletionTimestamp !== undefined) {
     return `its parent ${shardOf.name} is gone`;
   }

@@ -91,7 +91,7 @@ export function foreignClusterOf({ cluster }: Facts, { claim }: Instance): strin
   return isFromOtherCluster(claim.savedStatus, cluster) ? claim.savedStatus.clusterId : null;
 }
 
-/** Why the node can't return by itself. Null if it can, or if a new volume wouldn't help. */
+/** Why a node is cut off from its volume or machine, so that it needs replacing. Null if not. */
 export function whyUnreachable({ now }: Facts, { pod, claim, state }: Instance): string | null {
   if (pod === null || pod.isReady || state !== "unreachable") return null;
   if (claim?.phase === "Lost") return "its volume is gone";
@@ -167,8 +167,8 @@ export function othersNeeded(facts: Facts): number {
 function newlyReplaced(facts: Facts): readonly string[] {
   const { cluster, leaderView, members } = facts;
   if (leaderView === null) return [];
-  // A member's removal counts as a replacement if the Progressing reason is "Replacing", even if
-  // spec.replicas has shrunk since. It also does if that is 0, since scaling to 0 removes nobody.
+  // Count a removed voter as replaced, even beyond spec.replicas, if the status says "Replacing".
+  // Do the same if spec.replicas is 0, since scaling to 0 never removes a member.
   const isReplacing =
     cluster.spec.replicas === 0 ||
     conditionOf(cluster.status, "Progressing")?.reason === "Replacing";

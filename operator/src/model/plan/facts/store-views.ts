@@ -69,7 +69,7 @@ function byKnowledge({ node: a }: ClusterStatus, { node: b }: ClusterStatus): nu
   return b.commitIndex - a.commitIndex || a.id - b.id;
 }
 
-/** Ignores a leader if another node knows a later term: it may have been deposed. */
+/** Returns the leader's status response, or null if none is from the highest known term. */
 function findLeaderView(views: readonly ClusterStatus[]): ClusterStatus | null {
   const term = Math.max(0, ...views.map(({ node }) => node.term));
   return views.find(({ node }) => node.role === "leader" && node.term === term) ?? null;

@@ -9,7 +9,7 @@ import { formatTime, parseTime } from "../../time.ts";
 import { STUCK_AFTER_MS } from "../limits.ts";
 
 export interface Grace {
-  /** Identifies the symptom from pass to pass, such as `PodNotReady/demo-1`. */
+  /** Identifies a problem across reconciles, such as `PodNotReady/demo-1`. */
   readonly symptom: string;
   readonly ms: number;
 }

@@ -1,4 +1,4 @@
-/** Reports a running recovery in the KVCluster's status. No other step runs meanwhile. */
+/** Reports a running recovery from a lost quorum in the KVCluster's status. */
 import type { EventIntent } from "../action.ts";
 import type { Facts } from "../facts/facts.ts";
 import { conditionOf } from "../status/condition.ts";

@@ -1,6 +1,6 @@
 /**
- * Accepts or rejects KVRestores, and reports their progress. A rejection is final: a request that
- * stayed pending beside a healthy store would run during its next restart.
+ * Accepts or rejects KVRestores, and reports their progress. A rejection is final, because a
+ * KVRestore left pending on a healthy store would run as soon as a restart interrupts the quorum.
  */
 import type { KVRestore, KVRestoreStatus } from "../../api/types.ts";
 import { canonicalJson } from "../../desired/stable-hash.ts";
@@ -24,13 +24,13 @@ interface Verdict {
   readonly phase: KVRestoreStatus["phase"];
   readonly reason: (typeof restoreReasons)[number];
   readonly message: string;
-  /** Whether the request can't continue until a person intervenes. */
+  /** Whether the KVRestore can't continue until a person intervenes. */
   readonly isBlocked?: boolean;
   readonly details?: Pick<KVRestoreStatus, "volumes" | "source" | "newest" | "clusterId" | "keys">;
 }
 
 /**
- * Status updates for the requests that aren't finished. Accepts at most one.
+ * Plans status updates for unfinished KVRestores, and lets at most one of them start.
  * @param restores oldest first
  */
 export function planRequests(facts: Facts, restores: readonly KVRestore[]): readonly KubeAction[] {
@@ -109,7 +109,7 @@ function isReadyButUnreachable({ instance }: MemberFact): boolean {
   );
 }
 
-/** Time since the operator first saw the request. */
+/** Returns how long ago the operator first saw a KVRestore, in ms. */
 function pendingMs({ status }: KVRestore, now: number): number {
   const since = status?.conditions?.find(({ type }) => type === "Ready")?.lastTransitionTime;
   return now - (parseTime(since ?? "") ?? now);

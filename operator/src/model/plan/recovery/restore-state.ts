@@ -2,11 +2,11 @@
 
 export interface RestoreState {
   /**
-   * - `running`: the claim and the pod are created, or exist.
-   * - `standby`: all shards follow an archive, and have caught up.
-   * - `waiting`: it can't begin yet.
+   * - `running`: the restore's volume claim and pod exist or are being created.
+   * - `standby`: all shards keep replaying a backup archive, and have caught up.
+   * - `waiting`: the restore can't begin yet.
    * - `failed`: the backup was rejected, or can't be read.
-   * - `blocked`: a person has to decide.
+   * - `blocked`: a person has to decide how to continue.
    */
   readonly type: "running" | "standby" | "waiting" | "failed" | "blocked";
   readonly why: string;

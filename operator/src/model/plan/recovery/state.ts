@@ -19,7 +19,7 @@ import { restoreAdvice } from "../archive/advice.ts";
 import { hasFormerClass } from "../facts/storage-move.ts";
 import { currentGeneration, generationOf } from "./volume-generation.ts";
 
-/** A pod that reads a member's volume. */
+/** A pod that reads a member's volume during a recovery from a lost quorum. */
 export interface RecoveryJob {
   readonly pod: string;
   readonly member: string;
@@ -31,7 +31,7 @@ export interface RecoveryJob {
 export interface Salvage extends RecoveryJob {
   /** The generation number of the volume claim that the surviving data is copied to. */
   readonly generation: number;
-  /** The claim that the salvage writes to. Null until it exists. */
+  /** The volume claim that the recovered data is written to. Null until it exists. */
   readonly target: ObservedClaim | null;
   /** The result of rebuilding the store from a surviving volume. Null until that pod succeeds. */
   readonly result: Extract<RecoveryOutcome, { readonly type: "restored" }> | null;

@@ -103,7 +103,7 @@ function whyUnmanaged({ cluster }: Observed, ring: ObservedKeyRing): string | nu
   return `${secret} is managed by ${ring.controller}, which would remove new keys: ${remedy}`;
 }
 
-/** Why keys aren't rotated although they should be. */
+/** Returns errors that explain why the requested rotation of encryption keys can't happen. */
 export function keyRotationErrors(observed: Observed): readonly string[] {
   const { cluster } = observed;
   const ring = keyRingOf(observed);

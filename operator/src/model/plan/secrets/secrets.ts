@@ -25,7 +25,7 @@ export interface NeededSecret {
   readonly namedBy?: string;
 }
 
-/** Every Secret without which no pod starts. */
+/** Returns the Secrets that must exist before any of the cluster's pods can start. */
 export function neededSecrets(cluster: KVCluster): readonly NeededSecret[] {
   const names = namesOf(cluster);
   const isOwn = cluster.spec.encryption.secretName === undefined;
@@ -85,7 +85,7 @@ function isUnmanaged({ unmanaged }: Observed, name: string): boolean {
   return unmanaged.has(`Secret/${name}`);
 }
 
-/** Whether the store starts from a backup file, which, unlike an archive, needs its key ring. */
+/** Whether the store is restored from a backup file, and so needs that file's encryption keys. */
 function beginsWithFile({ spec: { bootstrap } }: KVCluster): boolean {
   return bootstrap.restore !== undefined && bootstrap.restore.archive === undefined;
 }
@@ -105,12 +105,12 @@ export function planSecrets(observed: Observed): readonly KubeAction[] {
   });
 }
 
-/** Returns why a pod can't start now: `secretErrors`, and Secrets that aren't created yet. */
+/** Returns why a pod can't start now, such as a missing or invalid Secret or certificate. */
 export function startErrors(observed: Observed): readonly string[] {
   const toMake = planSecrets(observed).flatMap((action) =>
     action.type === "createSecret" ? [`Secret ${action.name} is being created`] : [],
   );
-  // Only Secrets' name conflicts count: a volume claim's blocks a new node, but not a restart.
+  // Ignore name conflicts of volume claims, since they don't keep existing pods from restarting.
   const unmanaged = new Set([...observed.unmanaged].filter((key) => key.startsWith("Secret/")));
   return [
     ...secretErrors(observed),

@@ -45,7 +45,7 @@ export function planPasswords(observed: Observed): readonly KubeAction[] {
   }));
 }
 
-/** The users for the policies file. Revoking a password doesn't wait for its Secret to change. */
+/** Returns the users' password hashes, omitting revoked ones that are still in their Secrets. */
 export function usersToPublish({ cluster, passwords }: Observed): readonly User[] {
   return cluster.spec.auth.users.flatMap(({ name, passwordGeneration, keepPreviousPassword }) => {
     const live = passwords?.get(name);
@@ -56,7 +56,7 @@ export function usersToPublish({ cluster, passwords }: Observed): readonly User[
   });
 }
 
-/** Why users have no password, with the remedy. */
+/** Returns an error with a fix for each user whose password Secret isn't the operator's. */
 export function userErrors({ cluster, passwords }: Observed): readonly string[] {
   return cluster.spec.auth.users
     .filter(({ name }) => passwords?.get(name) === "unmanaged")

@@ -45,7 +45,7 @@ export function planShardChildren(parent: Parent): readonly KubeAction[] {
 function planSpec(parent: Parent, shard: ShardFact, hasTurn: boolean): readonly KubeAction[] {
   const { cluster: live, name, conflict } = shard;
   if (conflict !== null || live?.metadata.deletionTimestamp !== undefined) return [];
-  // Create a shard only once the shard map is known, because it may already be in the store.
+  // Wait for the shard map before creating a shard, as the map may show that it already exists.
   const isDue = (hasTurn && parent.sharding.map !== null) || isFollower(parent, shard);
   const mayStart = isDue && isAnnounced(parent, shard);
   if (live === null && !isJoined(shard) && !mayStart) return [];
@@ -71,7 +71,7 @@ function isAnnounced({ facts }: Parent, { number }: ShardFact): boolean {
   return shards.some((one) => one.number === number && one.state === "Starting");
 }
 
-/** Whether a shard is stopped or stuck. It then gets a new spec at once, which may fix it. */
+/** Whether a shard is stopped or stuck, so that it gets a new spec without waiting its turn. */
 function needsCorrection(live: KVCluster | null, given: KVClusterSpec | null): boolean {
   const available = conditionOf(live?.status, "Available");
   if (given?.replicas === 0 || available?.reason === "Recovering") return true;

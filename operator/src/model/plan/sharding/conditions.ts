@@ -53,7 +53,7 @@ export function findShardProblems(sharding: ShardingFacts): readonly Problem[] {
     if (shard.state === "Removing") return [];
     const [stalled, degraded] = [reportOf(shard, "Stalled"), reportOf(shard, "Degraded")];
     if (stalled?.status === "True") {
-      // Report the shard's stall on the whole store only later, as a fix takes time to reach it.
+      // Delay marking the whole store as Stalled, as a spec fix takes time to reach the shard.
       return { reason, message: about(shard, stalled.message), stallsAfterMs: DEGRADED_AFTER_MS };
     }
     if (degraded?.status === "True") return { reason, message: about(shard, degraded.message) };

@@ -36,7 +36,7 @@ export interface ShardingFacts {
 
 const STATES = { filling: "Filling", active: "Active", draining: "Draining" } as const;
 const NUMBERS = Array.from({ length: SHARDS_MAX - 1 }, (_, at) => at + 1);
-/** If the shard map's version jumps by this much, shard 0 was recovered and has rejoined. */
+/** A jump of the shard map's version by this much shows that shard 0 rejoined after a recovery. */
 const REJOIN_VERSIONS_MIN = 500_000;
 const NOTHING = { cluster: null, children: [], pods: [], claims: [] } as const;
 
@@ -73,8 +73,8 @@ export function shardingOf(observed: Observed, { leaderView }: StoreViews): Shar
 }
 
 /**
- * Whether shard 0 was recovered from a member that never knew of the other shards. Its shard map
- * then lacks them, and can't be recognized as outdated by its version, which keeps growing.
+ * Whether the shard map lacks shards that hold data, because shard 0 was recovered from a member
+ * that never knew of them. Such a map's version keeps growing, so it may not look outdated.
  */
 function hasForgottenShards({ status }: KVCluster, { version, shards }: ShardsResponse): boolean {
   const { mapVersion = 0, mapClusterId, shards: known = [] } = status?.sharding ?? {};
@@ -113,7 +113,7 @@ function factOf(observed: Observed, { map, salvaged }: Maps, number: number): Sh
     metadata.ownerReferences?.some((owner) => owner.uid === uid) === true;
   const found = {
     ...seen,
-    // Treat ownerless Kubernetes objects as the shard's, so that they're deleted with it.
+    // Count ownerless objects with the shard's names as its own, so they're deleted with it.
     children: seen.children.filter((one) => isOwned(one) || !one.metadata.ownerReferences?.length),
     claims: seen.claims.filter(({ isSuperseded }) => isSuperseded !== true),
   };

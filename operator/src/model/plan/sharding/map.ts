@@ -29,7 +29,7 @@ function addressOf(cluster: KVCluster | null): ShardAddress | null {
   return { clusterId, members: members.map(toMember) };
 }
 
-/** A recovery gives a shard a new cluster ID. It rejoins once all shards have a leader. */
+/** Plans writing recovered shards' new cluster IDs to the shard map, once all have a leader. */
 function planRejoin({ facts, sharding }: Parent): MapAction | null {
   const { reported, map, shards: others } = sharding;
   // If the shard map is unknown, send every shard's address. The store ignores unknown shards.
@@ -105,7 +105,7 @@ function planConfiguration({ facts, sharding, isSettled }: Parent): MapAction | 
   return { type: "configureShards", request, why };
 }
 
-/** Returns the sharding request that would leave the current map unchanged. */
+/** Converts the current shard map to a request that would configure exactly that map. */
 function requestOf(map: ShardsResponse): ShardingRequest {
   const { pendingPrefixes, prefixes, balance, retainMs } = map;
   const staying = map.shards.slice(1).filter(({ phase }) => phase !== "draining");

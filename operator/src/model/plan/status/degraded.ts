@@ -172,7 +172,7 @@ function findPodProblem(facts: Facts, instance: Instance): Problem | null {
   }
   const member = memberAt(facts, instance);
   if (pod.isReady) {
-    // Probes use the metrics port, so a pod can be ready while its client port is unusable.
+    // Report a ready pod whose node doesn't serve. Probes miss this, as they use another port.
     if (state === "joined" || pod.deletingUntil !== null) return null;
     const grace = { symptom: `EndpointFailing/${name}`, ms: DEGRADED_AFTER_MS };
     const why = instance.node?.type === "unreachable" ? ` (${instance.node.why})` : "";
@@ -188,7 +188,7 @@ function findPodProblem(facts: Facts, instance: Instance): Problem | null {
     : null;
 }
 
-/** Returns when a failing pod makes the cluster Stalled: never, if the operator will fix it. */
+/** Returns how long a pod may fail before Stalled is set. No limit if it will be replaced. */
 function stallOf(facts: Facts, instance: Instance, ms: number): Pick<Problem, "stallsAfterMs"> {
   const isCurrent = facts.updateRevision !== null && !isOutdated(facts, instance);
   return isCurrent && whyUnreachable(facts, instance) === null ? { stallsAfterMs: ms } : {};

@@ -180,7 +180,7 @@ function progressEvents(before: KVClusterStatus, status: KVClusterStatus): reado
   return SCALES.has(was) ? [event("ScalingDone", message)] : [];
 }
 
-/** Returns an Event for each newly blocked step, once per reason until it's unblocked. */
+/** Returns an Event for each new reason that blocks one of the operator's planned changes. */
 function blockedEvents(before: KVClusterStatus, { pending }: StepsOutcome): readonly EventIntent[] {
   const reported = new Set(before.blocked);
   return pending.flatMap((result) => {

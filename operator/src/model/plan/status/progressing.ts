@@ -67,7 +67,7 @@ function findHibernation({ instances }: Facts): Progress {
   return { status: "True", reason, message: `waiting for ${names} to stop` };
 }
 
-/** Reports what the cluster waits for when no step has work left, such as starting nodes. */
+/** Reports what the cluster waits for, such as starting nodes, when the operator is idle. */
 function findAwaited(facts: Facts): Progress {
   const { members, cluster, spec, statefulSet, updateRevision } = facts;
   const away = members.filter(

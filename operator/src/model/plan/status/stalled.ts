@@ -25,7 +25,7 @@ export interface Obstacle {
 
 export interface Stall {
   readonly finding: Finding<StalledReason>;
-  /** The current symptoms, which are recorded in the status. */
+  /** IDs of the current problems. The status records when each was first seen. */
   readonly symptoms: readonly string[];
 }
 
@@ -89,7 +89,7 @@ function toRepetition({ reason, message, actions }: NonNullable<StepsOutcome["ac
   };
 }
 
-/** Adds an action that keeps failing to the obstacles of a planned status. */
+/** Returns the status with Stalled set to True if an action has been failing for too long. */
 export function withFailedAction(
   status: KVClusterStatus,
   message: string,
@@ -109,7 +109,7 @@ export function withFailedAction(
   };
 }
 
-/** Returns a blocked step's grace period, which allows for the minutes that a reboot takes. */
+/** Returns how long an operation may be blocked before the cluster is reported as Stalled. */
 function patienceWith(event: EventReason): number {
   const isRestore = event === "RestoreFailed" || event === "RestoreBlocked";
   return isRestore ? stallsAfterMs.rejected : stallsAfterMs.slow;

@@ -260,7 +260,7 @@ test("the status reports whether a lost quorum can return without an interventio
   assert.equal(verdict({ nodes: all("blank") })[0], "DataLost False True");
 });
 
-test("an unbound claim counts as lost a minute after it is seen, however old it is", () => {
+test("a member's volume counts as lost a minute after its claim is first seen unbound, however old the claim is", () => {
   const unbound = { phase: "Pending", isUnprovisioned: true, createdAt: NOW - 3_600_000 } as const;
   const nodes = { 1: "unreachable", 2: "unreachable" } as const;
   const scene = { ...blankMajority, nodes, claimChanges: { 1: unbound, 2: unbound } };
@@ -284,7 +284,7 @@ test("an unready pod is reported as failing after 60 s, even across operator res
 });
 
 test("the cluster is reported as Stalled if the operator repeats the same action for ten minutes without effect", () => {
-  // A finalizer keeps the removed member's pod, so every pass deletes it again.
+  // A finalizer keeps the removed member's pod, so every reconcile tries to delete it again.
   const stuck = (uid: string): Scene => ({
     voters: [0, 1],
     nodes: { 2: "unreachable" },
@@ -317,7 +317,7 @@ test("a recreated KVCluster inherits the status that is saved on its volume clai
   const starting = statusAfter({}, { nodes: all("starting") }, "earlier");
   assert.deepEqual(inheritedBy(statusAfter(starting, {}, CLUSTER_ID)), saved);
   assert.deepEqual(inheritedBy(statusAfter(starting, {}, "earlier")), nothing);
-  // With blank nodes, the user has chosen an empty store, so the old recovery status is dropped.
+  // If all nodes are empty, the new KVCluster doesn't inherit the old one's recovery status.
   assert.equal(statusAfter(starting, { nodes: all("blank") }).recoveredFrom, undefined);
 });
 

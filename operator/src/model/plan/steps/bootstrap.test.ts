@@ -31,7 +31,7 @@ test("a leftover volume claim beyond spec.replicas delays the bootstrap until a 
   assert.match(String(reported), /demo-3 does not exist yet; pod demo-4 does not exist yet/);
 });
 
-test("nodes of two clusters forbid the bootstrap", () => {
+test("the store isn't bootstrapped if its nodes report two different cluster IDs", () => {
   const clusterIds = { 1: "b".repeat(32) };
   assert.equal(runStep(bootstrap, { status: {}, nodes: { 2: "blank" }, clusterIds }), null);
 });

@@ -77,7 +77,7 @@ function whyAwaited({ instances, cluster }: Facts, ordinal: number): readonly st
   return isBeingDeleted(claim) ? [`the claim of ${name} is being deleted`] : [];
 }
 
-/** Reports the progress of a restore. `planRestore` creates its objects. */
+/** Reports the progress of a restore from a backup, without taking any action itself. */
 export const restore: Step = ({ restore: state }) => {
   if (state === null || state.type === "standby") return null;
   const { type, why: message } = state;

@@ -1,4 +1,4 @@
-/** Tests the step that changes storage classes. storage-class.test.ts simulates whole moves. */
+/** Tests how the operator plans moving members' volumes to another storage class. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeCluster, makeSpec } from "../../../../testing/model/plan.ts";
@@ -7,7 +7,7 @@ import { runStep } from "../../../../testing/model/steps.ts";
 import { requestedClassOf } from "../../desired/stateful-set.ts";
 import { moveVolumes } from "./move-volumes.ts";
 
-/** Builds a scene in which the extra member's pod crashes on a claim of the old storage class. */
+/** Builds a storage class change whose temporary member crashes on a claim of the old class. */
 function extraClaimOf(clusterId: string): Scene {
   const storage = { ...makeSpec().storage, storageClassName: "fast" };
   const slow = { storageClassName: "slow", requestedClass: "slow" };

@@ -28,7 +28,7 @@ function missingFor(seconds: number, seenAt = NOW, members = 5): KVClusterStatus
 
 const status = missingFor(60);
 
-test("a learner without a node is removed at once, despite the repair limits", () => {
+test("a learner whose pod has no data or another ID is removed at once, even with spec.repair disabled", () => {
   const repair = { ...makeSpec().repair, enabled: false };
   const podChanges = { 2: { readySince: NOW } };
   const scene = { spec: { repair }, voters: [0, 1], learners: [2], podChanges };
@@ -41,7 +41,7 @@ test("a learner without a node is removed at once, despite the repair limits", (
   assert.equal(runStep(orphanedLearners, scene), null);
 });
 
-test("a voter is never removed as an orphaned learner", () => {
+test("the cleanup of learners that never joined doesn't remove a voter that has lost its data", () => {
   assert.equal(runStep(orphanedLearners, { nodes: { 2: "blank" } }), null);
 });
 
@@ -96,7 +96,7 @@ test("a node whose data is too new for its version is never wiped, however long 
   }
 });
 
-test("a node that responds, or that its kubelet calls ready, is not replaced", () => {
+test("a member isn't replaced if its node responds or its pod is ready", () => {
   assert.equal(runStep(replaceMember, { leader: 0 }), null);
   assert.equal(runStep(replaceMember, { nodes: away, podChanges: { 2: { isReady: true } } }), null);
   assert.equal(runStep(replaceMember, { nodes: { 2: "starting" } }), null);
@@ -201,7 +201,7 @@ test("with repair disabled, a lost member is reported but not replaced", () => {
   assert.match(String(reported), /^blocked .*spec.repair.enabled is false/);
 });
 
-test("a pod that restarts is no candidate for a replacement", () => {
+test("a member isn't replaced just because its pod is briefly unready during a restart", () => {
   const podChanges = { 2: { isReady: false, readySince: NOW - 59_000 } };
   assert.equal(runStep(replaceMember, { nodes: away, podChanges }), null);
 });

@@ -111,7 +111,7 @@ test("a restore doesn't touch an earlier cluster's volume claims, and waits for 
   ]);
 });
 
-test("a rejected backup is reported, and tried again when the spec changes", () => {
+test("a restore from a truncated backup file is reported as failed, and retried when the spec changes", () => {
   const why = "the file is truncated after 5000 bytes";
   const failed = { ...ownClaim, restorePod: podWith({ type: "failed", why }) };
   assert.deepEqual(actionsFor(failed), []);

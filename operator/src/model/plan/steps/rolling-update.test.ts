@@ -31,7 +31,7 @@ test("a pod that got its TLS private key from a since deleted Secret is restarte
   const step = restarts({ createdAt: 1_000 });
   assert.match(JSON.stringify(step), /1 of 3 pods have a key from a deleted Secret; rest/);
   assert.equal(restarts({ createdAt: 2_000 }), null);
-  // A pod created before the deleted Secret existed isn't restarted: its peers would reject it.
+  // A pod older than the deleted TLS key Secret isn't restarted, as peers would reject a new key.
   assert.equal(restarts({ createdAt: 999 }), null);
 });
 
@@ -99,7 +99,7 @@ test("no pod restarts while another member is down, lagging, not ready or termin
   ] as const;
   for (const scene of others) {
     const reported = runStep(rollingUpdate, scene);
-    // Only a member that is already impaired may restart.
+    // If the rolling update restarts any pod, it must be demo-1, which is already unhealthy.
     if (Array.isArray(reported)) assert.match(reported.join(), /^(delete|evict)Pod demo-1$/);
     else
       assert.match(
@@ -173,7 +173,7 @@ test("a scale-up that can't be scheduled doesn't block a rolling update", () => 
   assert.deepEqual(runStep(rollingUpdate, scene), ["deletePod demo-2"]);
 });
 
-test("no voter restarts when the others wouldn't be a majority of the store", () => {
+test("a rolling update restarts no voter if the remaining voters would be too few for a majority", () => {
   const two = { voters: [0, 1], podChanges: { 0: old, 1: old } } as const;
   assert.match(
     String(runStep(rollingUpdate, two)),

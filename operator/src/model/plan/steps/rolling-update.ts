@@ -82,7 +82,7 @@ function isToStay({ replicas }: Facts, { pod, ordinal }: Instance): boolean {
 function whyIndispensable(facts: Facts, member: MemberFact): string | null {
   const { name, isVoter, isHeard, instance } = member;
   const { quorum, spec } = facts;
-  // Don't wait for more voters if no leader could add them, or if the member is out of service.
+  // Restart despite too few voters if no leader could add any, or if the member serves nobody.
   const isIdle = !isHeard && !isNodeReady(instance) && isOutOfService(facts, member);
   if (facts.leaderView === null || isIdle) return null;
   const others = quorum.voters - 1;
@@ -105,7 +105,7 @@ function isFailedUpdate(facts: Facts, instance: Instance): boolean {
   if (memberAt(facts, instance) === null) return false;
   if (pod.isReady || instance.state === "blank") return false;
   if (instance.state === "joined") {
-    // Time that the node spent catching up or without a leader doesn't count toward the deadline.
+    // Start the readiness deadline only once the node is ready but its pod still isn't.
     const grace = { symptom: podNotReady(instance.name), ms: ROLL_READY_WITHIN_MS };
     return hasLasted({ live: facts.cluster.status, now: facts.now }, grace);
   }
@@ -119,7 +119,7 @@ function failure(instance: Instance, task: string): StepResult {
   return { type: "blocked", reason: "RollFailing", message, event: "RollFailing" };
 }
 
-/** Blocks the update because new pods couldn't start. A restarted pod would stay down. */
+/** Reports the rolling update as blocked, because a restarted pod would fail to start. */
 function unstartable({ startErrors }: Facts, task: string): StepResult {
   const why = `a new pod wouldn't start: ${startErrors.join("; ")}`;
   const message = `${task}; the rolling update stopped: ${why}`;

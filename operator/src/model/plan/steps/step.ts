@@ -4,7 +4,7 @@ import type { Facts } from "../facts/facts.ts";
 import { type EventReason, eventReasons, type ProgressingReason } from "../status/reasons.ts";
 
 export type StepResult =
-  /** The step acts now. Later steps wait for the next pass. */
+  /** This planner step has actions to run. Lower-priority steps wait for the next reconcile. */
   | {
       readonly type: "act";
       readonly reason: ProgressingReason;

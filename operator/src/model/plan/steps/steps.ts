@@ -35,7 +35,7 @@ export const steps: readonly { readonly name: string; readonly run: Step }[] = [
 
 export interface StepsOutcome {
   readonly act: Extract<StepResult, { readonly type: "act" }> | null;
-  /** The results of the steps that are waiting or blocked, in step order. */
+  /** The results of the planner steps that are waiting or blocked, by priority. */
   readonly pending: readonly Exclude<StepResult, { readonly type: "act" }>[];
 }
 
