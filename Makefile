@@ -52,7 +52,7 @@ generate: install ## Write the generated references and manifests
 test: install ## Unit tests, simulations and a smoke test with three nodes
 	@exec node scripts/test.ts --tier test $(SUITE)
 
-test-integration: install ## Real processes: crashes, disks, memory, TLS, etcdctl, the console
+test-integration: install ## Real processes (crashes, disks, TLS, etcdctl, the console), and the simulated operator
 	@exec node scripts/test.ts --tier test-integration $(SUITE)
 
 e2e: install ## The operator and a store on Kubernetes (kind, or see tests/kubernetes/e2e/README.md)

@@ -91,10 +91,10 @@ export const suites: readonly Suite[] = [
   { name: "s3", tier: "test-integration", findObstacle: needs("micromamba") },
   { name: "security", tier: "test-integration" },
   { name: "operator-process", tier: "test-integration" },
+  { name: "operator", tier: "test-integration", fileMinutesMax: 60 },
 
   { name: "simulation", tier: "test" },
   { name: "smoke", tier: "test" },
-  { name: "operator", tier: "test", fileMinutesMax: 60 },
   { name: "unit", tier: "test" },
   { name: "paper", tier: "test" },
   { name: "golden", tier: "test" },

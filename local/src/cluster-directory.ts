@@ -303,7 +303,7 @@ export function openClusterDirectory(
   try {
     const notices: string[] = [];
     if (!isWhole && names.includes(SECRETS_DIRECTORY)) {
-      notices.push(`${path} was partly initialized by an interrupted start; finishing it`);
+      notices.push(`${path} has secrets but no cluster yet; the new cluster uses them`);
     }
     const record = isWhole ? readRecord(settings) : makeRecord(settings, nodesDefault);
     if (isWhole) assertSecrets(settings, record);

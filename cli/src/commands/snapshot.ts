@@ -114,6 +114,16 @@ async function salvage(
   await useTool(session, [...words, ...more], "salvage");
 }
 
+/** Help for the flags that `kv snapshot restore` passes to the backup tool without parsing them. */
+const RESTORE_HELP = `
+Restore options:
+  --config <file>              the new node's settings
+  --bump-revision <n>          how far the revision moves ahead (default: to the current time)
+  --shards <name=address,...>  for a sharded backup: the node that each shard is restored on
+  --salvage <data-dir>         instead of a file: a stopped member, with its whole log
+  --archive <url>              with --salvage: the cluster's archive (default: backup.url)
+  --skip-archive               with --salvage: use only the member's data`;
+
 export function addSnapshotCommands(program: Command, streams: CliStreams): void {
   const group = program.command("snapshot").description("save, verify and restore backups");
   group
@@ -132,6 +142,7 @@ export function addSnapshotCommands(program: Command, streams: CliStreams): void
       .command(`${name} <file> [settings...]`)
       .description(description)
       .allowUnknownOption()
+      .addHelpText("after", name === "restore" ? RESTORE_HELP : "")
       .action(actionOf(streams, (session, words) => useTool(session, words, command)));
   }
   group

@@ -122,7 +122,7 @@ test("if a local cluster's first start was interrupted, the next start finishes 
   writeFileSync(join(directory, "secrets/jwt-secret"), secret, { mode: 0o600 });
   const started = run({ ...(await chooseClusterPorts()), KV_DATA: directory, NODES: "1" });
   await started.isUp();
-  assert.match(started.output, /was partly initialized by an interrupted start; finishing it/);
+  assert.match(started.output, /has secrets but no cluster yet; the new cluster uses them/);
   assert.equal(readFileSync(join(directory, "secrets/jwt-secret"), "utf8"), secret);
 
   const second = run({ ...(await chooseClusterPorts()), KV_DATA: directory, NODES: "1" });

@@ -34,7 +34,7 @@ const COUNTED_ROWS_MAX = 1024;
 export class PendingLeases {
   readonly #engine: Engine;
   readonly #batch: EngineBatch;
-  /** Leases read or changed since the last `forget`. Undefined means that there's no such lease. */
+  /** Caches the leases that the current batch has read or changed. Undefined: no such lease. */
   #known = new Map<bigint, StoredLease | undefined>();
   readonly #changed = new Set<bigint>();
   #size = 0;

@@ -21,8 +21,8 @@ function makeRequest() {
     holders: () => 1 << topology.layout,
     membersOf: () => [shards[topology.layout]],
   };
-  const setup = { driver: () => ({ status: () => ({ state: { settings: {} } }) }) };
-  const router = { topology, setup, reads: new Reads(topology as unknown as Topology) };
+  const options = { driver: () => ({ status: () => ({ state: { settings: {} } }) }) };
+  const router = { topology, options, reads: new Reads(topology as unknown as Topology) };
   const ranges = [{ start: Uint8Array.of(1), end: null }];
   const request = { ranges, access: "read", writer: null } as const;
   const move = (): void => {

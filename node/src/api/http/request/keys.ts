@@ -58,7 +58,7 @@ export function decodeBase64(text: string): Uint8Array | null {
   return Buffer.from(text, "base64");
 }
 
-/** Decodes the key of a JSON object. @throws ApiError INVALID_KEY */
+/** Decodes the `key` or `keyBase64` field of a request. @throws ApiError INVALID_KEY */
 export function keyFromJson(json: JsonKey, where: string): Uint8Array {
   const { key, keyBase64 } = json;
   if ((key === undefined) === (keyBase64 === undefined)) {
